@@ -195,16 +195,18 @@ impl Table {
         self.by_prefix.get(prefix)?.first().and_then(|position| self.commands.get(*position))
     }
 
-    /// Reads a command and checks it.
-    #[cfg(test)]
-    pub(crate) fn validate(&self, command: &str) -> Result<(&CommandDesc, Arguments), CommandError> {
-        self.check(&parse(command)?)
-    }
-
-    /// Finds a command that [`parse`] has read by its `prefix`, and checks its arguments.
+    /// Parses a command from a client, a JSON object with a `prefix`, and checks its arguments.
     ///
     /// # Errors
     /// The reason, as a sentence for people. The result code is almost always EINVAL.
+    pub fn validate(&self, command: &str) -> Result<(&CommandDesc, Arguments), CommandError> {
+        self.check(&parse(command)?)
+    }
+
+    /// The same for a command that [`parse`] has read.
+    ///
+    /// # Errors
+    /// As [`Table::validate`].
     pub fn check(&self, object: &Map<String, Value>) -> Result<(&CommandDesc, Arguments), CommandError> {
         let Some(Value::String(prefix)) = object.get("prefix") else {
             return Err(CommandError::Malformed("no prefix".to_owned()));
