@@ -93,7 +93,7 @@ bugs! {
     VoteTwice,
     /// `election/propose.rs`: the acknowledgement leaves before the epoch is on disk.
     VoteBeforeSync,
-    /// `election/settle.rs`: one acknowledgement less than a majority wins.
+    /// `election/finish.rs`: one acknowledgement less than a majority wins.
     ElectedByMinority,
     /// `consensus/quorum.rs`: a leader goes on when too few peons are left.
     QuorumShrinksTooFar,

@@ -97,7 +97,7 @@ pub struct Consensus {
     /// An election that we want to start as soon as the pause after the last one allows.
     pub(crate) election_wanted: bool,
     /// Who acknowledged us when we stood no longer, and was not told yet.
-    pub(crate) unheeded: BTreeSet<AddrVec>,
+    pub(crate) late_acks: BTreeSet<AddrVec>,
     pub(crate) stepping: Option<Stepping>,
     /// The map holds us no more.
     pub(crate) leaving: Option<Leaving>,
@@ -152,7 +152,7 @@ impl Consensus {
             view: None,
             following: None,
             election_wanted: false,
-            unheeded: BTreeSet::new(),
+            late_acks: BTreeSet::new(),
             stepping: None,
             leaving: None,
             showing: Showing::default(),
@@ -243,7 +243,7 @@ impl Consensus {
         self.tick_step_down(cx)?;
         self.tick_learner(cx);
         self.paxos.tick(cx)?;
-        self.with_elector(cx, |elector, cx, scene| elector.tick(cx, scene));
+        self.with_elector(cx, |elector, cx, input| elector.tick(cx, input));
         self.tick_timecheck(cx);
         self.tick_scrub(cx)?;
         self.tick_sync(cx)?;

@@ -22,7 +22,7 @@ impl Consensus {
             if self.marks.forced {
                 self.drop_sync_order(cx, "we are the only member");
             } else if !self.exited {
-                self.with_elector(cx, |elector, cx, scene| elector.win_alone(cx, scene));
+                self.with_elector(cx, |elector, cx, input| elector.win_alone(cx, input));
                 return self.settle(cx);
             }
             return Ok(());

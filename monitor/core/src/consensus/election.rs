@@ -19,9 +19,9 @@
 
 pub(crate) mod classic;
 pub(crate) mod connectivity;
-mod mark;
+mod finish;
+mod peer_info;
 mod propose;
-mod settle;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -47,7 +47,7 @@ use crate::effect::WriteId;
 
 use classic::Claim;
 use connectivity::Scores;
-pub(crate) use mark::{Mark, Standing};
+pub(crate) use peer_info::{PeerInfo, Standing};
 
 /// Where the epoch and the scores are stored.
 const PREFIX: &str = "monitor";
@@ -79,16 +79,16 @@ pub(crate) enum ElectionEvent {
     /// It led to nothing: find out who is there.
     Failed(String),
     /// A quorum stands.
-    Settled(Settled),
+    Elected(Elected),
     /// The other side demands features that we lack.
     Refused,
     /// This member acknowledged us when we stood no longer, and waits for a victory that does not come.
-    Unheeded(AddrVec),
+    LateAck(AddrVec),
 }
 
 /// The outcome of an election.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Settled {
+pub(crate) struct Elected {
     pub(crate) epoch: Epoch,
     pub(crate) leader: Rank,
     pub(crate) quorum: BTreeSet<Rank>,
@@ -108,7 +108,7 @@ pub(crate) struct Settled {
 }
 
 /// What an election depends on but does not own.
-pub(crate) struct Scene<'a> {
+pub(crate) struct ElectionInput<'a> {
     pub(crate) identity: &'a Identity,
     pub(crate) members: &'a Members,
     pub(crate) liveness: &'a mut Liveness,
@@ -125,7 +125,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) leases: bool,
 }
 
-impl Scene<'_> {
+impl ElectionInput<'_> {
     fn me(&self) -> Option<Rank> {
         self.members.me()
     }
@@ -155,7 +155,7 @@ pub(crate) struct Elector {
     /// Whether the epoch was never written: a fresh store has none, and an odd one that is left behind is not.
     unwritten: bool,
     /// The write of the current epoch: what is said in it waits for this.
-    gate: Option<WriteId>,
+    epoch_write: Option<WriteId>,
     /// We stand, with who acknowledged so far.
     candidacy: Option<Candidacy>,
     /// We acknowledged this one and wait for its victory.
@@ -168,12 +168,12 @@ pub(crate) struct Elector {
     /// Starts since a quorum last stood for a while, when the next may be, and since when one stands.
     starts: u32,
     not_before: Duration,
-    settled_at: Option<Duration>,
+    elected_at: Option<Duration>,
     abstain_until: Duration,
     /// Whom a leader that steps down has named: the proposal that peons expect.
     successor: Option<(Epoch, Rank)>,
     /// The last proposal that was ignored for the leader's sake.
-    passed_over: Option<PassedOver>,
+    ignored_proposal: Option<IgnoredProposal>,
     pub(crate) scores: Scores,
     events: Vec<ElectionEvent>,
 }
@@ -189,10 +189,10 @@ struct Candidacy {
 }
 
 #[derive(Debug, Clone)]
-struct PassedOver {
+struct IgnoredProposal {
     from: Rank,
     addrs: AddrVec,
-    mark: Option<Mark>,
+    peer_info: Option<PeerInfo>,
     message: MMonElection,
     at: Duration,
 }
@@ -242,17 +242,17 @@ impl Elector {
             rng,
             epoch,
             unwritten: true,
-            gate: None,
+            epoch_write: None,
             candidacy: None,
             deferred: None,
             led: false,
             voted: None,
             starts: 0,
             not_before: Duration::ZERO,
-            settled_at: None,
+            elected_at: None,
             abstain_until: Duration::ZERO,
             successor: None,
-            passed_over: None,
+            ignored_proposal: None,
             scores: Scores::new(scores, half_life_s),
             events: Vec::new(),
         })
@@ -282,8 +282,8 @@ impl Elector {
     }
 
     /// The write of our epoch. What follows a victory in its term must not overtake it, and waits for the same.
-    pub(crate) fn gate(&self) -> Option<WriteId> {
-        self.gate
+    pub(crate) fn epoch_write(&self) -> Option<WriteId> {
+        self.epoch_write
     }
 
     /// Gives up whatever we did in the running election; what was said stays binding.
@@ -299,36 +299,36 @@ impl Elector {
     }
 
     /// Moves a monitor that is alone to an epoch of its own.
-    pub(crate) fn win_alone(&mut self, cx: &mut Cx<'_>, scene: &Scene<'_>) {
+    pub(crate) fn win_alone(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>) {
         // In an epoch in which we have voted for somebody else we must not vote for ourselves.
         let bound = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
         let from = if bound { self.epoch.next() } else { self.epoch };
         self.set_epoch(cx, if from.is_electing() { from.next() } else { from.next().next() });
-        let Some(me) = scene.me() else { return };
+        let Some(me) = input.me() else { return };
         self.candidacy = Some(Candidacy {
-            voters: [(me, self.own_vote(scene))].into(),
+            voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
             until: cx.now.mono,
         });
-        self.settle_won(cx, scene);
+        self.declare_victory(cx, input);
     }
 
     /// Does what time and the death of peers demand.
-    pub(crate) fn tick(&mut self, cx: &mut Cx<'_>, scene: &mut Scene<'_>) {
+    pub(crate) fn tick(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let now = cx.now.mono;
         if self.candidacy.is_some() {
-            self.maybe_won(cx, scene);
+            self.maybe_won(cx, input);
         }
         if let Some(candidacy) = &self.candidacy
             && now >= candidacy.until
         {
             let count = candidacy.voters.len();
-            self.fail(format!("{count} of {} monitors acknowledged us", scene.members.size()));
+            self.fail(format!("{count} of {} monitors acknowledged us", input.members.size()));
         }
         if let Some(deferred) = self.deferred {
             let dead =
-                scene.members.addrs_of(deferred.to).is_none_or(|addrs| scene.liveness.is_dead(addrs, now));
+                input.members.addrs_of(deferred.to).is_none_or(|addrs| input.liveness.is_dead(addrs, now));
             if dead || now >= deferred.until {
                 self.fail(format!("no victory came from rank {}", deferred.to));
             }
@@ -356,7 +356,7 @@ impl Elector {
     }
 
     fn set_epoch(&mut self, cx: &mut Cx<'_>, epoch: Epoch) {
-        self.passed_over = None;
+        self.ignored_proposal = None;
         self.epoch = epoch;
         self.unwritten = false;
         self.scores.set_epoch(epoch);
@@ -364,13 +364,13 @@ impl Elector {
         if !bug::is_on(Bug::EpochNotStored) {
             write.put_u64(PREFIX, EPOCH_KEY, u64::from(epoch.0));
         }
-        self.gate = Some(cx.out.persist(write, true));
+        self.epoch_write = Some(cx.out.persist(write, true));
     }
 
     /// A random pause before the next start of ours, longer with each.
     fn back_off(&mut self, now: Duration) {
         let (shortest, longest) = self.config.election_backoff;
-        if self.settled_at.take().is_some_and(|since| now >= since + STANDS) {
+        if self.elected_at.take().is_some_and(|since| now >= since + STANDS) {
             self.starts = 0;
         }
         let doubled = shortest.saturating_mul(1 << self.starts.min(16)).min(longest);
@@ -379,24 +379,24 @@ impl Elector {
         self.not_before = now + pause;
     }
 
-    fn message(&self, now: Duration, scene: &Scene<'_>, op: ElectionOp) -> MMonElection {
-        let mut m = MMonElection::new(scene.identity.fsid, op, self.epoch);
-        m.monmap = scene.members.encoded().clone();
-        m.quorum_features = scene.identity.features.0;
-        m.mon_features = scene.identity.mon_features;
-        m.mon_release = scene.identity.release as u8;
+    fn message(&self, now: Duration, input: &ElectionInput<'_>, op: ElectionOp) -> MMonElection {
+        let mut m = MMonElection::new(input.identity.fsid, op, self.epoch);
+        m.monmap = input.members.encoded().clone();
+        m.quorum_features = input.identity.features.0;
+        m.mon_features = input.identity.mon_features;
+        m.mon_release = input.identity.release as u8;
         m.scoring = self.scores.tracker().to_bytes();
-        m.strategy = scene.strategy() as u8;
-        m.metadata = scene.identity.metadata.clone();
-        self.put_mark(now, scene, &mut m, !scene.has_stock(now));
+        m.strategy = input.strategy() as u8;
+        m.metadata = input.identity.metadata.clone();
+        self.put_peer_info(now, input, &mut m, !input.has_stock(now));
         m
     }
 
-    fn put_mark(&self, now: Duration, scene: &Scene<'_>, m: &mut MMonElection, all_ours: bool) {
+    fn put_peer_info(&self, now: Duration, input: &ElectionInput<'_>, m: &mut MMonElection, all_ours: bool) {
         if !self.config.stock_rule {
             let standing = self.standing(now);
-            let (first, last, leases) = (scene.first, scene.last, scene.leases);
-            Mark { first, last, all_ours, standing, leases }.put(&mut m.metadata);
+            let (first, last, leases) = (input.first, input.last, input.leases);
+            PeerInfo { first, last, all_ours, standing, leases }.put(&mut m.metadata);
         }
     }
 
@@ -405,25 +405,25 @@ impl Elector {
         Standing { led: self.led, abstains: now < self.abstain_until }
     }
 
-    fn claim(scene: &Scene<'_>, rank: Rank, standing: Standing) -> Claim {
+    fn claim(input: &ElectionInput<'_>, rank: Rank, standing: Standing) -> Claim {
         let Standing { led, abstains } = standing;
-        Claim { barred: !may_lead(scene, rank), abstains, new: !led, rank }
+        Claim { barred: !may_lead(input, rank), abstains, new: !led, rank }
     }
 
     /// Remembers for the election that begins whether we lead a quorum of our own.
-    fn note_leadership(&mut self, scene: &Scene<'_>) {
-        self.led |= scene.all_ours && scene.leader.is_some() && scene.leader == scene.me();
+    fn note_leadership(&mut self, input: &ElectionInput<'_>) {
+        self.led |= input.all_ours && input.leader.is_some() && input.leader == input.me();
     }
 
-    fn own_vote(&self, scene: &Scene<'_>) -> Voter {
+    fn own_vote(&self, input: &ElectionInput<'_>) -> Voter {
         Voter {
-            features: scene.identity.features,
-            mon_features: scene.identity.mon_features,
-            release: scene.identity.release as u8,
-            metadata: scene.identity.metadata.clone(),
+            features: input.identity.features,
+            mon_features: input.identity.mon_features,
+            release: input.identity.release as u8,
+            metadata: input.identity.metadata.clone(),
             ours: !self.config.stock_rule,
-            leases: scene.leases,
-            last: scene.last,
+            leases: input.leases,
+            last: input.last,
         }
     }
 }
@@ -431,8 +431,8 @@ impl Elector {
 /// How long a quorum must have stood for the pauses to start over.
 const STANDS: Duration = Duration::from_secs(5);
 
-fn may_lead(scene: &Scene<'_>, rank: Rank) -> bool {
-    let map = scene.members.monmap();
+fn may_lead(input: &ElectionInput<'_>, rank: Rank) -> bool {
+    let map = input.members.monmap();
     match map.strategy {
         ElectionStrategy::Classic => true,
         ElectionStrategy::Disallow | ElectionStrategy::Connectivity => {

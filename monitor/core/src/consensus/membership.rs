@@ -193,7 +193,7 @@ impl Consensus {
         match self.role {
             Role::Leader if !stock && self.members.me().is_some() && self.members.size() > 1 => {
                 // At once; the peons probe meanwhile, and join when they hear from us.
-                self.with_elector(cx, |elector, cx, scene| elector.start(cx, scene));
+                self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
                 Ok(())
             }
             Role::Synchronizing => Ok(()),

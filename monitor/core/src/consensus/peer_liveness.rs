@@ -31,7 +31,7 @@ struct Peer {
     suspect: bool,
     /// Whether something waits in its session for a connection already.
     knocked: bool,
-    /// Whether its last election message had the mark of our kind.
+    /// Whether its last election message had our peer info.
     ours: Option<bool>,
     /// What the session with it can do.
     features: Option<Features>,

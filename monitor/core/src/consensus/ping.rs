@@ -67,7 +67,7 @@ impl Consensus {
         let Some(view) = self.view.as_ref().filter(|view| view.we_lead) else { return };
         let (epoch, me) = (view.epoch, view.leader);
         let peers = self.quorum_peers();
-        self.timecheck.tick(cx, &self.config, (epoch, self.elector.gate()), me, &peers);
+        self.timecheck.tick(cx, &self.config, (epoch, self.elector.epoch_write()), me, &peers);
     }
 
     /// The rest of the quorum.

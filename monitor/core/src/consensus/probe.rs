@@ -10,7 +10,7 @@ use mon_types::message::{MMonElection, MMonProbe, ProbeOp};
 use mon_types::monmap::MonMap;
 
 use crate::bug::{self, Bug};
-use crate::consensus::election::Mark;
+use crate::consensus::election::PeerInfo;
 use crate::consensus::members::Members;
 use crate::consensus::sync::Kind;
 use crate::consensus::{Consensus, Role};
@@ -221,7 +221,7 @@ impl Consensus {
             Role::Electing => {
                 if let Some(rank) = self.members.rank_of(from) {
                     let last = m.paxos_last_version;
-                    self.with_elector(cx, |elector, cx, scene| elector.note_log_of(cx, scene, rank, last));
+                    self.with_elector(cx, |elector, cx, input| elector.note_log_of(cx, input, rank, last));
                 }
                 Ok(())
             }
@@ -264,7 +264,7 @@ impl Consensus {
                 return self.bootstrap(cx, &format!("mon.{} is in a quorum without us", m.name));
             }
             // It may have refused our proposal, or our acknowledgement, for the older map that came with it.
-            self.with_elector(cx, |elector, cx, scene| elector.say_again(cx, scene, from));
+            self.with_elector(cx, |elector, cx, input| elector.say_again(cx, input, from));
             return Ok(());
         }
         if self.leaving.is_some() {
@@ -435,7 +435,7 @@ impl Consensus {
     /// Whether a proposal may be looked at while we are still probing: from one of ours it tells how far its
     /// log is; of a stock monitor we must have heard that first.
     pub(crate) fn may_elect_with(&self, from: &AddrVec, m: &MMonElection) -> bool {
-        let marked = Mark::take(&mut m.metadata.clone()).is_some();
+        let marked = PeerInfo::take(&mut m.metadata.clone()).is_some();
         marked || self.members.rank_of(from).is_some_and(|rank| self.probe.level.contains(&rank))
     }
 }

@@ -10,7 +10,7 @@ use mon_types::kv::{StoreError, Transaction};
 use mon_types::metadata::LastMetadata;
 
 use crate::bug::{self, Bug};
-use crate::consensus::election::{ElectionEvent, Elector, Scene, Settled};
+use crate::consensus::election::{Elected, ElectionEvent, ElectionInput, Elector};
 use crate::consensus::paxos::{Rule, Term};
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
@@ -22,11 +22,11 @@ impl Consensus {
     pub(crate) fn with_elector<T>(
         &mut self,
         cx: &mut Cx<'_>,
-        run: impl FnOnce(&mut Elector, &mut Cx<'_>, &mut Scene<'_>) -> T,
+        run: impl FnOnce(&mut Elector, &mut Cx<'_>, &mut ElectionInput<'_>) -> T,
     ) -> T {
         let lives = self.leader_lives(cx);
         let view = self.view.as_ref().filter(|view| !view.learner);
-        let mut scene = Scene {
+        let mut input = ElectionInput {
             identity: &self.identity,
             members: &self.members,
             liveness: &mut self.liveness,
@@ -38,7 +38,7 @@ impl Consensus {
             all_ours: view.is_some_and(|view| view.all_ours),
             leases: self.old_leases.are_about(),
         };
-        run(&mut self.elector, cx, &mut scene)
+        run(&mut self.elector, cx, &mut input)
     }
 
     fn leader_lives(&self, cx: &Cx<'_>) -> bool {
@@ -57,7 +57,7 @@ impl Consensus {
             return;
         }
         self.election_wanted = false;
-        self.with_elector(cx, |elector, cx, scene| elector.start(cx, scene));
+        self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
     }
 
     pub(crate) fn apply_election(&mut self, cx: &mut Cx<'_>, event: ElectionEvent) -> Result<(), Halt> {
@@ -76,51 +76,51 @@ impl Consensus {
                 Ok(())
             }
             ElectionEvent::Failed(why) => self.bootstrap(cx, &format!("the election failed: {why}")),
-            ElectionEvent::Settled(settled) => self.settled(cx, settled),
+            ElectionEvent::Elected(elected) => self.begin_term(cx, elected),
             ElectionEvent::Refused => {
                 Err(Halt::FeaturesMissing("a peer refuses us for features of the monmap that we lack".into()))
             }
-            ElectionEvent::Unheeded(voter) => {
-                self.unheeded.insert(voter);
+            ElectionEvent::LateAck(voter) => {
+                self.late_acks.insert(voter);
                 self.show_quorum(cx)?;
                 Ok(())
             }
         }
     }
 
-    fn settled(&mut self, cx: &mut Cx<'_>, settled: Settled) -> Result<(), Halt> {
-        let we_lead = Some(settled.leader) == self.members.me();
+    fn begin_term(&mut self, cx: &mut Cx<'_>, elected: Elected) -> Result<(), Halt> {
+        let we_lead = Some(elected.leader) == self.members.me();
         cx.out.log(
             Level::Info,
-            format!("epoch {}: rank {} leads {:?}", settled.epoch, settled.leader, ranks(&settled.quorum)),
+            format!("epoch {}: rank {} leads {:?}", elected.epoch, elected.leader, ranks(&elected.quorum)),
         );
         self.leave(cx);
         self.role = if we_lead { Role::Leader } else { Role::Peon };
         self.election_wanted = false;
         self.note_joined(cx);
-        self.command_table = settled.command_table.clone();
+        self.command_table = elected.command_table.clone();
         let view = QuorumView {
-            epoch: settled.epoch,
-            leader: settled.leader,
-            leader_addrs: self.members.addrs_of(settled.leader).cloned().unwrap_or_default(),
+            epoch: elected.epoch,
+            leader: elected.leader,
+            leader_addrs: self.members.addrs_of(elected.leader).cloned().unwrap_or_default(),
             we_lead,
             learner: false,
-            members: settled.quorum.clone(),
-            features: settled.features,
-            mon_features: settled.mon_features,
-            release_min: settled.release_min,
-            metadata: settled.metadata,
-            all_ours: settled.all_ours,
+            members: elected.quorum.clone(),
+            features: elected.features,
+            mon_features: elected.mon_features,
+            release_min: elected.release_min,
+            metadata: elected.metadata,
+            all_ours: elected.all_ours,
         };
-        let rule = if settled.all_ours { Rule::Majority } else { Rule::Stock };
-        let mut term = self.term(&view, rule, settled.quorum);
-        term.lasts = settled.lasts;
+        let rule = if elected.all_ours { Rule::Majority } else { Rule::Stock };
+        let mut term = self.term(&view, rule, elected.quorum);
+        term.lasts = elected.lasts;
         if rule == Rule::Stock {
             self.expect_leases(cx);
         }
         if we_lead {
             let preface = self.preface(cx, &view.metadata)?;
-            let readers = self.old_readers(&term, settled.leases);
+            let readers = self.old_readers(&term, elected.leases);
             self.paxos.lead(cx, term, preface, readers)?;
         } else {
             self.paxos.follow(cx, term);
@@ -140,7 +140,7 @@ impl Consensus {
         let Some(view) = &self.view else { return Ok(()) };
         let outside =
             |voter: &AddrVec| self.members.rank_of(voter).is_some_and(|rank| !view.members.contains(&rank));
-        let voters: Vec<AddrVec> = std::mem::take(&mut self.unheeded).into_iter().filter(outside).collect();
+        let voters: Vec<AddrVec> = std::mem::take(&mut self.late_acks).into_iter().filter(outside).collect();
         for voter in voters {
             cx.out.send(&voter, self.probe_reply(cx, self.paxos.last_committed())?, None);
         }
@@ -227,7 +227,7 @@ impl Consensus {
             (Role::Leader, Some(rank)) => self.peon_lost(cx, rank),
             (Role::Electing, _) => {
                 // One less to wait for.
-                self.with_elector(cx, |elector, cx, scene| elector.tick(cx, scene));
+                self.with_elector(cx, |elector, cx, input| elector.tick(cx, input));
                 Ok(())
             }
             (Role::Probing | Role::Synchronizing | Role::Peon | Role::Learner | Role::Leader, _) => Ok(()),

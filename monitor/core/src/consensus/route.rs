@@ -6,7 +6,7 @@ use mon_types::id::{Epoch, Fsid};
 use mon_types::message::{Envelope, MMonElection, Message};
 
 use crate::bug::{self, Bug};
-use crate::consensus::election::Mark;
+use crate::consensus::election::PeerInfo;
 use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -78,7 +78,7 @@ impl Consensus {
         match self.role {
             Role::Probing => self.send_probe(cx, peer)?,
             Role::Electing => {
-                self.with_elector(cx, |elector, cx, scene| elector.say_again(cx, scene, peer));
+                self.with_elector(cx, |elector, cx, input| elector.say_again(cx, input, peer));
             }
             Role::Leader | Role::Peon | Role::Learner => self.paxos.peer_connected(cx, peer),
             Role::Synchronizing => self.sync_peer_connected(cx, peer)?,
@@ -138,9 +138,9 @@ impl Consensus {
         }
         if self.role == Role::Probing
             && self.histories.is_known_to_part()
-            && let Some(mark) = Mark::take(&mut m.metadata.clone())
+            && let Some(peer_info) = PeerInfo::take(&mut m.metadata.clone())
         {
-            self.compare(cx, from, mark.first, mark.last);
+            self.compare(cx, from, peer_info.first, peer_info.last);
         }
         if self.histories.hold_election(cx.now.mono, self.elector.epoch(), from, &m)
             || self.histories.has_parted(from)
@@ -174,7 +174,7 @@ impl Consensus {
         if self.role == Role::Probing && !self.may_elect_with(from, &m) {
             return Ok(());
         }
-        self.with_elector(cx, |elector, cx, scene| elector.handle(cx, scene, rank, from, m));
+        self.with_elector(cx, |elector, cx, input| elector.handle(cx, input, rank, from, m));
         Ok(())
     }
 

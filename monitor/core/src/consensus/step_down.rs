@@ -130,9 +130,9 @@ impl Consensus {
         }
         if self.members.me() == Some(m.successor) {
             cx.out.log(Level::Info, "the leader hands over to us");
-            self.with_elector(cx, |elector, cx, scene| elector.start(cx, scene));
+            self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
         } else {
-            self.with_elector(cx, |elector, cx, scene| elector.expect(cx, scene, m.successor));
+            self.with_elector(cx, |elector, cx, input| elector.expect(cx, input, m.successor));
         }
     }
 }

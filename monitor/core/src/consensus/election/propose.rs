@@ -12,22 +12,23 @@ use mon_types::monmap::ElectionStrategy;
 
 use super::connectivity::{Candidate, Compare, claim};
 use super::{
-    Candidacy, Deferred, ElectionEvent, Elector, Mark, PassedOver, Reaction, Scene, classic, may_lead, send,
+    Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction, classic,
+    may_lead, send,
 };
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 
 impl Elector {
     /// Stands for election. The caller has looked at [`Elector::not_before`] where it may wait.
-    pub(crate) fn start(&mut self, cx: &mut Cx<'_>, scene: &mut Scene<'_>) {
+    pub(crate) fn start(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         self.back_off(cx.now.mono);
-        self.stand(cx, scene);
+        self.stand(cx, input);
     }
 
-    fn stand(&mut self, cx: &mut Cx<'_>, scene: &mut Scene<'_>) {
-        let Some(me) = scene.me() else { return };
+    fn stand(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
+        let Some(me) = input.me() else { return };
         let now = cx.now.mono;
-        self.note_leadership(scene);
+        self.note_leadership(input);
         self.events.push(ElectionEvent::Called);
         self.deferred = None;
         self.successor = None;
@@ -43,36 +44,36 @@ impl Elector {
         }
         let timeout = self.config.election_timeout.mul_f64(1.0 + 0.25 * f64::from(me.0 % 4));
         self.candidacy = Some(Candidacy {
-            voters: [(me, self.own_vote(scene))].into(),
+            voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
             until: now + timeout,
         });
-        let m = self.proposal(now, scene);
-        for (_, info) in scene.members.others() {
-            if scene.liveness.may_knock(&info.addrs, now) {
-                send(cx, &info.addrs, m.clone(), self.gate);
+        let m = self.proposal(now, input);
+        for (_, info) in input.members.others() {
+            if input.liveness.may_knock(&info.addrs, now) {
+                send(cx, &info.addrs, m.clone(), self.epoch_write);
             }
         }
-        self.maybe_won(cx, scene);
+        self.maybe_won(cx, input);
     }
 
     /// Repeats what we said to a member that may not have taken it: our proposal, if we stand and it has not acknowledged
     /// that, or our acknowledgement, if it stands.
-    pub(crate) fn say_again(&mut self, cx: &mut Cx<'_>, scene: &Scene<'_>, to: &AddrVec) {
-        let Some(rank) = scene.members.rank_of(to) else { return };
+    pub(crate) fn say_again(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
+        let Some(rank) = input.members.rank_of(to) else { return };
         if self.candidacy.as_ref().is_some_and(|candidacy| !candidacy.voters.contains_key(&rank)) {
-            send(cx, to, self.proposal(cx.now.mono, scene), self.gate);
+            send(cx, to, self.proposal(cx.now.mono, input), self.epoch_write);
         }
         let is_acked = self.voted.as_ref().is_some_and(|(epoch, voted)| *epoch == self.epoch && voted == to);
         if is_acked && self.deferred.is_some_and(|deferred| deferred.to == rank) {
-            send(cx, to, self.message(cx.now.mono, scene, ElectionOp::Ack), self.gate);
+            send(cx, to, self.message(cx.now.mono, input, ElectionOp::Ack), self.epoch_write);
         }
     }
 
-    fn proposal(&self, now: Duration, scene: &Scene<'_>) -> MMonElection {
-        let mut m = self.message(now, scene, ElectionOp::Propose);
-        match scene.strategy() {
+    fn proposal(&self, now: Duration, input: &ElectionInput<'_>) -> MMonElection {
+        let mut m = self.message(now, input, ElectionOp::Propose);
+        match input.strategy() {
             ElectionStrategy::Classic | ElectionStrategy::Disallow => {}
             ElectionStrategy::Connectivity => m.sharing = self.scores.stable().to_bytes(),
         }
@@ -91,73 +92,73 @@ impl Elector {
     pub(super) fn handle_propose(
         &mut self,
         cx: &mut Cx<'_>,
-        scene: &mut Scene<'_>,
+        input: &mut ElectionInput<'_>,
         from: Rank,
         addrs: &AddrVec,
         mut m: MMonElection,
     ) {
-        let mark = Mark::take(&mut m.metadata);
-        scene.liveness.note_ours(addrs, mark.is_some());
+        let peer_info = PeerInfo::take(&mut m.metadata);
+        input.liveness.note_ours(addrs, peer_info.is_some());
         if let Some(view) = decode_view(&m.scoring) {
             self.scores.merge(view);
         }
         if !m.epoch.is_electing() {
             return;
         }
-        if self.should_ignore(scene, from, &m, mark) {
+        if self.should_ignore(input, from, &m, peer_info) {
             let (addrs, at) = (addrs.clone(), cx.now.mono);
-            self.passed_over = Some(PassedOver { from, addrs, mark, message: m, at });
+            self.ignored_proposal = Some(IgnoredProposal { from, addrs, peer_info, message: m, at });
             return;
         }
-        self.consider(cx, scene, from, addrs, &m, mark);
+        self.consider(cx, input, from, addrs, &m, peer_info);
     }
 
     /// The leader has named who is to stand next. We may have heard that one first, and taken it for a peon that lost the
     /// leader alone.
-    pub(crate) fn expect(&mut self, cx: &mut Cx<'_>, scene: &mut Scene<'_>, successor: Rank) {
+    pub(crate) fn expect(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, successor: Rank) {
         self.successor = Some((self.epoch, successor));
         let oldest = cx.now.mono.saturating_sub(self.config.election_timeout);
-        if let Some(PassedOver { from, addrs, mark, message, at }) = self.passed_over.take()
+        if let Some(IgnoredProposal { from, addrs, peer_info, message, at }) = self.ignored_proposal.take()
             && from == successor
             && at >= oldest
         {
-            self.consider(cx, scene, from, &addrs, &message, mark);
+            self.consider(cx, input, from, &addrs, &message, peer_info);
         }
     }
 
     fn consider(
         &mut self,
         cx: &mut Cx<'_>,
-        scene: &mut Scene<'_>,
+        input: &mut ElectionInput<'_>,
         from: Rank,
         addrs: &AddrVec,
         m: &MMonElection,
-        mark: Option<Mark>,
+        peer_info: Option<PeerInfo>,
     ) {
         if m.epoch < self.epoch {
-            let in_quorum = scene.quorum.is_some_and(|quorum| quorum.contains(&from));
+            let in_quorum = input.quorum.is_some_and(|quorum| quorum.contains(&from));
             // It has just started. Its proposal is old but its wish is not: take it in by a new election.
             // Among our own the leader alone does this.
-            let ours_to_do = mark.is_none() || scene.leader == scene.me() || scene.leader.is_none();
+            let ours_to_do = peer_info.is_none() || input.leader == input.me() || input.leader.is_none();
             if !self.epoch.is_electing() && !in_quorum && ours_to_do {
                 self.events.push(ElectionEvent::StartWanted);
             }
             return;
         }
-        self.note_leadership(scene);
-        self.suspect_silent_leader(scene, from);
+        self.note_leadership(input);
+        self.suspect_silent_leader(input, from);
         // What we acknowledge in an epoch binds us after a restart too, so the epoch must be on disk.
         let entered = m.epoch > self.epoch || self.unwritten;
         if entered {
             self.enter(cx, m.epoch);
         }
-        if mark.is_some_and(|mark| mark.first > scene.last.next() && mark.first.0 > 1) {
+        if peer_info.is_some_and(|peer_info| peer_info.first > input.last.next() && peer_info.first.0 > 1) {
             // We are the one that must sync first.
             self.fail(format!("rank {from} no longer keeps what we lack"));
             return;
         }
-        if mark.is_none_or(|mark| scene.first <= mark.last.next() || scene.first.0 <= 1) {
-            self.react(cx, scene, from, addrs, m, mark);
+        if peer_info.is_none_or(|peer_info| input.first <= peer_info.last.next() || input.first.0 <= 1) {
+            self.react(cx, input, from, addrs, m, peer_info);
         }
         // Nobody else ends an election in which we neither stand nor wait for a victory.
         let engaged = self.candidacy.is_some() || self.deferred.is_some();
@@ -169,37 +170,49 @@ impl Elector {
 
     /// Another peon was quicker to find the leader silent. Our own timer does not run out any more in the election that
     /// follows, which must not wait for the leader's vote.
-    fn suspect_silent_leader(&self, scene: &mut Scene<'_>, from: Rank) {
-        let is_silent = |leader: &Rank| Some(*leader) != scene.me() && *leader != from && !scene.leader_lives;
-        if let Some(addrs) = scene.leader.filter(is_silent).and_then(|leader| scene.members.addrs_of(leader))
+    fn suspect_silent_leader(&self, input: &mut ElectionInput<'_>, from: Rank) {
+        let is_silent = |leader: &Rank| Some(*leader) != input.me() && *leader != from && !input.leader_lives;
+        if let Some(addrs) = input.leader.filter(is_silent).and_then(|leader| input.members.addrs_of(leader))
         {
-            scene.liveness.suspect(addrs);
+            input.liveness.suspect(addrs);
         }
     }
 
     /// Whether a proposal must not disturb the quorum that stands.
-    fn should_ignore(&self, scene: &Scene<'_>, from: Rank, m: &MMonElection, mark: Option<Mark>) -> bool {
-        let Some(quorum) = scene.quorum else { return false };
-        let we_lead = scene.leader == scene.me();
+    fn should_ignore(
+        &self,
+        input: &ElectionInput<'_>,
+        from: Rank,
+        m: &MMonElection,
+        peer_info: Option<PeerInfo>,
+    ) -> bool {
+        let Some(quorum) = input.quorum else { return false };
+        let we_lead = input.leader == input.me();
         // It must sync first. It will find that out by probing, and what stands must not wait for it.
-        if mark.is_some_and(|mark| scene.has_trimmed_past(mark.last)) && (we_lead || scene.leader_lives) {
+        if peer_info.is_some_and(|peer_info| input.has_trimmed_past(peer_info.last))
+            && (we_lead || input.leader_lives)
+        {
             return true;
         }
         // A peon that lost the leader alone: the leader and its other peons go on. Who comes back is let in by the
         // leader, which stays what it is; by rank alone nobody needs to be asked for that.
-        let by_rank = scene.all_ours && m.strategy != ElectionStrategy::Connectivity as u8;
-        if mark.is_some() && (by_rank || quorum.contains(&from)) && !we_lead && scene.leader != Some(from) {
-            return scene.leader_lives && self.successor != Some((self.epoch, from));
+        let by_rank = input.all_ours && m.strategy != ElectionStrategy::Connectivity as u8;
+        if peer_info.is_some()
+            && (by_rank || quorum.contains(&from))
+            && !we_lead
+            && input.leader != Some(from)
+        {
+            return input.leader_lives && self.successor != Some((self.epoch, from));
         }
         // An outsider under connectivity: not worth an election unless it would lead clearly better.
         if m.strategy == ElectionStrategy::Connectivity as u8 && !we_lead && !quorum.contains(&from) {
-            let may = |rank| may_lead(scene, rank);
+            let may = |rank| may_lead(input, rank);
             let tracker = self.scores.tracker();
             let best = quorum.iter().map(|rank| claim(tracker, *rank, &may)).fold(f64::MIN, f64::max);
-            let leads = scene.leader.map_or(f64::MIN, |leader| claim(tracker, leader, &may));
-            return scene.leader_lives
+            let leads = input.leader.map_or(f64::MIN, |leader| claim(tracker, leader, &may));
+            return input.leader_lives
                 && best - leads < self.config.elector_ignore_propose_margin
-                && mark.is_none();
+                && peer_info.is_none();
         }
         false
     }
@@ -207,28 +220,29 @@ impl Elector {
     fn react(
         &mut self,
         cx: &mut Cx<'_>,
-        scene: &mut Scene<'_>,
+        input: &mut ElectionInput<'_>,
         from: Rank,
         addrs: &AddrVec,
         m: &MMonElection,
-        mark: Option<Mark>,
+        peer_info: Option<PeerInfo>,
     ) {
-        let Some(me) = scene.me() else { return };
+        let Some(me) = input.me() else { return };
         let (now, candidate) = (cx.now.mono, self.candidacy.is_some());
-        let (mine, theirs) = (self.standing(now), mark.map(|mark| mark.standing).unwrap_or_default());
+        let (mine, theirs) =
+            (self.standing(now), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
         let view = decode_view(&m.sharing);
-        let reaction = match scene.strategy() {
+        let reaction = match input.strategy() {
             ElectionStrategy::Classic | ElectionStrategy::Disallow => {
-                let acked = self.deferred.map(|acked| Self::claim(scene, acked.to, acked.standing));
-                let (mine, theirs) = (Self::claim(scene, me, mine), Self::claim(scene, from, theirs));
+                let acked = self.deferred.map(|acked| Self::claim(input, acked.to, acked.standing));
+                let (mine, theirs) = (Self::claim(input, me, mine), Self::claim(input, from, theirs));
                 classic::react(mine, theirs, acked, candidate)
             }
             ElectionStrategy::Connectivity => {
-                let may = |rank| may_lead(scene, rank);
+                let may = |rank| may_lead(input, rank);
                 // Everybody must compare alike, or each is better than the next in a ring, and nobody is elected. One that
                 // has just started may not know yet who takes part.
-                let says_so = mark.is_none_or(|mark| !mark.all_ours);
-                let with_stock = self.config.stock_rule || says_so || scene.has_stock(now);
+                let says_so = peer_info.is_none_or(|peer_info| !peer_info.all_ours);
+                let with_stock = self.config.stock_rule || says_so || input.has_stock(now);
                 let compare = Compare { with_stock, may_lead: &may };
                 let stands = |rank, standing| Candidate { rank, standing };
                 let acked = self.deferred.map(|acked| stands(acked.to, acked.standing));
@@ -241,10 +255,10 @@ impl Elector {
             // both took themselves for the better one would answer each other without end.
             Reaction::Ignore => {
                 if self.candidacy.as_mut().is_none_or(|candidacy| candidacy.reminded.insert(from)) {
-                    self.say_again(cx, scene, addrs);
+                    self.say_again(cx, input, addrs);
                 }
             }
-            Reaction::Counter => self.stand(cx, scene),
+            Reaction::Counter => self.stand(cx, input),
             Reaction::NewRound => {
                 if let Some(view) = view {
                     self.scores.merge(view);
@@ -255,7 +269,7 @@ impl Elector {
             }
             Reaction::Defer => {
                 self.scores.keep_leader_view(view);
-                self.defer(cx, scene, from, addrs, mark);
+                self.defer(cx, input, from, addrs, peer_info);
             }
         }
     }
@@ -263,12 +277,13 @@ impl Elector {
     fn defer(
         &mut self,
         cx: &mut Cx<'_>,
-        scene: &mut Scene<'_>,
+        input: &mut ElectionInput<'_>,
         to: Rank,
         addrs: &AddrVec,
-        mark: Option<Mark>,
+        peer_info: Option<PeerInfo>,
     ) {
-        let (ours, standing) = (mark.is_some(), mark.map(|mark| mark.standing).unwrap_or_default());
+        let (ours, standing) =
+            (peer_info.is_some(), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
         let bound = self.voted.as_ref().is_some_and(|(epoch, voted)| *epoch == self.epoch && voted != addrs);
         let timeout = if ours {
             self.config.election_timeout * 2
@@ -281,14 +296,14 @@ impl Elector {
             // Our word in this epoch is given. Call the better one into the next; the others follow it.
             self.enter(cx, self.epoch.next().next());
             self.deferred = Some(Deferred { to, standing, until });
-            send(cx, addrs, self.proposal(cx.now.mono, scene), self.gate);
+            send(cx, addrs, self.proposal(cx.now.mono, input), self.epoch_write);
             return;
         }
         self.candidacy = None;
         self.deferred = Some(Deferred { to, standing, until });
         self.voted = Some((self.epoch, addrs.clone()));
-        let after = self.gate.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
-        send(cx, addrs, self.message(cx.now.mono, scene, ElectionOp::Ack), after);
+        let after = self.epoch_write.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
+        send(cx, addrs, self.message(cx.now.mono, input, ElectionOp::Ack), after);
     }
 }
 

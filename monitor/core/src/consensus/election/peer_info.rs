@@ -1,4 +1,4 @@
-//! The mark by which our monitors know each other, and what it tells: one entry in the metadata of election
+//! The peer info by which our monitors know each other, and what it tells: one entry in the metadata of election
 //! messages, which stock peers carry along and ignore.
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ const KEY: &str = "moncluster";
 
 /// What one of ours says in an election message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct PeerInfo {
     /// What it has of the log: a candidate that would have to sync first must not win.
     pub(crate) first: Version,
     pub(crate) last: Version,
@@ -32,14 +32,14 @@ pub(crate) struct Standing {
     pub(crate) abstains: bool,
 }
 
-impl Mark {
+impl PeerInfo {
     pub(crate) fn put(self, metadata: &mut BTreeMap<String, String>) {
         let Self { first, last, all_ours, standing: Standing { led, abstains }, leases } = self;
         let [all_ours, led, abstains, leases] = [all_ours, led, abstains, leases].map(u8::from);
         metadata.insert(KEY.into(), format!("1 {first} {last} {all_ours} {led} {abstains} {leases}"));
     }
 
-    /// Takes the mark out, so that it is not stored as if it were metadata.
+    /// Takes the peer info out, so that it is not stored as if it were metadata.
     pub(crate) fn take(metadata: &mut BTreeMap<String, String>) -> Option<Self> {
         let text = metadata.remove(KEY)?;
         let mut words = text.split(' ').map(str::parse::<u64>);
@@ -64,22 +64,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_survives_the_trip_and_nonsense_is_none() {
+    fn it_survives_the_trip_and_nonsense_is_none() {
         let standing = Standing { led: true, abstains: true };
-        let mark = Mark { first: Version(3), last: Version(90), all_ours: true, standing, leases: true };
+        let peer_info =
+            PeerInfo { first: Version(3), last: Version(90), all_ours: true, standing, leases: true };
         let mut metadata = BTreeMap::from([("hostname".to_owned(), "x".to_owned())]);
-        mark.put(&mut metadata);
-        assert_eq!(Mark::take(&mut metadata), Some(mark));
+        peer_info.put(&mut metadata);
+        assert_eq!(PeerInfo::take(&mut metadata), Some(peer_info));
         assert_eq!(metadata.len(), 1);
         // As it was before it told who led, who abstains, and of leases.
         for (text, led) in [("1 3 90 1", false), ("1 3 90 1 1", true)] {
             metadata.insert(KEY.to_owned(), text.to_owned());
             let standing = Standing { led, abstains: false };
-            assert_eq!(Mark::take(&mut metadata), Some(Mark { standing, leases: false, ..mark }));
+            assert_eq!(
+                PeerInfo::take(&mut metadata),
+                Some(PeerInfo { standing, leases: false, ..peer_info })
+            );
         }
         for junk in ["", "1", "1 2 3", "2 1 1 1", "1 a b c", "1 2 -3 0"] {
             let mut metadata = BTreeMap::from([(KEY.to_owned(), junk.to_owned())]);
-            assert_eq!(Mark::take(&mut metadata), None, "{junk:?}");
+            assert_eq!(PeerInfo::take(&mut metadata), None, "{junk:?}");
         }
     }
 }
