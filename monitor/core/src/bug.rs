@@ -79,7 +79,7 @@ bugs! {
     ReadBeforeSettled,
     /// `paxos/lease.rs`: accepting a value does not end the lease.
     LeaseNotRevoked,
-    /// `paxos/pulse.rs`: a peon acknowledges heartbeats of a leader that it has not promised to.
+    /// `paxos/heartbeats.rs`: a peon acknowledges heartbeats of a leader that it has not promised to.
     AcknowledgeWithoutPromise,
     /// `paxos.rs`: a committed monmap is not synced, but already shown to the member that it removes.
     MonmapNotSynced,
@@ -185,10 +185,10 @@ bugs! {
     GlobalIdsGivenAgain,
     /// `paxos/lease.rs`: reads go on when the lease has ended. Ceph's `is_readable` compares the time.
     LeaseNeverEnds,
-    /// `paxos/lease.rs`, `paxos/hold.rs`: leases end by the stamp on them, for a peon whose wall clock may have been
+    /// `paxos/lease.rs`, `paxos/lease_wait.rs`: leases end by the stamp on them, for a peon whose wall clock may have been
     /// set back and for a new leader that waits for it.
     LeaseByWallClock,
-    /// `paxos/hold.rs`: a new leader does not wait for members that may still read under an old lease.
+    /// `paxos/lease_wait.rs`: a new leader does not wait for members that may still read under an old lease.
     OldLeasesIgnored,
     /// `wire/session.rs`: after a reconnect the session accepts messages again that it has received already.
     FramesReplayedTwice,

@@ -252,7 +252,7 @@ impl Consensus {
         self.tick_leaving(cx)?;
         self.tick_survivor(cx)?;
         self.tick_probe(cx)?;
-        self.tick_preface(cx)?;
+        self.tick_first_value_extra(cx)?;
         self.tick_old_leases(cx);
         self.settle(cx)
     }
@@ -271,7 +271,7 @@ impl Consensus {
             self.survivor_deadline(),
             self.timecheck_deadline(),
             self.scrub_deadline(),
-            self.preface_deadline(),
+            self.first_value_extra_deadline(),
             (self.members.others().next().is_some()
                 || self.role == Role::Learner
                 || !self.extra_peers.is_empty())

@@ -43,7 +43,7 @@ impl OldLeases {
 
 impl Consensus {
     /// Whom a new leader must wait for; `about` if a voter knows of leases.
-    pub(crate) fn old_readers(&self, term: &Term, about: bool) -> BTreeSet<AddrVec> {
+    pub(crate) fn lease_holders(&self, term: &Term, about: bool) -> BTreeSet<AddrVec> {
         // Under the first map nobody has read anything.
         if !about || self.members.monmap().epoch == MapEpoch(0) {
             return BTreeSet::new();
@@ -53,9 +53,11 @@ impl Consensus {
     }
 
     /// A peer's host refuses connections. If that shows that its process has ended, it reads nothing any more.
-    pub(crate) fn review_reader(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
-        match self.paxos.held_since() {
-            Some(since) if self.liveness.has_ended_since(peer, since) => self.paxos.reader_ended(cx, peer),
+    pub(crate) fn review_lease_holder(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
+        match self.paxos.lease_wait_since() {
+            Some(since) if self.liveness.has_ended_since(peer, since) => {
+                self.paxos.lease_holder_ended(cx, peer)
+            }
             Some(_) | None => Ok(()),
         }
     }

@@ -18,10 +18,10 @@ mod begin;
 mod collect;
 mod commit;
 mod follower;
-mod hold;
+mod heartbeats;
 mod lease;
+mod lease_wait;
 pub(crate) mod log;
-mod pulse;
 mod read_index;
 mod requirement;
 mod term;
@@ -45,10 +45,10 @@ pub(crate) use term::{Rule, Term};
 
 use collect::Collect;
 use follower::Followers;
-use hold::{Found, OldReaders};
+use heartbeats::Heartbeats;
 use lease::Lease;
+use lease_wait::{LeaseHolders, Phase1Result};
 use log::Log;
-use pulse::Pulse;
 use read_index::Reads;
 use requirement::Requirement;
 
@@ -80,18 +80,18 @@ pub(crate) struct Paxos {
     phase: Phase,
     writes: VecDeque<(WriteId, Write)>,
     /// What answers must wait for: the last promise or acceptance that went to disk.
-    gate: Option<WriteId>,
+    last_sync: Option<WriteId>,
     /// The write of the last promise alone.
-    promise_gate: Option<WriteId>,
+    promise_write: Option<WriteId>,
     /// The election epoch that we promised `accepted_pn` in, to tell a repeated collect from another's.
     promised_in: Option<(mon_types::id::Epoch, Pn)>,
     lease: Lease,
-    old_readers: OldReaders,
+    lease_holders: LeaseHolders,
     reads: Reads,
-    pulse: Pulse,
+    heartbeats: Heartbeats,
     followers: Followers,
     /// Goes into the first value of a term.
-    preface: Option<Transaction>,
+    first_value_extra: Option<Transaction>,
     /// Whether this leader's values of earlier terms are settled: from here on it may answer reads.
     settled: bool,
     events: Vec<PaxosEvent>,
@@ -105,11 +105,11 @@ enum Phase {
     /// Leader, phase 1.
     Recovering(Collect),
     /// Leader, phase 1 is over, and others may still read what was before.
-    Holding(Found),
+    AwaitingLeases(Phase1Result),
     /// Leader, phase 2.
     Proposing(Proposal),
     /// Leader, what is committed is on its way into the store.
-    Settling,
+    Applying,
     /// Leader, nothing in flight.
     Active,
     /// Peon or learner.
@@ -158,15 +158,15 @@ impl Paxos {
             term: None,
             phase: Phase::Idle,
             writes: VecDeque::new(),
-            gate: None,
-            promise_gate: None,
+            last_sync: None,
+            promise_write: None,
             promised_in: None,
             lease: Lease::default(),
-            old_readers: OldReaders::default(),
+            lease_holders: LeaseHolders::default(),
             reads: Reads::default(),
-            pulse: Pulse::default(),
+            heartbeats: Heartbeats::default(),
             followers: Followers::default(),
-            preface: None,
+            first_value_extra: None,
             settled: false,
             events: Vec::new(),
         }
@@ -241,10 +241,10 @@ impl Paxos {
     pub(crate) fn state_name(&self) -> &'static str {
         match &self.phase {
             Phase::Idle => "shutdown",
-            Phase::Recovering(_) | Phase::Holding(_) => "recovering",
+            Phase::Recovering(_) | Phase::AwaitingLeases(_) => "recovering",
             Phase::Proposing(_) if !self.settled => "updating-previous",
             Phase::Proposing(_) => "updating",
-            Phase::Settling => "refresh",
+            Phase::Applying => "refresh",
             Phase::Active | Phase::Following => "active",
         }
     }
@@ -262,37 +262,40 @@ impl Paxos {
     pub(crate) fn in_flight(&self) -> Option<Version> {
         match &self.phase {
             Phase::Proposing(proposal) => Some(proposal.version),
-            Phase::Recovering(_) | Phase::Holding(_) | Phase::Settling | Phase::Active => None,
+            Phase::Recovering(_) | Phase::AwaitingLeases(_) | Phase::Applying | Phase::Active => None,
             Phase::Idle | Phase::Following => None,
         }
     }
 
     /// Whether a value is in flight.
     pub(crate) fn is_busy(&self) -> bool {
-        matches!(self.phase, Phase::Recovering(_) | Phase::Holding(_) | Phase::Proposing(_) | Phase::Settling)
+        matches!(
+            self.phase,
+            Phase::Recovering(_) | Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying
+        )
     }
 
-    /// Takes the leader's place in a new term. `preface` goes in front of the first value, `after` is the
+    /// Takes the leader's place in a new term. `first_value_extra` goes in front of the first value, `after` is the
     /// write of the epoch, before which nothing of this term may be heard.
     pub(crate) fn lead(
         &mut self,
         cx: &mut Cx<'_>,
         term: Term,
-        preface: Option<Transaction>,
+        first_value_extra: Option<Transaction>,
         readers: BTreeSet<AddrVec>,
     ) -> Result<(), Halt> {
         self.stop();
-        self.old_readers = OldReaders::new(readers);
-        self.pulse.start(cx.now.mono, term.others().map(|(rank, _)| rank));
+        self.lease_holders = LeaseHolders::new(readers);
+        self.heartbeats.start(cx.now.mono, term.others().map(|(rank, _)| rank));
         self.term = Some(term);
-        self.preface = preface;
+        self.first_value_extra = first_value_extra;
         self.collect(cx, Pn(0))
     }
 
     /// Takes a peon's place, or a learner's.
     pub(crate) fn follow(&mut self, cx: &mut Cx<'_>, term: Term) {
         self.stop();
-        self.pulse.start(cx.now.mono, std::iter::empty());
+        self.heartbeats.start(cx.now.mono, std::iter::empty());
         self.lease.follow(cx.now.mono, &self.config);
         self.term = Some(term);
         self.phase = Phase::Following;
@@ -303,9 +306,9 @@ impl Paxos {
         self.term = None;
         self.phase = Phase::Idle;
         self.settled = false;
-        self.preface = None;
+        self.first_value_extra = None;
         self.lease = Lease::default();
-        self.old_readers = OldReaders::default();
+        self.lease_holders = LeaseHolders::default();
         self.reads.clear();
         self.followers.clear();
     }
@@ -317,7 +320,7 @@ impl Paxos {
         let leading = term.is_leader();
         let from_leader = rank == Some(term.leader) && !leading;
         if from_leader {
-            self.pulse.leader_heard(cx.now.mono);
+            self.heartbeats.leader_heard(cx.now.mono);
         }
         match (m.op, rank) {
             (PaxosOp::Collect, _) if from_leader => self.handle_collect(cx, from, &m),
@@ -355,7 +358,7 @@ impl Paxos {
 
     /// Does what time demands.
     pub(crate) fn tick(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        self.tick_hold(cx)?;
+        self.tick_lease_wait(cx)?;
         match self.term.as_ref().map(|term| (term.rule, term.is_leader())) {
             None => Ok(()),
             Some((Rule::Majority, true)) => self.tick_leading(cx),
@@ -368,11 +371,11 @@ impl Paxos {
     /// When `tick` is due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         match self.term.as_ref()?.rule {
-            Rule::Majority => self.pulse_deadline(),
+            Rule::Majority => self.heartbeat_deadline(),
             Rule::Stock => self.lease_deadline(),
         }
         .into_iter()
-        .chain(self.hold_deadline())
+        .chain(self.lease_wait_deadline())
         .min()
     }
 
@@ -399,10 +402,10 @@ impl Paxos {
         let sync = !matches!(what, Write::Commit(_)) || shown;
         let id = cx.out.persist(write, sync);
         if sync {
-            self.gate = Some(id);
+            self.last_sync = Some(id);
         }
         if matches!(what, Write::Promise(_)) {
-            self.promise_gate = Some(id);
+            self.promise_write = Some(id);
         }
         self.writes.push_back((id, what));
         id

@@ -119,9 +119,9 @@ impl Consensus {
             self.expect_leases(cx);
         }
         if we_lead {
-            let preface = self.preface(cx, &view.metadata)?;
-            let readers = self.old_readers(&term, elected.leases);
-            self.paxos.lead(cx, term, preface, readers)?;
+            let first_value_extra = self.first_value_extra(cx, &view.metadata)?;
+            let readers = self.lease_holders(&term, elected.leases);
+            self.paxos.lead(cx, term, first_value_extra, readers)?;
         } else {
             self.paxos.follow(cx, term);
         }
@@ -172,7 +172,7 @@ impl Consensus {
     }
 
     /// What members told of themselves belongs into the first value of the term, if it is news.
-    fn preface(
+    fn first_value_extra(
         &self,
         cx: &Cx<'_>,
         told: &BTreeMap<Rank, BTreeMap<String, String>>,
@@ -188,15 +188,18 @@ impl Consensus {
         all.0.extend(told.iter().map(|(rank, metadata)| (rank.0 as i32, metadata.clone())));
         all.0.retain(|rank, _| usize::try_from(*rank).is_ok_and(|rank| rank < self.members.size()));
         Ok((all != stored).then(|| {
-            let mut preface = Transaction::new();
-            preface.put(KEY.0, KEY.1, all.to_bytes());
-            preface
+            let mut first_value_extra = Transaction::new();
+            first_value_extra.put(KEY.0, KEY.1, all.to_bytes());
+            first_value_extra
         }))
     }
 
     /// A leader with news of its members and nothing else to propose writes them by themselves.
-    pub(crate) fn tick_preface(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        if !self.can_propose() || !self.paxos.has_preface() || self.paxos.last_committed() == Version(0) {
+    pub(crate) fn tick_first_value_extra(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        if !self.can_propose()
+            || !self.paxos.has_first_value_extra()
+            || self.paxos.last_committed() == Version(0)
+        {
             return Ok(());
         }
         let since = *self.active_since.get_or_insert(cx.now.mono);
@@ -206,8 +209,10 @@ impl Consensus {
         Ok(())
     }
 
-    pub(crate) fn preface_deadline(&self) -> Option<Duration> {
-        let wait = self.can_propose() && self.paxos.has_preface() && self.paxos.last_committed() > Version(0);
+    pub(crate) fn first_value_extra_deadline(&self) -> Option<Duration> {
+        let wait = self.can_propose()
+            && self.paxos.has_first_value_extra()
+            && self.paxos.last_committed() > Version(0);
         wait.then(|| self.active_since.map_or(Duration::ZERO, |since| since + self.config.leader_silence_max))
     }
 

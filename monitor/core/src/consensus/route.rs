@@ -95,7 +95,7 @@ impl Consensus {
         self.liveness.down(peer, cx.now.mono, refused);
         self.lost_peer(cx, peer)?;
         if refused {
-            self.review_reader(cx, peer)?;
+            self.review_lease_holder(cx, peer)?;
         }
         if self.view.is_some() && self.extra_peers.contains(peer) {
             // Removed, say, or replaced. If it comes back, it will say so by itself.

@@ -25,8 +25,8 @@ impl Paxos {
             value.append(log::founding_changes());
         }
         value.append(changes);
-        if let Some(preface) = self.preface.take() {
-            value.append(preface);
+        if let Some(first_value_extra) = self.first_value_extra.take() {
+            value.append(first_value_extra);
         }
         let config = &self.config;
         if let Some(trim) = self.log.trim(config.paxos_min, config.paxos_trim_min, config.paxos_trim_max) {
@@ -36,8 +36,8 @@ impl Paxos {
     }
 
     /// What goes into the first value of this term, if it has not gone yet.
-    pub(crate) fn has_preface(&self) -> bool {
-        self.preface.is_some()
+    pub(crate) fn has_first_value_extra(&self) -> bool {
+        self.first_value_extra.is_some()
     }
 
     /// `changes` is what the value decodes to, if it does.
@@ -117,13 +117,13 @@ impl Paxos {
             let write = self.log.accept(m.pn, value.clone(), Some(changes));
             let id = self.persist(cx, write, Write::Accept(*version, m.pn));
             if promises {
-                self.promise_gate = Some(id);
+                self.promise_write = Some(id);
             }
         }
         // From here on the value may be chosen without our knowing: under leases, no more reads.
         self.lease.revoke();
         if let Some(accept) = self.message(cx, PaxosOp::Accept) {
-            let after = self.gate.filter(|_| !bug::is_on(Bug::AcceptBeforeSync));
+            let after = self.last_sync.filter(|_| !bug::is_on(Bug::AcceptBeforeSync));
             cx.out.send(from, accept, after);
         }
         Ok(())
@@ -161,7 +161,7 @@ impl Paxos {
             return Ok(());
         }
         let value = [(proposal.version, proposal.value.clone())].into();
-        self.phase = Phase::Settling;
+        self.phase = Phase::Applying;
         self.announce_commit(cx, &value);
         self.maybe_active(cx)
     }
@@ -177,7 +177,7 @@ impl Paxos {
             return Ok(());
         }
         let value = [(proposal.version, proposal.value.clone())].into();
-        self.phase = Phase::Settling;
+        self.phase = Phase::Applying;
         self.announce_commit(cx, &value);
         self.store_values(cx, &value)?;
         self.maybe_active(cx)

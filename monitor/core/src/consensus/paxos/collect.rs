@@ -10,7 +10,7 @@ use mon_types::id::{Pn, Rank, Version};
 use mon_types::kv::Transaction;
 use mon_types::message::{MMonPaxos, PaxosOp};
 
-use super::hold::Found;
+use super::lease_wait::Phase1Result;
 use super::log::Uncommitted;
 use super::{Paxos, Phase, Rule, Write};
 use crate::bug::{self, Bug};
@@ -71,7 +71,7 @@ impl Paxos {
     /// Asks one more time a peon that says, after phase 1, that it has not promised.
     pub(super) fn ask_promise(&self, cx: &mut Cx<'_>, addrs: &AddrVec) {
         match &self.phase {
-            Phase::Holding(_) | Phase::Proposing(_) | Phase::Settling | Phase::Active => {
+            Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active => {
                 if let Some(m) = self.question(cx) {
                     cx.out.send(addrs, m, None);
                 }
@@ -128,7 +128,7 @@ impl Paxos {
             let forgotten = bug::is_on(Bug::UncommittedNumberForgotten);
             last.uncommitted_pn = if forgotten { answered_pn } else { uncommitted.pn };
         }
-        cx.out.send(from, last, self.gate.filter(|_| !bug::is_on(Bug::PromiseBeforeSync)));
+        cx.out.send(from, last, self.last_sync.filter(|_| !bug::is_on(Bug::PromiseBeforeSync)));
         Ok(())
     }
 
@@ -150,7 +150,7 @@ impl Paxos {
             Phase::Recovering(collect) if m.pn > collect.pn => self.collect(cx, m.pn),
             // A majority had promised, this one cannot: it promised a higher number to a leader whose term never
             // came about. Without it we would lead a majority that has no member to spare.
-            Phase::Holding(_) | Phase::Proposing(_) | Phase::Settling | Phase::Active
+            Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active
                 if m.pn > self.log.accepted_pn() =>
             {
                 self.collect(cx, m.pn)
@@ -174,7 +174,7 @@ impl Paxos {
                 }
                 self.maybe_recovered(cx)
             }
-            Phase::Holding(_) | Phase::Proposing(_) | Phase::Settling | Phase::Active
+            Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active
                 if m.pn == self.log.accepted_pn() =>
             {
                 // Phase 1 went on without this one; let it catch up.
@@ -183,9 +183,9 @@ impl Paxos {
                 Ok(())
             }
             Phase::Recovering(_)
-            | Phase::Holding(_)
+            | Phase::AwaitingLeases(_)
             | Phase::Proposing(_)
-            | Phase::Settling
+            | Phase::Applying
             | Phase::Active => Ok(()),
             Phase::Idle | Phase::Following => Ok(()),
         }
@@ -231,18 +231,18 @@ impl Paxos {
         for (rank, last) in behind {
             self.share(cx, rank, last)?;
         }
-        self.hold_or_go_on(cx, Found { pn, best })
+        self.await_leases(cx, Phase1Result { pn, best })
     }
 
     /// Phase 1 is over, and nobody reads by an old lease.
-    pub(super) fn go_on(&mut self, cx: &mut Cx<'_>, found: Found) -> Result<(), Halt> {
+    pub(super) fn go_on(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         match found.best.filter(|best| best.version == self.log.last().next()) {
             Some(best) => {
                 let changes = Transaction::from_bytes(&best.value).ok();
                 self.begin(cx, found.pn, best.value, changes)
             }
             None => {
-                self.phase = Phase::Settling;
+                self.phase = Phase::Applying;
                 self.maybe_active(cx)
             }
         }

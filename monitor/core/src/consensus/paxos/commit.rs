@@ -35,7 +35,7 @@ impl Paxos {
             return Ok(());
         };
         let up_to = self.share_with(cx, &addrs, have)?;
-        self.pulse.sent(to, up_to);
+        self.heartbeats.sent(to, up_to);
         Ok(())
     }
 
@@ -127,7 +127,7 @@ impl Paxos {
 
     /// A leader with nothing in flight and nothing on its way into the store is active.
     pub(super) fn maybe_active(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        if !matches!(self.phase, Phase::Settling) || self.log.applied() < self.log.last() {
+        if !matches!(self.phase, Phase::Applying) || self.log.applied() < self.log.last() {
             return Ok(());
         }
         self.phase = Phase::Active;

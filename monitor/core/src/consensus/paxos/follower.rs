@@ -7,7 +7,7 @@ use mon_types::addr::AddrVec;
 use mon_types::id::Version;
 use mon_types::message::Follow;
 
-use super::pulse::Lag;
+use super::heartbeats::Lag;
 use super::{Paxos, Rule};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -77,7 +77,7 @@ impl Paxos {
         if self.followers.0.insert(from.clone(), follower).is_none() {
             let up_to = self.share_with(cx, from, last)?;
             self.followers.sent(from, up_to);
-            self.beat(cx);
+            self.send_heartbeat(cx);
         }
         Ok(())
     }

@@ -138,7 +138,7 @@ impl Paxos {
                 self.bootstrap("a peon does not accept");
             }
             Phase::Active => self.check_lease(cx),
-            Phase::Recovering(_) | Phase::Holding(_) | Phase::Proposing(_) | Phase::Settling => {
+            Phase::Recovering(_) | Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying => {
                 // Leases rest while a value is in flight, and start anew after it.
                 self.lease.ack_deadline = None;
             }
@@ -159,7 +159,7 @@ impl Paxos {
     }
 
     pub(super) fn tick_lease_following(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        let heard = self.pulse.heard_leader_at() + self.config.lease_ack_timeout;
+        let heard = self.heartbeats.heard_leader_at() + self.config.lease_ack_timeout;
         if cx.now.mono >= self.lease.leader_deadline.max(heard) {
             self.bootstrap("the leader's lease timed out");
         }
@@ -171,14 +171,16 @@ impl Paxos {
         let term = self.term.as_ref()?;
         if !term.is_leader() {
             return Some(
-                self.lease.leader_deadline.max(self.pulse.heard_leader_at() + self.config.lease_ack_timeout),
+                self.lease
+                    .leader_deadline
+                    .max(self.heartbeats.heard_leader_at() + self.config.lease_ack_timeout),
             );
         }
         match &self.phase {
             Phase::Recovering(c) => Some(c.since + self.config.accept_timeout),
             Phase::Proposing(p) => Some(p.since + self.config.accept_timeout),
             Phase::Active => Some(self.lease.ack_deadline.unwrap_or(Duration::MAX).min(self.lease.renew_at)),
-            Phase::Holding(_) | Phase::Settling | Phase::Idle | Phase::Following => None,
+            Phase::AwaitingLeases(_) | Phase::Applying | Phase::Idle | Phase::Following => None,
         }
     }
 }

@@ -93,7 +93,7 @@ impl Paxos {
         }
         let readers = std::mem::take(&mut self.reads.waiting);
         let index = self.log.last();
-        let round = self.beat(cx);
+        let round = self.send_heartbeat(cx);
         self.reads.running = Some(Round { round, index, readers });
         self.check_read_round(cx);
     }
@@ -101,7 +101,7 @@ impl Paxos {
     /// Leader: ends the round once a majority has acknowledged it, we included.
     pub(super) fn check_read_round(&mut self, cx: &mut Cx<'_>) {
         let (Some(term), Some(running)) = (&self.term, &self.reads.running) else { return };
-        let acknowledged = self.pulse.acknowledged(running.round) + 1;
+        let acknowledged = self.heartbeats.acknowledged(running.round) + 1;
         if acknowledged < term.majority() && !bug::is_on(Bug::ReadWithoutRound) {
             return;
         }
@@ -201,7 +201,7 @@ impl Paxos {
             (true, Some(rank)) if term.quorum.contains(&rank) => {
                 self.resend_collect(cx, Some(rank));
                 self.resend_begin(cx, Some(rank));
-                self.beat(cx);
+                self.send_heartbeat(cx);
             }
             (false, Some(rank)) if rank == term.leader => self.resend_ask(cx),
             _ => {}

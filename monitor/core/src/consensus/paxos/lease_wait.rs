@@ -19,7 +19,7 @@ use crate::effect::{Halt, Level};
 
 /// Who may have a lease of an earlier quorum.
 #[derive(Debug, Clone, Default)]
-pub(super) struct OldReaders {
+pub(super) struct LeaseHolders {
     who: BTreeSet<AddrVec>,
     /// When phase 1 was over for the first time in this term.
     since: Option<Duration>,
@@ -29,13 +29,13 @@ pub(super) struct OldReaders {
 
 /// What phase 1 found.
 #[derive(Debug, Clone)]
-pub(super) struct Found {
+pub(super) struct Phase1Result {
     pub(super) pn: Pn,
     /// A value that may have been chosen: it must be before anything else is.
     pub(super) best: Option<Uncommitted>,
 }
 
-impl OldReaders {
+impl LeaseHolders {
     pub(super) fn new(who: BTreeSet<AddrVec>) -> Self {
         Self { who, ..Self::default() }
     }
@@ -43,46 +43,47 @@ impl OldReaders {
 
 impl Paxos {
     /// Goes on with what phase 1 found, now or when old leases have ended.
-    pub(super) fn hold_or_go_on(&mut self, cx: &mut Cx<'_>, found: Found) -> Result<(), Halt> {
+    pub(super) fn await_leases(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         let now = cx.now.mono;
-        if self.old_readers.who.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
+        if self.lease_holders.who.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
             return self.go_on(cx, found);
         }
-        if self.old_readers.since.is_none() {
-            let who: Vec<String> = self.old_readers.who.iter().map(ToString::to_string).collect();
+        if self.lease_holders.since.is_none() {
+            let who: Vec<String> = self.lease_holders.who.iter().map(ToString::to_string).collect();
             let text = format!("commits nothing until the leases of {} have ended", who.join(" "));
             cx.out.log(Level::Info, text);
         }
-        self.old_readers.since.get_or_insert(now);
-        self.old_readers.sign_at = now;
-        self.phase = Phase::Holding(found);
-        self.tick_hold(cx)
+        self.lease_holders.since.get_or_insert(now);
+        self.lease_holders.sign_at = now;
+        self.phase = Phase::AwaitingLeases(found);
+        self.tick_lease_wait(cx)
     }
 
     /// Since when we wait.
-    pub(crate) fn held_since(&self) -> Option<Duration> {
-        self.old_readers.since.filter(|_| matches!(self.phase, Phase::Holding(_)))
+    pub(crate) fn lease_wait_since(&self) -> Option<Duration> {
+        self.lease_holders.since.filter(|_| matches!(self.phase, Phase::AwaitingLeases(_)))
     }
 
     /// A reader's process has ended since.
-    pub(crate) fn reader_ended(&mut self, cx: &mut Cx<'_>, reader: &AddrVec) -> Result<(), Halt> {
-        self.old_readers.who.remove(reader);
-        self.tick_hold(cx)
+    pub(crate) fn lease_holder_ended(&mut self, cx: &mut Cx<'_>, reader: &AddrVec) -> Result<(), Halt> {
+        self.lease_holders.who.remove(reader);
+        self.tick_lease_wait(cx)
     }
 
-    pub(super) fn tick_hold(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        let Some(since) = self.held_since() else { return Ok(()) };
+    pub(super) fn tick_lease_wait(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        let Some(since) = self.lease_wait_since() else { return Ok(()) };
         let now = cx.now.mono;
-        if self.old_readers.who.is_empty() || now >= since + self.longest_lease() {
-            self.old_readers.who.clear();
-            let Phase::Holding(found) = std::mem::replace(&mut self.phase, Phase::Settling) else {
+        if self.lease_holders.who.is_empty() || now >= since + self.longest_lease() {
+            self.lease_holders.who.clear();
+            let Phase::AwaitingLeases(found) = std::mem::replace(&mut self.phase, Phase::Applying) else {
                 return Ok(());
             };
             return self.go_on(cx, found);
         }
-        if now >= self.old_readers.sign_at && self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock)
+        if now >= self.lease_holders.sign_at
+            && self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock)
         {
-            self.old_readers.sign_at = now + self.config.lease_renew_interval;
+            self.lease_holders.sign_at = now + self.config.lease_renew_interval;
             // A stock peon gives us up unless it is given leases. One that ended long ago lets nobody read, and counts
             // (Paxos::handle_lease: the timeout begins anew whatever the stamp).
             if let Some(ended) = self.message(cx, PaxosOp::Lease) {
@@ -96,9 +97,9 @@ impl Paxos {
         if bug::is_on(Bug::LeaseByWallClock) { self.config.lease } else { self.config.old_lease_max() }
     }
 
-    pub(super) fn hold_deadline(&self) -> Option<Duration> {
-        let end = self.held_since()? + self.longest_lease();
+    pub(super) fn lease_wait_deadline(&self) -> Option<Duration> {
+        let end = self.lease_wait_since()? + self.longest_lease();
         let stock = self.term.as_ref()?.rule == Rule::Stock;
-        Some(if stock { end.min(self.old_readers.sign_at) } else { end })
+        Some(if stock { end.min(self.lease_holders.sign_at) } else { end })
     }
 }

@@ -14,10 +14,10 @@ use crate::effect::Halt;
 
 /// Who was heard when.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pulse {
+pub(super) struct Heartbeats {
     /// The leader's last heartbeat; never goes back while the process lives.
     round: u64,
-    next_beat: Duration,
+    next_heartbeat: Duration,
     /// Leader: by peon, when it was heard and the last round that it acknowledged.
     peons: BTreeMap<Rank, Peon>,
     /// When the leader was heard, and its last heartbeat that we acknowledged; as a peon, with our promise.
@@ -85,12 +85,12 @@ impl Lag {
     }
 }
 
-impl Pulse {
+impl Heartbeats {
     pub(super) fn start(&mut self, now: Duration, peons: impl Iterator<Item = Rank>) {
         self.peons = peons.map(|rank| (rank, Peon { heard: now, ..Peon::default() })).collect();
         self.leader_heard = now;
         self.answered = None;
-        self.next_beat = now;
+        self.next_heartbeat = now;
         self.last_tick = now;
     }
 
@@ -127,13 +127,13 @@ impl Pulse {
 
 impl Paxos {
     /// Leader: a sign of life to peons and learners. Returns its round.
-    pub(super) fn beat(&mut self, cx: &mut Cx<'_>) -> u64 {
-        self.pulse.round += 1;
-        self.pulse.next_beat = cx.now.mono + self.config.heartbeat_interval;
-        let Some(term) = &self.term else { return self.pulse.round };
-        let beat = Heartbeat {
+    pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) -> u64 {
+        self.heartbeats.round += 1;
+        self.heartbeats.next_heartbeat = cx.now.mono + self.config.heartbeat_interval;
+        let Some(term) = &self.term else { return self.heartbeats.round };
+        let heartbeat = Heartbeat {
             epoch: term.epoch,
-            round: self.pulse.round,
+            round: self.heartbeats.round,
             leader: term.leader,
             pn: self.log.accepted_pn(),
             quorum: term.quorum.clone(),
@@ -142,9 +142,9 @@ impl Paxos {
         };
         // After the promise: a heartbeat must not overtake the victory and the collect of its term.
         for addrs in term.others().map(|(_, addrs)| addrs).chain(self.followers.addrs()) {
-            cx.out.send(addrs, beat.clone(), self.promise_gate);
+            cx.out.send(addrs, heartbeat.clone(), self.promise_write);
         }
-        self.pulse.round
+        self.heartbeats.round
     }
 
     /// Peon or learner: the leader lives.
@@ -153,7 +153,7 @@ impl Paxos {
         if term.leader_addrs() != Some(from) || term.is_leader() {
             return;
         }
-        self.pulse.leader_heard(cx.now.mono);
+        self.heartbeats.leader_heard(cx.now.mono);
         if term.me.is_some_and(|me| !m.quorum.contains(&me)) {
             self.events.push(PaxosEvent::CountedOut);
             return;
@@ -166,7 +166,7 @@ impl Paxos {
         let promised = m.pn == self.log.accepted_pn() || bug::is_on(Bug::AcknowledgeWithoutPromise);
         let (round, pn) = (if promised { m.round } else { 0 }, self.log.accepted_pn());
         let answered = Answered { round, pn, last_committed: m.last_committed };
-        self.pulse.answered = (promised || term.me.is_none()).then_some(answered);
+        self.heartbeats.answered = (promised || term.me.is_none()).then_some(answered);
         self.acknowledge(cx, from, m.epoch, round);
         if self.term.as_ref().is_some_and(|term| term.quorum != m.quorum) {
             self.events.push(PaxosEvent::QuorumIs(m.quorum.clone()));
@@ -176,7 +176,7 @@ impl Paxos {
     /// Peon or learner: asks for the rest, when what the leader sent was not all that it has. A member that is far behind
     /// would otherwise take one part per heartbeat.
     pub(super) fn ask_for_more(&self, cx: &mut Cx<'_>, from: &AddrVec) {
-        let (Some(term), Some(answered)) = (&self.term, &self.pulse.answered) else { return };
+        let (Some(term), Some(answered)) = (&self.term, &self.heartbeats.answered) else { return };
         // Once more, and so only while the promise is the same.
         if answered.pn == self.log.accepted_pn() && self.log.last() < answered.last_committed {
             self.acknowledge(cx, from, term.epoch, answered.round);
@@ -186,7 +186,7 @@ impl Paxos {
     fn acknowledge(&self, cx: &mut Cx<'_>, leader: &AddrVec, epoch: Epoch, round: u64) {
         let ack = HeartbeatAck { epoch, round, last_committed: self.log.last() };
         // After it is on disk: the promise that this speaks of must outlive us.
-        cx.out.send(leader, ack, self.promise_gate);
+        cx.out.send(leader, ack, self.promise_write);
     }
 
     /// Leader: a peon or learner lives.
@@ -199,7 +199,7 @@ impl Paxos {
         let (now, last, patience) = (cx.now.mono, self.log.last(), self.config.heartbeat_interval);
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
-        let Some(peon) = rank.and_then(|rank| self.pulse.peons.get_mut(&rank)) else {
+        let Some(peon) = rank.and_then(|rank| self.heartbeats.peons.get_mut(&rank)) else {
             if self.followers.heard(from, m.last_committed, last, now, patience) {
                 let up_to = self.share_with(cx, from, m.last_committed)?;
                 self.followers.sent(from, up_to);
@@ -210,7 +210,7 @@ impl Paxos {
         peon.acknowledged = peon.acknowledged.max(m.round);
         if peon.lag.is_stuck(m.last_committed, last, now, patience) {
             let up_to = self.share_with(cx, from, m.last_committed)?;
-            rank.into_iter().for_each(|rank| self.pulse.sent(rank, up_to));
+            rank.into_iter().for_each(|rank| self.heartbeats.sent(rank, up_to));
         }
         if m.round == 0 {
             self.ask_promise(cx, from);
@@ -224,8 +224,8 @@ impl Paxos {
         if let Some(term) = &mut self.term {
             term.quorum.remove(&rank);
         }
-        self.pulse.forget(rank);
-        self.beat(cx);
+        self.heartbeats.forget(rank);
+        self.send_heartbeat(cx);
     }
 
     /// Peon: the quorum shrank.
@@ -237,14 +237,15 @@ impl Paxos {
 
     /// Whether the leader was heard within `time`.
     pub(crate) fn has_live_leader(&self, now: Duration, time: Duration) -> bool {
-        self.term.as_ref().is_some_and(|term| !term.is_leader()) && now < self.pulse.heard_leader_at() + time
+        self.term.as_ref().is_some_and(|term| !term.is_leader())
+            && now < self.heartbeats.heard_leader_at() + time
     }
 
     pub(super) fn tick_leading(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
         let alone =
-            self.pulse.peons.is_empty() && self.term.as_ref().is_some_and(|term| term.majority() == 1);
-        if let Some(gap) = self.pulse.pause(now, self.config.heartbeat_interval)
+            self.heartbeats.peons.is_empty() && self.term.as_ref().is_some_and(|term| term.majority() == 1);
+        if let Some(gap) = self.heartbeats.pause(now, self.config.heartbeat_interval)
             && gap >= self.config.leader_silence_max
             && !alone
         {
@@ -252,10 +253,10 @@ impl Paxos {
             self.bootstrap(format!("this leader was paused for {} ms", gap.as_millis()));
             return Ok(());
         }
-        if now >= self.pulse.next_beat {
-            self.beat(cx);
+        if now >= self.heartbeats.next_heartbeat {
+            self.send_heartbeat(cx);
         }
-        for (rank, peon) in &self.pulse.peons {
+        for (rank, peon) in &self.heartbeats.peons {
             if now >= peon.heard + self.config.peon_silence_max {
                 self.events.push(PaxosEvent::PeonSilent(*rank));
             }
@@ -267,8 +268,8 @@ impl Paxos {
             Phase::Proposing(proposal) if now >= proposal.sent + again => self.resend_begin(cx, None),
             // Somebody who was waited for may be gone.
             Phase::Recovering(_) => self.maybe_recovered(cx)?,
-            Phase::Holding(_) => {}
-            Phase::Proposing(_) | Phase::Settling | Phase::Active => {}
+            Phase::AwaitingLeases(_) => {}
+            Phase::Proposing(_) | Phase::Applying | Phase::Active => {}
             Phase::Idle | Phase::Following => {}
         }
         Ok(())
@@ -276,11 +277,11 @@ impl Paxos {
 
     pub(super) fn tick_following(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
-        if self.pulse.pause(now, self.config.heartbeat_interval).is_some() {
+        if self.heartbeats.pause(now, self.config.heartbeat_interval).is_some() {
             // What the leader sent meanwhile is still to be read: judge it from here on.
-            self.pulse.leader_heard(now.saturating_sub(self.config.leader_silence_max / 2));
+            self.heartbeats.leader_heard(now.saturating_sub(self.config.leader_silence_max / 2));
         }
-        if now >= self.pulse.leader_heard + self.config.leader_silence_max {
+        if now >= self.heartbeats.leader_heard + self.config.leader_silence_max {
             self.events.push(PaxosEvent::LeaderSilent);
         } else if self.reads.is_asking().is_some_and(|sent| now >= sent + self.config.resend_interval) {
             self.resend_ask(cx);
@@ -288,13 +289,13 @@ impl Paxos {
         Ok(())
     }
 
-    pub(super) fn pulse_deadline(&self) -> Option<Duration> {
+    pub(super) fn heartbeat_deadline(&self) -> Option<Duration> {
         let term = self.term.as_ref()?;
-        if term.is_leader() && self.pulse.peons.is_empty() && self.followers.is_empty() {
+        if term.is_leader() && self.heartbeats.peons.is_empty() && self.followers.is_empty() {
             return None;
         }
-        let tick = self.pulse.last_tick + self.config.heartbeat_interval;
-        Some(if term.is_leader() { tick.min(self.pulse.next_beat) } else { tick })
+        let tick = self.heartbeats.last_tick + self.config.heartbeat_interval;
+        Some(if term.is_leader() { tick.min(self.heartbeats.next_heartbeat) } else { tick })
     }
 }
 
