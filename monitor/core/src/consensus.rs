@@ -52,7 +52,7 @@ use crate::consensus::paxos::{Paxos, PaxosEvent};
 use crate::consensus::peer_liveness::Liveness;
 use crate::consensus::probe::Probe;
 use crate::consensus::scrub::Scrub;
-use crate::consensus::sync::{Provider, Requester, SyncMarks, SyncOrder};
+use crate::consensus::sync::{ForcedSync, Provider, Requester, SyncMarks};
 use crate::consensus::timecheck::Timecheck;
 use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
@@ -60,7 +60,7 @@ use crate::quorum::{Order, QuorumView, ReadId};
 
 pub use self::{role::Role, timecheck::ClockReport};
 pub use crate::quorum::Outcome;
-pub(crate) use leaving::{Leaving, Showing};
+pub(crate) use leaving::{Leaving, MapHandover};
 pub(crate) use step_down::{Stepping, Then};
 
 /// The agreeing half of a monitor.
@@ -70,7 +70,7 @@ pub struct Consensus {
     pub(crate) identity: Identity,
     pub(crate) members: Members,
     /// Whether the map came from the cluster rather than from mkfs.
-    pub(crate) map_is_ours_to_keep: bool,
+    pub(crate) map_from_cluster: bool,
     pub(crate) learners: BTreeMap<String, AddrVec>,
     /// Whether we have ever been in a quorum.
     pub(crate) joined: bool,
@@ -83,7 +83,7 @@ pub struct Consensus {
     pub(crate) sync: Option<Requester>,
     pub(crate) provider: Provider,
     pub(crate) marks: SyncMarks,
-    pub(crate) order: SyncOrder,
+    pub(crate) forced_sync: ForcedSync,
     pub(crate) histories: Histories,
     pub(crate) timecheck: Timecheck,
     pub(crate) scrub: Scrub,
@@ -93,7 +93,7 @@ pub struct Consensus {
     /// Peers outside of the map: hints, joiners.
     pub(crate) extra_peers: BTreeSet<AddrVec>,
     /// Monitors of other clusters that were told of.
-    pub(crate) foreigners: BTreeSet<(AddrVec, Fsid)>,
+    pub(crate) foreign_monitors: BTreeSet<(AddrVec, Fsid)>,
     /// An election that we want to start as soon as the pause after the last one allows.
     pub(crate) election_wanted: bool,
     /// Who acknowledged us when we stood no longer, and was not told yet.
@@ -102,7 +102,7 @@ pub struct Consensus {
     /// The map holds us no more.
     pub(crate) leaving: Option<Leaving>,
     /// Others that leave are shown our map.
-    pub(crate) showing: Showing,
+    pub(crate) handover: MapHandover,
     /// Clients of ours wait for answers of the leader.
     pub(crate) answers_owed: bool,
     /// Since when we are in no quorum, none while we are in one.
@@ -135,16 +135,16 @@ impl Consensus {
         elector.scores.set_ranks(members.me(), members.size(), false);
         let consensus = Self {
             extra_peers: identity.extra_probe_peers.iter().cloned().collect(),
-            foreigners: BTreeSet::new(),
+            foreign_monitors: BTreeSet::new(),
             liveness: Liveness::new(config.ping_silence_max),
             probe: Probe::default(),
             sync: None,
             provider: Provider::default(),
-            order: SyncOrder::default(),
+            forced_sync: ForcedSync::default(),
             histories: Histories::default(),
             timecheck: Timecheck::default(),
             scrub: Scrub::default(),
-            map_is_ours_to_keep: known,
+            map_from_cluster: known,
             learners: BTreeMap::new(),
             joined: store.read("monitor", "joined")?.is_some(),
             old_leases: OldLeases::load(store)?,
@@ -155,7 +155,7 @@ impl Consensus {
             late_acks: BTreeSet::new(),
             stepping: None,
             leaving: None,
-            showing: Showing::default(),
+            handover: MapHandover::default(),
             answers_owed: false,
             outside_since: None,
             exited: false,
@@ -183,7 +183,7 @@ impl Consensus {
     pub fn start(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.outside_since = Some(cx.now.mono);
         let is_learner = self.learners.contains_key(&self.identity.name);
-        if self.joined && self.map_is_ours_to_keep && self.members.me().is_none() && !is_learner {
+        if self.joined && self.map_from_cluster && self.members.me().is_none() && !is_learner {
             self.begin_to_leave(cx, "the newest monmap in our store");
         }
         self.publish_peers(cx);
@@ -207,7 +207,7 @@ impl Consensus {
     /// When called while [`Consensus::can_propose`] is false.
     pub fn propose(&mut self, cx: &mut Cx<'_>, changes: Transaction) -> Result<(), Halt> {
         self.paxos.propose(cx, changes)?;
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// Asks for a current view of the store. [`Outcome::ReadReady`] follows, perhaps at once; the read is
@@ -219,7 +219,7 @@ impl Consensus {
         self.reads += 1;
         let id = ReadId(self.reads);
         self.paxos.request_read(cx, id);
-        self.settle(cx)?;
+        self.run_until_idle(cx)?;
         Ok(id)
     }
 
@@ -230,8 +230,8 @@ impl Consensus {
     pub fn persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
         self.paxos.persisted(cx, id)?;
         self.sync_persisted(cx, id)?;
-        self.showing_persisted(cx, id)?;
-        self.settle(cx)
+        self.handover_persisted(cx, id)?;
+        self.run_until_idle(cx)
     }
 
     /// Time has passed.
@@ -247,14 +247,14 @@ impl Consensus {
         self.tick_timecheck(cx);
         self.tick_scrub(cx)?;
         self.tick_sync(cx)?;
-        self.settle(cx)?;
-        self.tick_sync_order(cx);
+        self.run_until_idle(cx)?;
+        self.tick_forced_sync(cx);
         self.tick_leaving(cx)?;
         self.tick_survivor(cx)?;
         self.tick_probe(cx)?;
         self.tick_first_value_extra(cx)?;
         self.tick_old_leases(cx);
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// When [`Consensus::deadline`] is due.
@@ -310,7 +310,7 @@ impl Consensus {
             Order::ResetConnectionScores => self.elector.scores.reset(),
             Order::Scrub => self.start_scrub(cx)?,
         }
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// Hands leadership over if we have it, then stops.
@@ -319,7 +319,7 @@ impl Consensus {
     /// [`Halt::Terminated`], now or from a later call.
     pub fn terminate(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.step_down(cx, Then::Terminate)?;
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// What we are to the quorum.
@@ -438,7 +438,7 @@ impl Consensus {
     }
 
     /// Carries events between the parts until none has more.
-    fn settle(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    fn run_until_idle(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         loop {
             let paxos = self.paxos.take_events();
             let election = self.elector.take_events();

@@ -20,10 +20,10 @@ impl Consensus {
         self.probe.reset();
         if self.is_alone() {
             if self.marks.forced {
-                self.drop_sync_order(cx, "we are the only member");
+                self.drop_forced_sync(cx, "we are the only member");
             } else if !self.exited {
                 self.with_elector(cx, |elector, cx, input| elector.win_alone(cx, input));
-                return self.settle(cx);
+                return self.run_until_idle(cx);
             }
             return Ok(());
         }

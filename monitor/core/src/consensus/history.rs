@@ -292,7 +292,7 @@ impl Consensus {
     /// it. Without one nobody gives up anything, unless the administrator said who is to.
     fn meet_parted(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
         let looks = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
-        if !looks || self.order.is_fresh(from, cx.now.mono, self.config.probe_interval) {
+        if !looks || self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval) {
             return Ok(());
         }
         let Ok(theirs) = self.members.other_map(&m.monmap) else { return Ok(()) };

@@ -32,13 +32,13 @@ use crate::effect::{Halt, Level, WriteId};
 pub(crate) struct Leaving {
     until: Duration,
     /// Who of the map that lacks us has it.
-    told: BTreeSet<Rank>,
+    informed: BTreeSet<Rank>,
 }
 
 /// What those who leave wait for before they are shown our map and values: the disk, with one write at a time for all
 /// of them. A write for each question would pile up where a disk takes as long as they take to ask again.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Showing {
+pub(crate) struct MapHandover {
     write: Option<WriteId>,
     /// Who has asked since that write began. It need not hold what is new since then.
     asked_since: BTreeSet<AddrVec>,
@@ -54,34 +54,34 @@ impl Consensus {
     pub(super) fn begin_to_leave(&mut self, cx: &mut Cx<'_>, source: &str) {
         if let Some(leaving) = &mut self.leaving {
             // Who had the map before this one need not have this one.
-            leaving.told.clear();
+            leaving.informed.clear();
             return;
         }
         cx.out.log(Level::Error, format!("{source} does not hold us any more"));
-        self.leaving = Some(Leaving { until: cx.now.mono + LINGER, told: BTreeSet::new() });
+        self.leaving = Some(Leaving { until: cx.now.mono + LINGER, informed: BTreeSet::new() });
     }
 
     /// A peer has shown its map. Once enough of those who stay have ours, we are done.
-    pub(crate) fn note_told(&mut self, rank: Option<Rank>) -> Result<(), Halt> {
+    pub(crate) fn note_informed(&mut self, rank: Option<Rank>) -> Result<(), Halt> {
         let Some(leaving) = &mut self.leaving else { return Ok(()) };
-        leaving.told.extend(rank);
+        leaving.informed.extend(rank);
         self.leave_if_done()
     }
 
     /// Shows our map and how far our store is to one that has joined and is in the map no more. It goes once enough of
     /// those who stay have both, so it is shown what a power cut leaves us.
     pub(crate) fn show_on_disk(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
-        self.showing.asked_since.insert(to.clone());
-        match self.showing.write {
+        self.handover.asked_since.insert(to.clone());
+        match self.handover.write {
             Some(_) => Ok(()),
             None => self.show_to_all_who_asked(cx),
         }
     }
 
-    pub(super) fn showing_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), StoreError> {
-        if self.showing.write.is_some_and(|write| id >= write) {
-            self.showing.write = None;
-            if !self.showing.asked_since.is_empty() {
+    pub(super) fn handover_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), StoreError> {
+        if self.handover.write.is_some_and(|write| id >= write) {
+            self.handover.write = None;
+            if !self.handover.asked_since.is_empty() {
                 self.show_to_all_who_asked(cx)?;
             }
         }
@@ -90,9 +90,9 @@ impl Consensus {
 
     fn show_to_all_who_asked(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         let answer = self.probe_reply(cx, self.paxos.last_committed())?;
-        self.showing.write = make_durable(cx);
-        for to in std::mem::take(&mut self.showing.asked_since) {
-            cx.out.send(&to, answer.clone(), self.showing.write);
+        self.handover.write = make_durable(cx);
+        for to in std::mem::take(&mut self.handover.asked_since) {
+            cx.out.send(&to, answer.clone(), self.handover.write);
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Consensus {
     fn leave_if_done(&self) -> Result<(), Halt> {
         let enough = if bug::is_on(Bug::LeavesTooEarly) { 1 } else { self.members.majority() };
         match &self.leaving {
-            Some(leaving) if leaving.told.len() >= enough && !self.answers_owed => Err(Halt::Removed),
+            Some(leaving) if leaving.informed.len() >= enough && !self.answers_owed => Err(Halt::Removed),
             Some(_) | None => Ok(()),
         }
     }
@@ -145,7 +145,7 @@ impl Consensus {
             format!("committing {} alone: it takes the only other member out of the map", accepted.version),
         );
         self.paxos.learn(cx, &[(accepted.version, accepted.value)].into())?;
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// When a survivor of two may go on alone. A stock monitor may read under its lease meanwhile.

@@ -100,14 +100,14 @@ impl Consensus {
         if learners_changed {
             self.learners = learners.clone();
         }
-        if map.epoch > self.members.monmap().epoch || (map.epoch > MapEpoch(0) && !self.map_is_ours_to_keep) {
+        if map.epoch > self.members.monmap().epoch || (map.epoch > MapEpoch(0) && !self.map_from_cluster) {
             let before = self.members.clone();
             self.install(cx, map.clone(), true)?;
             self.react_to_map(cx, &before)?;
         } else if learners_changed {
             self.publish_peers(cx);
         }
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// The map that a peer showed need not be kept once our store has it, or a newer one.
@@ -138,7 +138,7 @@ impl Consensus {
         check_release(&self.identity, &map)?;
         check_name(&self.identity, self.joined, &map)?;
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));
-        self.map_is_ours_to_keep = true;
+        self.map_from_cluster = true;
         self.tell_if_moved(cx, &before);
         // Started as a learner or not: who has voted is a learner only if the cluster says so.
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {

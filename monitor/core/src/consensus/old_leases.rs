@@ -25,27 +25,27 @@ const KEY: (&str, &str) = ("monitor", "leases_about");
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldLeases {
     /// Whether there may be any that we had a part in; on disk, too.
-    about: bool,
+    may_be_held: bool,
     /// When all of them have ended; none while more are given.
     forget_at: Option<Duration>,
 }
 
 impl OldLeases {
     pub(crate) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
-        Ok(Self { about: store.read(KEY.0, KEY.1)?.is_some(), forget_at: None })
+        Ok(Self { may_be_held: store.read(KEY.0, KEY.1)?.is_some(), forget_at: None })
     }
 
     /// What we say as a voter.
-    pub(crate) fn are_about(&self) -> bool {
-        self.about
+    pub(crate) fn may_be_held(&self) -> bool {
+        self.may_be_held
     }
 }
 
 impl Consensus {
-    /// Whom a new leader must wait for; `about` if a voter knows of leases.
-    pub(crate) fn lease_holders(&self, term: &Term, about: bool) -> BTreeSet<AddrVec> {
+    /// Whom a new leader must wait for; `may_be_held` if a voter knows of leases.
+    pub(crate) fn lease_holders(&self, term: &Term, may_be_held: bool) -> BTreeSet<AddrVec> {
         // Under the first map nobody has read anything.
-        if !about || self.members.monmap().epoch == MapEpoch(0) {
+        if !may_be_held || self.members.monmap().epoch == MapEpoch(0) {
             return BTreeSet::new();
         }
         let missing = term.addrs.iter().filter(|(rank, _)| !term.quorum.contains(rank));
@@ -66,8 +66,8 @@ impl Consensus {
     /// and this with it.
     pub(crate) fn expect_leases(&mut self, cx: &mut Cx<'_>) {
         self.old_leases.forget_at = None;
-        if !self.old_leases.about {
-            self.old_leases.about = true;
+        if !self.old_leases.may_be_held {
+            self.old_leases.may_be_held = true;
             let mut write = Transaction::new();
             write.put_u64(KEY.0, KEY.1, 1);
             cx.out.persist(write, false);
@@ -77,7 +77,7 @@ impl Consensus {
     /// Forgets leases that have ended since we left the quorum that gave them.
     pub(crate) fn tick_old_leases(&mut self, cx: &mut Cx<'_>) {
         let given = self.view.as_ref().is_some_and(|view| !view.all_ours);
-        if !self.old_leases.about || given {
+        if !self.old_leases.may_be_held || given {
             return;
         }
         let now = cx.now.mono;

@@ -140,7 +140,7 @@ impl Consensus {
 
     pub(crate) fn handle_probe(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonProbe) -> Result<(), Halt> {
         if m.fsid != self.identity.fsid {
-            self.note_foreigner(cx, from, &format!("mon.{}", m.name), m.fsid);
+            self.note_foreign_monitor(cx, from, &format!("mon.{}", m.name), m.fsid);
             return Ok(());
         }
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
@@ -272,7 +272,7 @@ impl Consensus {
             let values =
                 m.paxos_last_version >= self.paxos.last_committed() || bug::is_on(Bug::LeavesWithValues);
             let has = values && epoch >= self.members.monmap().epoch;
-            return self.note_told(self.members.rank_of(from).filter(|_| has));
+            return self.note_informed(self.members.rank_of(from).filter(|_| has));
         }
         if self.exited {
             return Ok(());
@@ -284,11 +284,11 @@ impl Consensus {
             if self.has_what_we_give_up(cx.now.mono, from) {
                 return Ok(());
             }
-            let asked = self.order.is_fresh(from, cx.now.mono, self.config.probe_interval);
+            let asked = self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval);
             return if asked { Ok(()) } else { self.start_sync(cx, from, kind, m.paxos_first_version) };
         }
         if self.marks.must_sync() {
-            self.order.refused(from, cx.now.mono);
+            self.forced_sync.refused(from, cx.now.mono);
             return Ok(());
         }
         self.probe.level.extend(self.members.rank_of(from));
@@ -319,7 +319,7 @@ impl Consensus {
         let ours = self.members.monmap();
         m.has_ever_joined
             && map.epoch > MapEpoch(0)
-            && (map.epoch > ours.epoch || (!self.joined && !self.map_is_ours_to_keep && map != ours))
+            && (map.epoch > ours.epoch || (!self.joined && !self.map_from_cluster && map != ours))
     }
 
     /// Before the first quorum: members may be known by address alone, or by name alone.
@@ -374,7 +374,7 @@ impl Consensus {
             return None;
         }
         if self.marks.must_sync() {
-            return (last.0 > 0 && !self.order.is_being_dropped()).then_some(Kind::Full);
+            return (last.0 > 0 && !self.forced_sync.is_being_dropped()).then_some(Kind::Full);
         }
         if first > ours.next() && first.0 > 1 {
             return Some(Kind::Full);

@@ -36,7 +36,7 @@ impl Consensus {
             leader: view.map(|view| view.leader),
             leader_lives: lives,
             all_ours: view.is_some_and(|view| view.all_ours),
-            leases: self.old_leases.are_about(),
+            leases: self.old_leases.may_be_held(),
         };
         run(&mut self.elector, cx, &mut input)
     }

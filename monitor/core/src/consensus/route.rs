@@ -12,7 +12,7 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
 /// How many monitors of other clusters are told of.
-const FOREIGNERS_MAX: usize = 32;
+const FOREIGN_MONITORS_MAX: usize = 32;
 
 impl Consensus {
     /// A message of another monitor; returns what is not for the consensus.
@@ -63,7 +63,7 @@ impl Consensus {
             }
             message => return Ok(Some(Envelope { tid: envelope.tid, message })),
         }
-        self.settle(cx)?;
+        self.run_until_idle(cx)?;
         Ok(None)
     }
 
@@ -83,7 +83,7 @@ impl Consensus {
             Role::Leader | Role::Peon | Role::Learner => self.paxos.peer_connected(cx, peer),
             Role::Synchronizing => self.sync_peer_connected(cx, peer)?,
         }
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// A monitor's process is gone or cannot be reached; `refused` when its host says that nobody listens there.
@@ -104,7 +104,7 @@ impl Consensus {
             }
             self.publish_peers(cx);
         }
-        self.settle(cx)
+        self.run_until_idle(cx)
     }
 
     /// The addresses under which the map knows a peer, which may show more or fewer of them.
@@ -130,7 +130,7 @@ impl Consensus {
 
     fn handle_election(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonElection) -> Result<(), Halt> {
         if m.fsid != self.identity.fsid {
-            self.note_foreigner(cx, from, "a monitor", m.fsid);
+            self.note_foreign_monitor(cx, from, "a monitor", m.fsid);
             return Ok(());
         }
         if self.stays_out() {
@@ -180,8 +180,10 @@ impl Consensus {
 
     /// A monitor of another cluster talks to us, most likely by a copied configuration: it gets no answer, and is told
     /// of once, though it may go on for ever.
-    pub(crate) fn note_foreigner(&mut self, cx: &mut Cx<'_>, from: &AddrVec, who: &str, fsid: Fsid) {
-        if self.foreigners.len() >= FOREIGNERS_MAX || !self.foreigners.insert((from.clone(), fsid)) {
+    pub(crate) fn note_foreign_monitor(&mut self, cx: &mut Cx<'_>, from: &AddrVec, who: &str, fsid: Fsid) {
+        if self.foreign_monitors.len() >= FOREIGN_MONITORS_MAX
+            || !self.foreign_monitors.insert((from.clone(), fsid))
+        {
             return;
         }
         let ours = self.identity.fsid;

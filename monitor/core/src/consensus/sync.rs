@@ -1,7 +1,7 @@
 //! Store sync: a monitor that is too far behind copies from one that is not.
 
+mod forced;
 mod marks;
-mod order;
 mod prefixes;
 mod provider;
 mod requester;
@@ -19,8 +19,8 @@ use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level, WriteId};
 
+pub(crate) use forced::ForcedSync;
 pub(crate) use marks::SyncMarks;
-pub(crate) use order::SyncOrder;
 pub(crate) use prefixes::PREFIXES;
 pub(crate) use provider::Provider;
 pub(crate) use requester::{Kind, Requester, values};
@@ -155,13 +155,13 @@ impl Consensus {
         sync.deadline = cx.now.mono + self.config.sync_timeout;
         match (m.op, sync.stage) {
             (SyncOp::NoCookie, _) => {
-                self.order.refused(from, cx.now.mono);
+                self.forced_sync.refused(from, cx.now.mono);
                 return self.bootstrap(cx, "the provider gave up the sync");
             }
             (SyncOp::Cookie, Stage::Asking) => {
                 sync.stage = Stage::Copying { cookie: m.cookie, stored: None };
                 sync.start = m.last_committed;
-                self.order.consented(from);
+                self.forced_sync.consented(from);
                 cx.out.send(from, MMonSync::new(SyncOp::GetChunk, m.cookie), None);
             }
             (SyncOp::Chunk | SyncOp::LastChunk, Stage::Copying { cookie, .. }) if cookie == m.cookie => {
@@ -217,7 +217,7 @@ impl Consensus {
     /// it would outlive a sync that is given up, and take a part from the next one with a provider that was restarted and
     /// numbers its syncs from the beginning.
     pub(crate) fn sync_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
-        if self.order.is_dropped(id) {
+        if self.forced_sync.is_dropped(id) {
             self.marks.forced = false;
             return self.bootstrap(cx, "the order to sync is dropped");
         }

@@ -1,11 +1,11 @@
 //! What the simulator (docs/testing.md) found, each as the shortest story that shows it.
 
 mod elections;
+mod forced_sync;
 mod leaving;
 mod parted;
 mod scores;
 mod sync;
-mod sync_order;
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;

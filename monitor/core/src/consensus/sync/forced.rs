@@ -17,7 +17,7 @@ use crate::effect::{Level, WriteId};
 
 /// What came of looking for a source.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SyncOrder {
+pub(crate) struct ForcedSync {
     /// Who was of no use, and when last.
     useless: BTreeMap<AddrVec, Duration>,
     /// Since when so many are of no use that we are missing for a quorum.
@@ -30,7 +30,7 @@ pub(crate) struct SyncOrder {
 const PATIENCE: Duration = Duration::from_secs(2);
 const PATIENCE_BY_RANK: Duration = Duration::from_millis(700);
 
-impl SyncOrder {
+impl ForcedSync {
     /// A peer cannot be a source: it says so, or has less than we.
     pub(crate) fn refused(&mut self, peer: &AddrVec, now: Duration) {
         self.useless.insert(peer.clone(), now);
@@ -59,33 +59,33 @@ impl SyncOrder {
 
 impl Consensus {
     /// Drops the order to sync once enough members are there for a quorum with us, and none of them is a source.
-    pub(crate) fn tick_sync_order(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn tick_forced_sync(&mut self, cx: &mut Cx<'_>) {
         if !self.marks.forced || self.marks.in_sync || self.role != Role::Probing {
             return;
         }
         let (now, me) = (cx.now.mono, self.members.me());
-        let there = |addrs: &AddrVec| self.order.useless.contains_key(addrs);
+        let there = |addrs: &AddrVec| self.forced_sync.useless.contains_key(addrs);
         let count = self.members.others().filter(|(_, info)| there(&info.addrs)).count();
         // One that is no member may be the only one that has what they need.
         if count + usize::from(me.is_some()) < self.members.majority() {
-            self.order.needed_since = None;
+            self.forced_sync.needed_since = None;
             return;
         }
-        let since = *self.order.needed_since.get_or_insert(now);
+        let since = *self.forced_sync.needed_since.get_or_insert(now);
         let rank = me.map_or(0, |rank| rank.0);
         if now >= since + PATIENCE + PATIENCE_BY_RANK * rank {
-            self.drop_sync_order(cx, "nobody is there to sync from");
+            self.drop_forced_sync(cx, "nobody is there to sync from");
         }
     }
 
     /// Takes the order back; what follows waits for the disk.
-    pub(crate) fn drop_sync_order(&mut self, cx: &mut Cx<'_>, why: &str) {
-        if self.order.dropping.is_some() {
+    pub(crate) fn drop_forced_sync(&mut self, cx: &mut Cx<'_>, why: &str) {
+        if self.forced_sync.dropping.is_some() {
             return;
         }
         cx.out.log(Level::Warn, format!("the order to sync the whole store is dropped: {why}"));
         let mut write = Transaction::new();
         SyncMarks::erase_force(&mut write);
-        self.order.dropping = Some(cx.out.persist(write, true));
+        self.forced_sync.dropping = Some(cx.out.persist(write, true));
     }
 }
