@@ -56,7 +56,7 @@ use crate::consensus::sync::{ForcedSync, Provider, Requester, SyncMarks};
 use crate::consensus::timecheck::Timecheck;
 use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
-use crate::quorum::{Order, QuorumView, ReadId};
+use crate::quorum::{ConsensusCommand, QuorumView, ReadId};
 
 pub use self::{role::Role, timecheck::ClockReport};
 pub use crate::quorum::Outcome;
@@ -286,29 +286,29 @@ impl Consensus {
     ///
     /// # Errors
     /// When we must stop.
-    pub fn obey(&mut self, cx: &mut Cx<'_>, order: Order) -> Result<(), Halt> {
-        match order {
-            Order::StepDown => self.step_down(cx, Then::TakePart)?,
-            Order::QuorumExit => self.step_down(cx, Then::StayOut)?,
-            Order::QuorumEnter => {
+    pub fn execute(&mut self, cx: &mut Cx<'_>, command: ConsensusCommand) -> Result<(), Halt> {
+        match command {
+            ConsensusCommand::StepDown => self.step_down(cx, Then::TakePart)?,
+            ConsensusCommand::QuorumExit => self.step_down(cx, Then::StayOut)?,
+            ConsensusCommand::QuorumEnter => {
                 self.forget_exit();
                 // Whoever is not out would only lose the quorum that it is in.
                 if std::mem::take(&mut self.exited) {
                     self.bootstrap(cx, "told to enter the quorum")?;
                 }
             }
-            Order::SyncForce => {
+            ConsensusCommand::SyncForce => {
                 let mut write = Transaction::new();
                 SyncMarks::put_force(&mut write);
                 cx.out.persist(write, true);
             }
-            Order::AddPeerHint(addrs) => {
+            ConsensusCommand::AddPeerHint(addrs) => {
                 if addrs != self.identity.addrs && self.extra_peers.insert(addrs) {
                     self.publish_peers(cx);
                 }
             }
-            Order::ResetConnectionScores => self.elector.scores.reset(),
-            Order::Scrub => self.start_scrub(cx)?,
+            ConsensusCommand::ResetConnectionScores => self.elector.scores.reset(),
+            ConsensusCommand::Scrub => self.start_scrub(cx)?,
         }
         self.run_until_idle(cx)
     }

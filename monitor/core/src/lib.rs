@@ -18,6 +18,6 @@ pub mod status;
 
 pub mod bug;
 pub mod cx;
-pub mod gate;
+pub mod durability;
 pub mod mkfs;
 pub mod now;

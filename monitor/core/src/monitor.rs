@@ -198,8 +198,8 @@ fn run_until_idle(
             operations.read_requested(id);
             busy = true;
         }
-        for order in operations.take_orders() {
-            consensus.obey(cx, order)?;
+        for command in operations.take_consensus_commands() {
+            consensus.execute(cx, command)?;
             busy = true;
         }
         if consensus.can_propose() {
@@ -215,7 +215,7 @@ fn run_until_idle(
             busy = true;
         }
         // Some of what was prepared may need a confirmed read or an order to the consensus instead of a value.
-        busy |= operations.wants_read() || operations.has_orders();
+        busy |= operations.wants_read() || operations.has_consensus_commands();
         if !busy {
             operations.publish(cx, consensus);
             if consensus.is_leaving() {

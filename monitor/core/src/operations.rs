@@ -58,7 +58,7 @@ use crate::cx::Cx;
 use crate::effect::{Effects, Halt};
 use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
-use crate::quorum::{Order, QuorumView, ScrubReport};
+use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
 use crate::service::health::{self, Health};
 use crate::service::osd::Osd;
 use crate::service::{Service, State, auth, log, monmap};
@@ -85,7 +85,7 @@ pub struct Operations {
     waiting: VecDeque<Operation>,
     /// Counts of elections since the process started, for the metrics.
     counters: BTreeMap<&'static str, u64>,
-    orders: Vec<Order>,
+    consensus_commands: Vec<ConsensusCommand>,
     /// A larger clock skew is a health warning.
     clock_drift_allowed: Duration,
     /// Without a quorum: the members that were found so far, this one included.
@@ -123,7 +123,7 @@ impl Operations {
             forward_counter: 0,
             waiting: VecDeque::new(),
             counters: ["election_call", "election_win", "election_lose"].map(|name| (name, 0)).into(),
-            orders: Vec::new(),
+            consensus_commands: Vec::new(),
             clock_drift_allowed: config.clock_drift_allowed,
             outside_quorum: BTreeSet::new(),
             connection_scores: ConnectionTracker::default(),
@@ -277,13 +277,13 @@ impl Operations {
     }
 
     #[must_use]
-    pub fn has_orders(&self) -> bool {
-        !self.orders.is_empty()
+    pub fn has_consensus_commands(&self) -> bool {
+        !self.consensus_commands.is_empty()
     }
 
     /// What commands ask of the consensus.
-    pub fn take_orders(&mut self) -> Vec<Order> {
-        std::mem::take(&mut self.orders)
+    pub fn take_consensus_commands(&mut self) -> Vec<ConsensusCommand> {
+        std::mem::take(&mut self.consensus_commands)
     }
 
     fn we_lead(&self) -> bool {

@@ -1,4 +1,4 @@
-//! What consensus and operations tell each other: [`Outcome`]s one way, [`Order`]s the other.
+//! What consensus and operations tell each other: [`Outcome`]s one way, [`ConsensusCommand`]s the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,10 +36,10 @@ pub struct QuorumView {
 
 /// What a command asks of the consensus.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Order {
+pub enum ConsensusCommand {
     /// Hand over leadership. Without effect on a peon.
     StepDown,
-    /// Leave the quorum, and stay out until [`Order::QuorumEnter`].
+    /// Leave the quorum, and stay out until [`ConsensusCommand::QuorumEnter`].
     QuorumExit,
     QuorumEnter,
     /// At the next start, replace the store's content with a copy of another member's.
@@ -75,7 +75,7 @@ pub enum Outcome {
     Scrubbed(ScrubReport),
 }
 
-/// The result of [`Order::Scrub`].
+/// The result of [`ConsensusCommand::Scrub`].
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ScrubReport {
     pub members: BTreeSet<Rank>,

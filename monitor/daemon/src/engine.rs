@@ -1,7 +1,7 @@
 //! The event loop: takes events, gives them to the core, and carries out its effects. It decides nothing.
 //!
 //! ```text
-//!  inbox --> Monitor::handle --> effects --> Gate --> network, store writer, answers, snapshots
+//!  inbox --> Monitor::handle --> effects --> DurabilityQueue --> network, store writer, answers, snapshots
 //!    ^                                         ^
 //!    +-- Persisted <-- store writer            +-- opens when a write is persisted
 //! ```
@@ -11,9 +11,9 @@ use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvChange, Level};
 use mon_core::event::Event;
-use mon_core::gate::Gate;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
 use mon_store::{KvStore, Writer};
@@ -62,11 +62,11 @@ impl Engine {
     }
 
     async fn run_until_halt(&mut self, events: &mut EventReceiver) -> Halt {
-        let mut gate = Gate::default();
+        let mut durability = DurabilityQueue::default();
         let mut event = Event::Started;
         loop {
             if let Event::Persisted(id) = event {
-                for effect in gate.persisted(id) {
+                for effect in durability.persisted(id) {
                     self.deliver(effect);
                 }
             }
@@ -88,7 +88,7 @@ impl Engine {
                     }
                     continue;
                 }
-                if let Some(effect) = gate.admit(effect) {
+                if let Some(effect) = durability.admit(effect) {
                     self.deliver(effect);
                 }
             }

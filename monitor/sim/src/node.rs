@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use mon_core::config::Identity;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
-use mon_core::gate::Gate;
 use mon_core::now::Now;
 use mon_store::MemoryStore;
 use mon_types::addr::AddrVec;
@@ -57,7 +57,7 @@ pub struct Node<P> {
 pub struct Running<P> {
     pub core: P,
     /// Messages that wait for writes.
-    pub gate: Gate,
+    pub durability: DurabilityQueue,
     /// Writes that are not on the disk yet, with their times.
     pub writes: VecDeque<Write>,
     /// Events during a pause.
@@ -172,7 +172,13 @@ impl<P: Process> Node<P> {
 impl<P> Running<P> {
     /// A process that has just started.
     pub fn new(core: P) -> Self {
-        Self { core, gate: Gate::default(), writes: VecDeque::new(), inbox: VecDeque::new(), wake: None }
+        Self {
+            core,
+            durability: DurabilityQueue::default(),
+            writes: VecDeque::new(),
+            inbox: VecDeque::new(),
+            wake: None,
+        }
     }
 }
 

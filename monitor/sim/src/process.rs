@@ -10,7 +10,7 @@ use mon_core::effect::{CommandReply, Effect, Halt};
 use mon_core::event::{Event, RequestId};
 use mon_core::now::Now;
 use mon_core::operations::Operations;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::addr::AddrVec;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
@@ -25,7 +25,7 @@ pub enum Request {
     /// A change of the monmap.
     Members(Change),
     /// A command for the consensus.
-    Order(Order),
+    Consensus(ConsensusCommand),
     /// Any other command, for processes with services.
     Command(serde_json::Value),
 }

@@ -110,8 +110,8 @@ impl Process for Registers {
                 {
                     this.waiting.push_back((id, request));
                 }
-                Request::Order(order) => {
-                    this.consensus.obey(cx, order)?;
+                Request::Consensus(order) => {
+                    this.consensus.execute(cx, order)?;
                     reply(cx, id, CommandReply::default());
                 }
                 Request::Client(..) | Request::Members(_) | Request::Command(_) => refuse(cx, id),
@@ -253,7 +253,7 @@ impl Registers {
                 }
                 Request::Client(_, Action::Read)
                 | Request::Members(_)
-                | Request::Order(_)
+                | Request::Consensus(_)
                 | Request::Command(_) => {}
             }
             self.in_flight.push((id, answer));

@@ -14,7 +14,7 @@ use mon_core::event::{AdminCommand, Event, RequestId};
 use mon_core::monitor::Monitor;
 use mon_core::now::Now;
 use mon_core::operations::Operations;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
 use serde_json::{Value as Json, json};
@@ -92,19 +92,19 @@ fn commands(request: &Request) -> Vec<AdminCommand> {
             }
             Change::Unfollow(name) => vec![monitor(json!({"prefix": "mon learner rm", "name": name}))],
         },
-        Request::Order(order) => {
+        Request::Consensus(order) => {
             let socket = |prefix: &str| AdminCommand::Socket {
                 prefix: prefix.into(),
                 arguments: [("yes_i_really_mean_it".to_owned(), Json::Bool(true))].into(),
             };
             vec![match order {
-                Order::StepDown => monitor(json!({"prefix": "mon step-down"})),
-                Order::Scrub => monitor(json!({"prefix": "mon scrub"})),
-                Order::QuorumExit => socket("quorum exit"),
-                Order::QuorumEnter => socket("quorum enter"),
-                Order::SyncForce => socket("sync_force"),
-                Order::ResetConnectionScores => socket("connection scores reset"),
-                Order::AddPeerHint(addrs) => AdminCommand::Socket {
+                ConsensusCommand::StepDown => monitor(json!({"prefix": "mon step-down"})),
+                ConsensusCommand::Scrub => monitor(json!({"prefix": "mon scrub"})),
+                ConsensusCommand::QuorumExit => socket("quorum exit"),
+                ConsensusCommand::QuorumEnter => socket("quorum enter"),
+                ConsensusCommand::SyncForce => socket("sync_force"),
+                ConsensusCommand::ResetConnectionScores => socket("connection scores reset"),
+                ConsensusCommand::AddPeerHint(addrs) => AdminCommand::Socket {
                     prefix: "add_bootstrap_peer_hintv".into(),
                     arguments: [("addrv".to_owned(), Json::String(addrs.to_string()))].into(),
                 },

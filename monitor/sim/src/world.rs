@@ -217,7 +217,7 @@ impl<P: Process> World<P> {
         let id = self.next_request;
         let mut at = self.now + self.micros(self.plan.weather.delay);
         let machine = &mut self.nodes[node];
-        if matches!(request, Request::Order(_)) {
+        if matches!(request, Request::Consensus(_)) {
             at = at.max(machine.orders_until);
             machine.orders_until = at;
         }
@@ -299,7 +299,7 @@ impl<P: Process> World<P> {
         let machine = &mut self.nodes[node];
         let Some(process) = &mut machine.process else { return };
         let released = match &event {
-            Event::Persisted(id) => process.gate.persisted(*id),
+            Event::Persisted(id) => process.durability.persisted(*id),
             _ => Vec::new(),
         };
         for effect in released {
@@ -321,7 +321,7 @@ impl<P: Process> World<P> {
             // The process may have ended meanwhile.
             let machine = &mut self.nodes[node];
             let Some(process) = machine.process.as_mut().filter(|_| machine.life == life) else { return };
-            if let Some(effect) = process.gate.admit(effect) {
+            if let Some(effect) = process.durability.admit(effect) {
                 self.carry_out(node, effect);
             }
         }
@@ -469,7 +469,7 @@ fn new_node<P: Process>(index: usize, plan: &Plan, map: &MonMap, rng: &mut ChaCh
 
 #[cfg(test)]
 mod tests {
-    use mon_core::quorum::Order;
+    use mon_core::quorum::ConsensusCommand;
 
     use super::*;
     use crate::Registers;
@@ -479,8 +479,8 @@ mod tests {
     fn orders_arrive_as_they_were_given() {
         let mut world = World::<Registers>::new(Plan::from_seed(434, 10), false);
         let given: Vec<u64> = (0..20)
-            .flat_map(|_| [Order::QuorumExit, Order::QuorumEnter])
-            .map(|order| world.ask(0, Request::Order(order)))
+            .flat_map(|_| [ConsensusCommand::QuorumExit, ConsensusCommand::QuorumEnter])
+            .map(|order| world.ask(0, Request::Consensus(order)))
             .collect();
         let arriving: Vec<u64> = std::iter::from_fn(|| world.agenda.take_next())
             .filter_map(|(_, happening)| match happening {

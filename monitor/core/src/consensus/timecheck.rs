@@ -63,7 +63,7 @@ impl Timecheck {
         &mut self,
         cx: &mut Cx<'_>,
         config: &Config,
-        (epoch, gate): (Epoch, Option<WriteId>),
+        (epoch, durability): (Epoch, Option<WriteId>),
         me: Rank,
         peers: &[(Rank, AddrVec)],
     ) {
@@ -83,7 +83,7 @@ impl Timecheck {
         self.report.latencies = [(me, 0.0)].into();
         self.asked = peers.iter().map(|(rank, _)| (*rank, now)).collect();
         for (_, addrs) in peers {
-            cx.out.send(addrs, message(TimeCheckOp::Ping, epoch, self.report.round, cx.now.wall), gate);
+            cx.out.send(addrs, message(TimeCheckOp::Ping, epoch, self.report.round, cx.now.wall), durability);
         }
     }
 

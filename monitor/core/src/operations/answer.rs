@@ -27,7 +27,7 @@ impl Operations {
                 Ok(Answer::Command(reply))
             }
             // `submit` puts these into the leader's queue instead.
-            Run::Write(_) | Run::Order(..) => {
+            Run::Write(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' changes something, but was read", call.name())))
             }
         }

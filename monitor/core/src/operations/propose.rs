@@ -86,9 +86,10 @@ impl Operations {
                 }
                 continue;
             }
-            if let Some(Run::Order(order, answer)) = operation.call.as_ref().map(|call| call.command.run) {
+            if let Some(Run::Consensus(order, answer)) = operation.call.as_ref().map(|call| call.command.run)
+            {
                 self.audit(cx, &operation, false);
-                self.orders.push(order());
+                self.consensus_commands.push(order());
                 self.deliver(cx, &operation, Answer::Command(CommandReply::done(answer)));
                 continue;
             }
@@ -126,7 +127,7 @@ impl Operations {
         }
         match call.command.run {
             Run::Write(run) => self.state.call(cx, run, call),
-            Run::Read(_) | Run::Fixed(_) | Run::Order(..) => {
+            Run::Read(_) | Run::Fixed(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' changes nothing, but was queued", call.name())))
             }
         }

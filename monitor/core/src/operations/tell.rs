@@ -19,7 +19,7 @@ use crate::command::xml::{self, Layout};
 use crate::cx::Cx;
 use crate::effect::{Asker, CommandReply, Effect, Halt};
 use crate::event::SessionId;
-use crate::quorum::{Order, QuorumView};
+use crate::quorum::{ConsensusCommand, QuorumView};
 use crate::service::cluster::{quorum, version};
 use crate::service::health;
 use crate::service::request::{Errno, Requester};
@@ -114,8 +114,8 @@ impl Operations {
             Some(_) | None => Format::JsonPretty,
         };
         let output = |value: &Value| CommandReply::output(format::json(form, value));
-        let order = |services: &mut Self, order: Order, text: &str| {
-            services.orders.push(order);
+        let order = |services: &mut Self, order: ConsensusCommand, text: &str| {
+            services.consensus_commands.push(order);
             CommandReply::done(text)
         };
         let op_form = history::Form::from(self.state.identity.release);
@@ -132,7 +132,7 @@ impl Operations {
             "git_version" => output(&json!({ "git_version": version::git_version(&self.state.identity) })),
             "mon_status" => output(&self.mon_status(cx)),
             "quorum_status" => output(&quorum::status(&self.state.read(cx))),
-            "quorum enter" => order(self, Order::QuorumEnter, "started responding to quorum"),
+            "quorum enter" => order(self, ConsensusCommand::QuorumEnter, "started responding to quorum"),
             "quorum exit" => {
                 let monmap = self.monmap();
                 let left = |quorum: &QuorumView| quorum.members.len().saturating_sub(1);
@@ -144,21 +144,25 @@ impl Operations {
                                 --yes-i-really-mean-it";
                     return CommandReply::refused(Errno::EPERM, text);
                 }
-                order(self, Order::QuorumExit, "stopped responding to quorum")
+                order(self, ConsensusCommand::QuorumExit, "stopped responding to quorum")
             }
             "sync_force" => {
                 if !is_sure() {
                     let text = "this throws the store's content away: add --yes-i-really-mean-it";
                     return CommandReply::refused(Errno::EPERM, text);
                 }
-                order(self, Order::SyncForce, "the store is taken from the others at the next start")
+                order(
+                    self,
+                    ConsensusCommand::SyncForce,
+                    "the store is taken from the others at the next start",
+                )
             }
             "add_bootstrap_peer_hint" | "add_bootstrap_peer_hintv" => {
                 let text = arguments.get("addr").or_else(|| arguments.get("addrv")).and_then(Value::as_str);
                 match text.unwrap_or_default().parse::<AddrVec>() {
                     Ok(addrs) => {
                         let text = format!("adding peer {addrs} to list");
-                        order(self, Order::AddPeerHint(addrs), &text)
+                        order(self, ConsensusCommand::AddPeerHint(addrs), &text)
                     }
                     Err(error) => CommandReply::refused(Errno::EINVAL, error.to_string()),
                 }
@@ -169,7 +173,7 @@ impl Operations {
                 let release = if in_xml { Release::Tentacle } else { self.state.identity.release };
                 CommandReply::output(scores::dump(&self.connection_scores, release, form))
             }
-            "connection scores reset" => order(self, Order::ResetConnectionScores, ""),
+            "connection scores reset" => order(self, ConsensusCommand::ResetConnectionScores, ""),
             "sessions" => output(&mon_status::sessions(&self.state.sessions, self.state.identity.release)),
             "ops" | "dump_ops_in_flight" => output(&self.operations(cx)),
             "dump_historic_ops" | "dump_historic_ops_by_duration" => {

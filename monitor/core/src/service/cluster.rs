@@ -19,7 +19,7 @@ use super::{Read, Service, Treatment, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::{CommandReply, Halt};
-use crate::quorum::Order;
+use crate::quorum::ConsensusCommand;
 
 /// The service.
 pub(crate) struct Cluster;
@@ -36,11 +36,16 @@ const COMMANDS: &[Command] = &[
     order(
         "mon step-down",
         "hand leadership to another monitor, without a gap",
-        || Order::StepDown,
+        || ConsensusCommand::StepDown,
         "leadership is handed over",
     ),
     // As in Ceph, the answer is empty and the cluster log has the result.
-    order("mon scrub", "compare the monitors' stores; the cluster log tells the result", || Order::Scrub, ""),
+    order(
+        "mon scrub",
+        "compare the monitors' stores; the cluster log tells the result",
+        || ConsensusCommand::Scrub,
+        "",
+    ),
 ];
 
 impl Service for Cluster {

@@ -8,7 +8,7 @@ use super::{Read, Round, find};
 use crate::command::socket;
 use crate::command::table::{CommandDesc, Flags};
 use crate::effect::CommandReply;
-use crate::quorum::Order;
+use crate::quorum::ConsensusCommand;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Command {
@@ -48,7 +48,7 @@ pub(crate) enum Run {
     /// On the leader.
     Write(fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>),
     /// On the leader, by the consensus. The answer is sent first, as this monitor may not lead afterwards.
-    Order(fn() -> Order, &'static str),
+    Consensus(fn() -> ConsensusCommand, &'static str),
 }
 
 impl Command {
@@ -80,7 +80,7 @@ impl Command {
     pub(crate) fn only_reads(&self) -> bool {
         match self.run {
             Run::Read(_) | Run::Fixed(_) => true,
-            Run::Write(_) | Run::Order(..) => false,
+            Run::Write(_) | Run::Consensus(..) => false,
         }
     }
 }
@@ -116,10 +116,10 @@ pub(crate) const fn write(
 pub(crate) const fn order(
     name: &'static str,
     help: &'static str,
-    order: fn() -> Order,
+    order: fn() -> ConsensusCommand,
     answer: &'static str,
 ) -> Command {
-    Command::new(name, help, Run::Order(order, answer))
+    Command::new(name, help, Run::Consensus(order, answer))
 }
 
 /// The line of help for a command, also for those that are not served.

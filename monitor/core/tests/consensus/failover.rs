@@ -2,7 +2,7 @@
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::id::Rank;
 
 use crate::cluster::{Cluster, ms, seeds};
@@ -251,7 +251,7 @@ fn stepping_down_leaves_no_gap() {
         c.try_write();
         let effects = {
             let (time, node) = (c.time, &mut c.nodes[0]);
-            node.call(time, &mut c.oracle, |consensus, cx| consensus.obey(cx, Order::StepDown))
+            node.call(time, &mut c.oracle, |consensus, cx| consensus.execute(cx, ConsensusCommand::StepDown))
         };
         c.carry_out(0, effects);
         c.run_until("another leader", ms(100), |c| c.leader() == Some(1));
@@ -267,7 +267,7 @@ fn a_successor_that_dies_is_followed_by_whoever_is_left() {
     for (seed, after) in seeds(8).flat_map(|seed| [0, 50, 500, 2000].map(|after| (seed, after))) {
         let mut c = Cluster::up(seed, 3);
         c.write();
-        c.order(0, Order::StepDown);
+        c.order(0, ConsensusCommand::StepDown);
         c.run_until("another leader", ms(100), |c| c.leader() == Some(1));
         c.run(ms(after));
         c.kill(1);
@@ -285,7 +285,7 @@ fn a_successor_may_be_heard_before_the_leader() {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(500));
         c.cut(0, 2);
-        c.order(0, Order::StepDown);
+        c.order(0, ConsensusCommand::StepDown);
         c.run(ms(30));
         c.mend(0, 2);
         let gap = c.write_through(ms(1000));

@@ -7,9 +7,9 @@ use mon_core::config::Config;
 use mon_core::config::Identity;
 use mon_core::consensus::{Consensus, Outcome};
 use mon_core::cx::Cx;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::{Effect, Effects, Halt, WriteId};
 use mon_core::event::Event;
-use mon_core::gate::Gate;
 use mon_core::now::Now;
 use mon_core::quorum::{ReadId, ScrubReport};
 use mon_store::{KvStore, MemoryStore};
@@ -59,7 +59,7 @@ pub(crate) struct Node {
     pub(crate) store: MemoryStore,
     pub(crate) consensus: Option<Consensus>,
     effects: Effects,
-    gate: Gate,
+    durability: DurabilityQueue,
     /// Writes that are on their way to the disk, with when they arrive.
     pub(crate) disk: VecDeque<(Duration, WriteId, Transaction, bool)>,
     pub(crate) paused: bool,
@@ -100,7 +100,7 @@ impl Node {
             store,
             consensus: None,
             effects: Effects::default(),
-            gate: Gate::default(),
+            durability: DurabilityQueue::default(),
             disk: VecDeque::new(),
             paused: false,
             inbox: VecDeque::new(),
@@ -132,7 +132,7 @@ impl Node {
     pub(crate) fn boot(&mut self, seed: [u8; 32]) {
         self.life += 1;
         self.effects = Effects::default();
-        self.gate = Gate::default();
+        self.durability = DurabilityQueue::default();
         self.in_flight = None;
         self.reads.clear();
         self.halted = None;
@@ -171,14 +171,14 @@ impl Node {
         let mut ready = Vec::new();
         let persisted = if let Event::Persisted(id) = &event { Some(*id) } else { None };
         if let Some(id) = persisted {
-            ready.extend(self.gate.persisted(id));
+            ready.extend(self.durability.persisted(id));
         }
         if let Err(halt) = self.run(time, event, oracle) {
             self.halted = Some(halt);
             self.consensus = None;
         }
         let effects: Vec<Effect> = self.effects.drain().collect();
-        ready.extend(effects.into_iter().filter_map(|effect| self.gate.admit(effect)));
+        ready.extend(effects.into_iter().filter_map(|effect| self.durability.admit(effect)));
         ready
     }
 
@@ -349,7 +349,7 @@ impl Node {
         }
         let out: Vec<Effect> = effects.drain().collect();
         self.effects = effects;
-        out.into_iter().filter_map(|effect| self.gate.admit(effect)).collect()
+        out.into_iter().filter_map(|effect| self.durability.admit(effect)).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Scrubs: the stores of a quorum are compared, whatever else goes on.
 
 use mon_core::config::Config;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_store::KvStore;
 use mon_types::id::Rank;
 use mon_types::kv::Transaction;
@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, ms};
 
 fn scrub(c: &mut Cluster) -> usize {
     let leader = c.leader().unwrap();
-    c.call(leader, |consensus, cx| consensus.obey(cx, Order::Scrub));
+    c.call(leader, |consensus, cx| consensus.execute(cx, ConsensusCommand::Scrub));
     leader
 }
 

@@ -2,7 +2,7 @@
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 
 use crate::cluster::{Cluster, count_keys, ms, seeds};
@@ -113,7 +113,8 @@ fn a_forced_sync_happens_at_the_next_start() {
     }
     let effects = {
         let time = c.time;
-        c.nodes[2].call(time, &mut c.oracle, |consensus, cx| consensus.obey(cx, Order::SyncForce))
+        c.nodes[2]
+            .call(time, &mut c.oracle, |consensus, cx| consensus.execute(cx, ConsensusCommand::SyncForce))
     };
     c.carry_out(2, effects);
     c.run(ms(50));

@@ -28,7 +28,7 @@ impl Invariant for FreshReads {
             Request::Client(_, action) => {
                 self.open.insert(id, (*action, self.told));
             }
-            Request::Members(_) | Request::Order(_) | Request::Command(_) => {}
+            Request::Members(_) | Request::Consensus(_) | Request::Command(_) => {}
         }
     }
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use mon_core::config::Config;
 use mon_core::consensus::Consensus;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::{Effect, Halt, WriteId};
 use mon_core::event::{Event, RequestId};
-use mon_core::gate::Gate;
 use mon_core::now::Now;
 use mon_store::{KvStore, MemoryStore};
 use mon_types::addr::AddrVec;
@@ -32,7 +32,7 @@ pub(super) struct Member {
     store: MemoryStore,
     /// None once it has stopped by itself, or has died.
     process: Option<Registers>,
-    gate: Gate,
+    durability: DurabilityQueue,
     /// What is on its way to the disk, and what got there last.
     writes: VecDeque<(WriteId, Transaction, bool)>,
     persisted: WriteId,
@@ -58,7 +58,7 @@ impl Member {
             config,
             store,
             process: None,
-            gate: Gate::default(),
+            durability: DurabilityQueue::default(),
             writes: VecDeque::new(),
             persisted: WriteId(0),
             clock: Duration::from_secs(1),
@@ -81,7 +81,7 @@ impl Member {
     /// The power goes: what was not synced is lost.
     pub(super) fn cut(&mut self) -> Done {
         self.process = None;
-        self.gate = Gate::default();
+        self.durability = DurabilityQueue::default();
         self.persisted = WriteId(0);
         self.writes.clear();
         self.store.crash();
@@ -110,7 +110,7 @@ impl Member {
         let _applied = self.store.apply(&[transaction], sync);
         self.persisted = id;
         let mut done = Done::default();
-        for effect in self.gate.persisted(id) {
+        for effect in self.durability.persisted(id) {
             self.take(effect, &mut done);
         }
         let after = self.handle(Event::Persisted(id));
@@ -154,7 +154,7 @@ impl Member {
         let mut facts = Facts::read(self.index, self.consensus(), &self.store);
         facts.writes = !self.writes.is_empty();
         facts.has_news = self
-            .gate
+            .durability
             .waiting()
             .any(|effect| matches!(effect, Effect::Send { message, .. } if said::term(message).is_none()));
         facts
@@ -165,7 +165,8 @@ impl Member {
     pub(super) fn fingerprint(&self) -> u128 {
         let mut text = String::with_capacity(16 << 10);
         // Writing to a string cannot fail. The generator of random pauses is not shown; the pauses that it gave are.
-        let _written = write!(text, "{:?} {:?} {:?} {:?}", self.process, self.gate, self.writes, self.clock);
+        let _written =
+            write!(text, "{:?} {:?} {:?} {:?}", self.process, self.durability, self.writes, self.clock);
         let text = renumbered(&text, self.persisted.0);
         let disk = self.store.dump();
         let left = (self.store.unsynced_batches() > 0).then(|| {
@@ -195,7 +196,7 @@ impl Member {
                     done.broken = done.broken.or(stopped.broken);
                 }
                 effect => {
-                    if let Some(effect) = self.gate.admit(effect) {
+                    if let Some(effect) = self.durability.admit(effect) {
                         self.take(effect, &mut done);
                     }
                 }

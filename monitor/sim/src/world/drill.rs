@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::id::Epoch;
 use mon_types::kv::KvRead;
 use mon_types::monmap::ElectionStrategy;
@@ -235,13 +235,13 @@ impl<P: Process> World<P> {
                 self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
             }
             Drill::StepDown => {
-                self.ask(leader, Request::Order(Order::StepDown));
+                self.ask(leader, Request::Consensus(ConsensusCommand::StepDown));
                 self.must_succeed(drill, leader, bounds.handover, bounds);
             }
             Drill::Exit => {
-                self.ask(peon, Request::Order(Order::QuorumExit));
+                self.ask(peon, Request::Consensus(ConsensusCommand::QuorumExit));
                 self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
-                self.ask(peon, Request::Order(Order::QuorumEnter));
+                self.ask(peon, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
             Drill::Blackout => {
                 let obeys = (0..count).any(|node| self.is_to_sync(node));

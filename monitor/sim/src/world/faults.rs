@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mon_core::bug::{self, Bug};
 use mon_core::event::Event;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 use rand::RngExt;
 
@@ -178,7 +178,7 @@ impl<P: Process> World<P> {
             Class::Replace => self.replace_somebody(node),
             Class::Learner => self.change_learner(node),
             Class::StepDown => leader.is_some_and(|leader| {
-                self.ask(leader, Request::Order(Order::StepDown));
+                self.ask(leader, Request::Consensus(ConsensusCommand::StepDown));
                 true
             }),
             Class::Terminate => {
@@ -192,7 +192,7 @@ impl<P: Process> World<P> {
             }
             Class::QuorumExit => {
                 self.nodes[node].exited = true;
-                self.ask(node, Request::Order(Order::QuorumExit));
+                self.ask(node, Request::Consensus(ConsensusCommand::QuorumExit));
                 self.plan_for(end, Happening::Repair(Repair::Enter(node)));
                 self.nodes[node].is_live()
             }
@@ -202,7 +202,7 @@ impl<P: Process> World<P> {
                 let chosen = (0..count).filter(|n| everybody || *n == node || rng.random_bool(0.2));
                 let chosen: Vec<usize> = chosen.filter(|n| self.nodes[*n].is_live()).collect();
                 for node in &chosen {
-                    self.ask(*node, Request::Order(Order::SyncForce));
+                    self.ask(*node, Request::Consensus(ConsensusCommand::SyncForce));
                     let at = self.now + Duration::from_millis(rng.random_range(1..500));
                     self.plan_for(at, Happening::Repair(Repair::Restart(*node)));
                 }
@@ -268,7 +268,7 @@ impl<P: Process> World<P> {
             Repair::Succession(succession) => self.succession(succession),
             Repair::SyncCut(cut) => self.sync_cut(cut),
             Repair::Enter(node) => {
-                self.ask(node, Request::Order(Order::QuorumEnter));
+                self.ask(node, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
             Repair::MakeRoom(node) => self.make_room(node),
             Repair::Replace { old, new, tries } => self.try_replace(old, new, tries),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::monmap::ElectionStrategy;
 
 use super::World;
@@ -74,7 +74,7 @@ impl<P: Process> World<P> {
                 self.start(node);
             }
             if std::mem::take(&mut self.nodes[node].exited) && self.nodes[node].process.is_some() {
-                self.ask(node, Request::Order(Order::QuorumEnter));
+                self.ask(node, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
         }
     }

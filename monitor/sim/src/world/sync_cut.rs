@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 
 use super::faults::Repair;
@@ -36,7 +36,7 @@ impl<P: Process> World<P> {
         if node == leader || !self.whole_quorum(leader).contains(&node) || !self.nodes[node].is_live() {
             return false;
         }
-        self.ask(node, Request::Order(Order::SyncForce));
+        self.ask(node, Request::Consensus(ConsensusCommand::SyncForce));
         self.plan_for(self.now + AWAY, Happening::Repair(Repair::Restart(node)));
         self.wait_for_copy(SyncCut { until: self.now + PATIENCE, node, mercy, seen: None });
         true

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::harness::{World, addrs, fsid};
 use crate::effect::{CommandReply, Effect};
 use crate::event::{DiskUse, IdOrigin};
-use crate::quorum::{Difference, Order, ScrubReport};
+use crate::quorum::{ConsensusCommand, Difference, ScrubReport};
 
 #[test]
 fn lines_come_back_in_order_whatever_the_form() {
@@ -364,7 +364,7 @@ fn the_log_tells_what_a_scrub_has_found_though_nobody_changes_anything() {
     let mut world = World::new();
     let reply = world.run(&json!({"prefix": "mon scrub"}));
     assert_eq!(reply, CommandReply::default());
-    assert_eq!(world.services.take_orders(), [Order::Scrub]);
+    assert_eq!(world.services.take_consensus_commands(), [ConsensusCommand::Scrub]);
     let members = BTreeSet::from([0, 1, 2].map(Rank));
     let keys = BTreeMap::from([("auth".to_owned(), 7), ("kv".to_owned(), 4)]);
     let mut report = ScrubReport { members, keys, differences: Vec::new() };

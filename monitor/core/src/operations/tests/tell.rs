@@ -13,7 +13,7 @@ use crate::command::socket;
 use crate::config::HistoryLimits;
 use crate::effect::{Asker, CommandReply, Effect};
 use crate::event::{AdminCommand, RequestId, SessionId};
-use crate::quorum::Order;
+use crate::quorum::ConsensusCommand;
 
 /// What `ceph tell` says to a monitor, and what comes back at once.
 fn tell(world: &mut World, session: SessionId, command: &Value) -> Option<CommandReply> {
@@ -199,7 +199,7 @@ fn connection_scores_have_cephs_shape() {
     let text = String::from_utf8(socket(&mut old, "connection scores dump").output.to_vec()).unwrap();
     assert!(text.contains("\"reports\": {\n        \"report\": {\n            \"rank\": 0,"), "{text}");
     assert!(text.contains("\"peer_scores\": {\n                \"peer\": {\n"), "{text}");
-    assert_eq!(world.services.take_orders(), [Order::ResetConnectionScores]);
+    assert_eq!(world.services.take_consensus_commands(), [ConsensusCommand::ResetConnectionScores]);
 }
 
 #[test]
@@ -209,10 +209,10 @@ fn a_monitor_that_the_quorum_needs_leaves_it_only_by_force() {
     world.form_quorum();
     let asked = socket(&mut world, "quorum exit");
     assert_eq!((asked.code, asked.message.contains("'quorum enter'")), (-1, true), "{}", asked.message);
-    assert!(world.services.take_orders().is_empty());
+    assert!(world.services.take_consensus_commands().is_empty());
     let admin = world.open_session(1, "client.admin", "allow *");
     tell(&mut world, admin, &json!({"prefix": "quorum exit", "yes_i_really_mean_it": true}));
-    assert_eq!(world.services.take_orders(), [Order::QuorumExit]);
+    assert_eq!(world.services.take_consensus_commands(), [ConsensusCommand::QuorumExit]);
 }
 
 #[test]

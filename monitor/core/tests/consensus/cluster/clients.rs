@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
@@ -12,10 +12,10 @@ use super::{Cluster, Weather, ms, put_map};
 
 impl Cluster {
     /// An administrator's order to one node.
-    pub(crate) fn order(&mut self, node: usize, order: Order) {
+    pub(crate) fn order(&mut self, node: usize, order: ConsensusCommand) {
         let time = self.time;
         let effects =
-            self.nodes[node].call(time, &mut self.oracle, |consensus, cx| consensus.obey(cx, order));
+            self.nodes[node].call(time, &mut self.oracle, |consensus, cx| consensus.execute(cx, order));
         self.carry_out(node, effects);
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use mon_core::config::Config;
 use mon_core::consensus::Role;
 use mon_core::event::Event;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_store::KvStore;
 use mon_types::encode::Encode;
 use mon_types::id::{Epoch, Rank};
@@ -46,7 +46,7 @@ pub(super) fn feed_proposal(
 fn an_acknowledgement_that_an_older_map_spoiled_is_given_again() {
     for seed in seeds(30) {
         let mut c = Cluster::up(seed, 3);
-        c.order(0, Order::StepDown);
+        c.order(0, ConsensusCommand::StepDown);
         let gap = c.write_through(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
     }
@@ -99,8 +99,8 @@ fn an_old_proposal_of_one_that_was_far_behind_ends_again() {
     let mut c = three_of_which_c_is_far_behind(1, &trimming());
     c.start(2);
     c.run_until("a quorum of three", ms(9000), |c| c.quorum_size() == 3);
-    c.order(0, Order::QuorumExit);
-    c.order(0, Order::QuorumEnter);
+    c.order(0, ConsensusCommand::QuorumExit);
+    c.order(0, ConsensusCommand::QuorumEnter);
     c.isolate(0);
     c.run_until("a probes", ms(9000), |c| c.nodes[0].consensus().role() == Role::Probing);
     // b stood in the next epoch when it had next to nothing, and was stuck in a cut since.
@@ -125,8 +125,8 @@ fn a_fresh_monitor_has_the_epoch_on_disk_before_it_acknowledges_a_candidate() {
 #[test]
 fn two_that_probe_do_not_keep_each_other_busy() {
     let mut c = Cluster::up(1, 2);
-    c.order(0, Order::QuorumExit);
-    c.order(1, Order::QuorumExit);
+    c.order(0, ConsensusCommand::QuorumExit);
+    c.order(1, ConsensusCommand::QuorumExit);
     c.run(ms(1000));
     let before = c.messages;
     c.run(ms(10_000));
@@ -139,7 +139,7 @@ fn two_that_probe_do_not_keep_each_other_busy() {
 fn quorum_enter_disturbs_nobody_who_is_in() {
     let mut c = Cluster::up(1, 3);
     let losses: Vec<u64> = c.nodes.iter().map(|node| node.losses).collect();
-    (0..3).for_each(|node| c.order(node, Order::QuorumEnter));
+    (0..3).for_each(|node| c.order(node, ConsensusCommand::QuorumEnter));
     c.run(ms(1000));
     assert_eq!(c.nodes.iter().map(|node| node.losses).collect::<Vec<_>>(), losses);
 }
@@ -148,12 +148,12 @@ fn quorum_enter_disturbs_nobody_who_is_in() {
 fn quorum_exit_of_a_leader_hands_over_first() {
     for seed in seeds(6) {
         let mut c = Cluster::up(seed, 3);
-        c.order(0, Order::QuorumExit);
+        c.order(0, ConsensusCommand::QuorumExit);
         let gap = c.write_through(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         c.run(ms(3000));
         assert_eq!((c.nodes[0].consensus().role(), c.leader()), (Role::Probing, Some(1)));
-        c.order(0, Order::QuorumEnter);
+        c.order(0, ConsensusCommand::QuorumEnter);
         c.settle_down();
     }
 }

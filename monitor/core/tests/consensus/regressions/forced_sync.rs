@@ -2,7 +2,7 @@
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 
 use super::{SLOW, is_emptied, mark_half_synced, propose_map};
@@ -16,7 +16,7 @@ fn all_that_are_told_to_sync_at_once_go_on() {
             for _ in 0..20 {
                 c.write();
             }
-            (0..count).for_each(|node| c.order(node, Order::SyncForce));
+            (0..count).for_each(|node| c.order(node, ConsensusCommand::SyncForce));
             c.run(ms(50));
             (0..count).for_each(|node| c.kill(node));
             (0..count).for_each(|node| c.start(node));
@@ -50,7 +50,7 @@ fn two_have_all_and_one_is_removed(seed: u64) -> Cluster {
 fn a_whole_store_is_not_given_up_for_that_of_a_removed_member() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
-        c.order(1, Order::SyncForce);
+        c.order(1, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(1);
         c.start(1);
@@ -69,7 +69,7 @@ fn a_whole_store_is_not_given_up_for_that_of_a_removed_member() {
 fn a_removed_member_that_was_told_to_sync_still_gives_away_what_it_has() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
-        c.order(0, Order::SyncForce);
+        c.order(0, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(1);
         mark_half_synced(&mut c, 1);
@@ -94,7 +94,7 @@ fn a_forced_sync_takes_nothing_from_a_peer_that_has_less() {
             c.write_through(ms(1000));
         }
         c.run(ms(50));
-        c.order(2, Order::SyncForce);
+        c.order(2, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(0);
         c.kill(2);
@@ -114,7 +114,7 @@ fn of_two_one_that_is_half_synced_takes_a_peer_that_lost_its_last_record() {
             c.write();
         }
         c.run(ms(20));
-        c.order(1, Order::SyncForce);
+        c.order(1, ConsensusCommand::SyncForce);
         c.run(ms(20));
         c.kill(1);
         c.start(1);
@@ -143,7 +143,7 @@ fn one_and_a_follower(seed: u64, under_orders: &[usize]) -> Cluster {
         |c: &Cluster| c.nodes[1].consensus().last_committed() == c.nodes[0].consensus().last_committed();
     c.run_until("b to have all", ms(5000), has_all);
     for node in under_orders {
-        c.order(*node, Order::SyncForce);
+        c.order(*node, ConsensusCommand::SyncForce);
     }
     c.run(ms(50));
     c.kill(0);

@@ -2,7 +2,7 @@
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
-use mon_core::quorum::Order;
+use mon_core::quorum::ConsensusCommand;
 use mon_store::MemoryStore;
 use mon_types::kv::{KvRead, Transaction};
 
@@ -220,7 +220,7 @@ fn without_a_majority_that_agrees_the_administrator_decides() {
     assert_eq!(c.leader(), None, "{}", c.describe());
     assert!(c.nodes.iter().all(|node| node.store.read("mon_sync", "in_sync").unwrap().is_none()));
     assert!(c.nodes[0].warnings.iter().any(|text| text.contains("sync_force")));
-    c.order(3, Order::SyncForce);
+    c.order(3, ConsensusCommand::SyncForce);
     c.run(ms(50));
     c.kill(3);
     c.start(3);

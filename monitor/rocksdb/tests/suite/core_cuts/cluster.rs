@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::{Effect, Halt};
 use mon_core::event::{Event, RequestId};
-use mon_core::gate::Gate;
 use mon_core::monitor::Monitor;
 use mon_core::now::Now;
 use mon_rocksdb::{TableFormat, create, open};
@@ -133,7 +133,13 @@ impl Cluster {
         let seed = self.rng.random();
         let core = Monitor::boot(machine.identity.clone(), self.config.clone(), seed, &store).unwrap();
         let inbox = VecDeque::from([Event::Started]);
-        machine.process = Some(Running { core, store, gate: Gate::default(), inbox, disk: VecDeque::new() });
+        machine.process = Some(Running {
+            core,
+            store,
+            durability: DurabilityQueue::default(),
+            inbox,
+            disk: VecDeque::new(),
+        });
         // What opening did to the files is synced.
         machine.durable = Arc::new(files::take(&machine.data));
         machine.expose();
@@ -309,7 +315,7 @@ impl Cluster {
         let machine = &mut self.machines[node];
         let Some(process) = &mut machine.process else { return };
         let released = match &event {
-            Event::Persisted(id) => process.gate.persisted(*id),
+            Event::Persisted(id) => process.durability.persisted(*id),
             _ => Vec::new(),
         };
         if let Event::PeerMessage { message, .. } = &event {
@@ -327,7 +333,7 @@ impl Cluster {
         let Some(process) = &mut self.machines[node].process else { return };
         for effect in Process::effects(&mut process.core) {
             let Some(process) = &mut self.machines[node].process else { return };
-            if let Some(effect) = process.gate.admit(effect) {
+            if let Some(effect) = process.durability.admit(effect) {
                 self.carry_out(node, effect);
             }
         }

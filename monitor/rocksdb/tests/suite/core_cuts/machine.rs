@@ -8,9 +8,9 @@ use std::sync::mpsc::SyncSender;
 
 use mon_core::config::Config;
 use mon_core::config::Identity;
+use mon_core::durability::DurabilityQueue;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
-use mon_core::gate::Gate;
 use mon_core::monitor::Monitor;
 use mon_rocksdb::RocksStore;
 use mon_sim::node::{addrs, fsid, name};
@@ -43,7 +43,7 @@ pub(crate) struct Machine {
 pub(crate) struct Running {
     pub(crate) core: Monitor,
     pub(crate) store: RocksStore,
-    pub(crate) gate: Gate,
+    pub(crate) durability: DurabilityQueue,
     pub(crate) inbox: VecDeque<Event>,
     pub(crate) disk: VecDeque<(WriteId, Transaction, bool)>,
 }

@@ -8,12 +8,12 @@ use std::collections::VecDeque;
 use crate::effect::{Effect, WriteId};
 
 #[derive(Debug, Clone, Default)]
-pub struct Gate {
+pub struct DurabilityQueue {
     persisted: WriteId,
     waiting: VecDeque<(WriteId, Effect)>,
 }
 
-impl Gate {
+impl DurabilityQueue {
     /// Messages that wait for a write.
     pub fn waiting(&self) -> impl Iterator<Item = &Effect> {
         self.waiting.iter().map(|(_, effect)| effect)
@@ -74,12 +74,12 @@ mod tests {
 
     #[test]
     fn a_reply_waits_for_its_write_and_no_other() {
-        let mut gate = Gate::default();
-        assert!(gate.admit(reply(1, Some(2))).is_none());
-        assert!(gate.admit(reply(2, Some(1))).is_none());
-        assert!(gate.admit(reply(3, None)).is_some());
-        assert_eq!(sessions(&gate.persisted(WriteId(1))), [2]);
-        assert_eq!(sessions(&gate.persisted(WriteId(2))), [1]);
-        assert!(gate.admit(reply(4, Some(2))).is_some());
+        let mut durability = DurabilityQueue::default();
+        assert!(durability.admit(reply(1, Some(2))).is_none());
+        assert!(durability.admit(reply(2, Some(1))).is_none());
+        assert!(durability.admit(reply(3, None)).is_some());
+        assert_eq!(sessions(&durability.persisted(WriteId(1))), [2]);
+        assert_eq!(sessions(&durability.persisted(WriteId(2))), [1]);
+        assert!(durability.admit(reply(4, Some(2))).is_some());
     }
 }
