@@ -43,7 +43,7 @@ pub struct Crash {
 
 /// All calls of one operator pass through this.
 #[derive(Debug, Clone)]
-pub struct Gate {
+pub struct FaultProxy {
     inner: Arc<Mutex<Inner>>,
     dead: watch::Sender<bool>,
     moments: Option<Moments>,
@@ -87,7 +87,7 @@ pub(crate) enum Delivery {
     Never,
 }
 
-impl Gate {
+impl FaultProxy {
     pub(crate) fn open() -> Self {
         Self::new(0, Faults::default(), None)
     }

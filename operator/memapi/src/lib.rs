@@ -34,7 +34,7 @@ mod store;
 mod watch;
 mod world;
 
-pub use faults::{Crash, Faults, Gate, Side};
+pub use faults::{Crash, FaultProxy, Faults, Side};
 pub use monitor::{MonitorAnswer, Unreachable};
 pub use random::Random;
 pub use role::Right;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::World;
-use crate::faults::{Fate, Gate};
+use crate::faults::{Fate, FaultProxy};
 use crate::object::text;
 use crate::quorum::{Quorum, socket};
 use crate::world::State;
@@ -22,18 +22,18 @@ impl World {
     /// When nobody is there, or the network fails.
     pub async fn ask_monitor(
         &self,
-        gate: &Gate,
+        proxy: &FaultProxy,
         pod_ip: &str,
         method: &str,
         path: &str,
         body: &Value,
     ) -> Result<MonitorAnswer, Unreachable> {
-        if gate.is_dead() {
-            gate.die().await;
+        if proxy.is_dead() {
+            proxy.die().await;
         }
-        let fate = gate.monitor_call(self);
+        let fate = proxy.monitor_call(self);
         match fate {
-            Fate::DiesBefore => gate.die().await,
+            Fate::DiesBefore => proxy.die().await,
             Fate::NotSent | Fate::Refused(_) => return Err(Unreachable),
             Fate::Done | Fate::AnswerLost | Fate::DiesAfter => {}
         }
@@ -49,7 +49,7 @@ impl World {
             _ => self.change_as_operator(&shown, carry_out),
         };
         match fate {
-            Fate::DiesAfter => gate.die().await,
+            Fate::DiesAfter => proxy.die().await,
             Fate::AnswerLost => Err(Unreachable),
             Fate::Done | Fate::NotSent | Fate::Refused(_) | Fate::DiesBefore => answer,
         }

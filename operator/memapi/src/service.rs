@@ -13,7 +13,7 @@ use kube::client::Body;
 use serde_json::{Value, json};
 
 use crate::World;
-use crate::faults::{Fate, Gate};
+use crate::faults::{Fate, FaultProxy};
 use crate::request;
 use crate::server;
 use crate::store::Refused;
@@ -24,7 +24,7 @@ use crate::world::State;
 #[derive(Clone)]
 pub(crate) struct ApiServer {
     world: World,
-    gate: Gate,
+    proxy: FaultProxy,
 }
 
 /// A call that did not arrive, or whose answer was lost.
@@ -42,13 +42,13 @@ impl std::error::Error for Broken {}
 type Answer = Response<UnsyncBoxBody<Bytes, Broken>>;
 
 impl ApiServer {
-    pub(crate) fn new(world: World, gate: Gate) -> Self {
-        Self { world, gate }
+    pub(crate) fn new(world: World, proxy: FaultProxy) -> Self {
+        Self { world, proxy }
     }
 
     async fn answer(self, request: Request<Body>) -> Result<Answer, Broken> {
-        if self.gate.is_dead() {
-            self.gate.die().await;
+        if self.proxy.is_dead() {
+            self.proxy.die().await;
         }
         let (head, body) = request.into_parts();
         let content_type = head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
@@ -68,9 +68,9 @@ impl ApiServer {
             let permitted = self.world.change(|state| server::permit(state, &request));
             return Ok(permitted.map_or_else(|error| refused(&error), |()| self.watch(request)));
         }
-        let fate = self.gate.api_call(&self.world);
+        let fate = self.proxy.api_call(&self.world);
         match fate {
-            Fate::DiesBefore => self.gate.die().await,
+            Fate::DiesBefore => self.proxy.die().await,
             Fate::NotSent => return Err(Broken),
             Fate::Refused(code) => return Ok(refused(&refusal(code))),
             Fate::Done | Fate::AnswerLost | Fate::DiesAfter => {}
@@ -87,7 +87,7 @@ impl ApiServer {
             false => self.world.change(carry_out),
         };
         match fate {
-            Fate::DiesAfter => self.gate.die().await,
+            Fate::DiesAfter => self.proxy.die().await,
             Fate::AnswerLost => return Err(Broken),
             Fate::Done | Fate::Refused(_) | Fate::NotSent | Fate::DiesBefore => {}
         }
@@ -98,7 +98,7 @@ impl ApiServer {
     }
 
     fn watch(self, request: request::Request) -> Answer {
-        let events = watch::follow(self.world, self.gate, request);
+        let events = watch::follow(self.world, self.proxy, request);
         let frames = events.map(|event| {
             let mut line = event.to_string();
             line.push('\n');

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::World;
-use crate::faults::{Delivery, Gate};
+use crate::faults::{Delivery, FaultProxy};
 use crate::object::Key;
 use crate::request::Request;
 use crate::selector::{fields_match, labels_match};
@@ -17,7 +17,7 @@ use crate::store::{Change, What};
 
 struct Watch {
     world: World,
-    gate: Gate,
+    proxy: FaultProxy,
     request: Request,
     after: u64,
     delay: Duration,
@@ -29,14 +29,14 @@ struct Watch {
 }
 
 /// The events of a watch.
-pub(crate) fn follow(world: World, gate: Gate, request: Request) -> impl Stream<Item = Value> + Send {
+pub(crate) fn follow(world: World, proxy: FaultProxy, request: Request) -> impl Stream<Item = Value> + Send {
     let after = request.parameter("resourceVersion").parse().unwrap_or(0);
     let seconds = request.parameter("timeoutSeconds").parse().unwrap_or(300);
-    let delay = gate.watch_delay();
+    let delay = proxy.watch_delay();
     let ends = Instant::now() + Duration::from_secs(seconds);
     let watch = Watch {
         world,
-        gate,
+        proxy,
         request,
         after,
         delay,
@@ -55,8 +55,8 @@ impl Watch {
     async fn next(&mut self) -> Option<Value> {
         let mut changed = self.world.changed.subscribe();
         loop {
-            if self.gate.is_dead() {
-                self.gate.die().await;
+            if self.proxy.is_dead() {
+                self.proxy.die().await;
             }
             if let Some(event) = self.queue.pop_front() {
                 return Some(event);
@@ -104,13 +104,13 @@ impl Watch {
             }
             self.after = change.version;
             let Some(event) = seen(&self.request, change) else { continue };
-            match self.gate.delivery() {
+            match self.proxy.delivery() {
                 Delivery::Once => self.queue.push_back(event),
                 Delivery::Twice => self.queue.extend([event.clone(), event]),
                 // A watch that skips something does not live long.
                 Delivery::Never => {
                     self.skipped = true;
-                    self.ends = self.ends.min(Instant::now() + self.gate.gap());
+                    self.ends = self.ends.min(Instant::now() + self.proxy.gap());
                 }
             }
         }

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Duration, Instant};
 
 use crate::controllers;
-use crate::faults::Gate;
+use crate::faults::FaultProxy;
 use crate::kind::{KINDS, Kind, NODES, PVCS, SERVICES};
 use crate::object::{self, Key, set, uid};
 use crate::quorum::{Quorum, View};
@@ -108,18 +108,18 @@ impl World {
 
     /// A client of its API server; none of its calls fails.
     pub fn client(&self) -> kube::Client {
-        self.faulty_client(&Gate::open())
+        self.faulty_client(&FaultProxy::open())
     }
 
     /// What stands between an operator and this cluster.
     #[must_use]
-    pub fn gate(&self, seed: u64, faults: Faults, crash: Option<Crash>) -> Gate {
-        Gate::new(seed, faults, crash)
+    pub fn proxy(&self, seed: u64, faults: Faults, crash: Option<Crash>) -> FaultProxy {
+        FaultProxy::new(seed, faults, crash)
     }
 
-    /// A client of its API server behind a gate.
-    pub fn faulty_client(&self, gate: &Gate) -> kube::Client {
-        kube::Client::new(crate::service::ApiServer::new(self.clone(), gate.clone()), "default")
+    /// A client of its API server behind a proxy.
+    pub fn faulty_client(&self, proxy: &FaultProxy) -> kube::Client {
+        kube::Client::new(crate::service::ApiServer::new(self.clone(), proxy.clone()), "default")
     }
 
     /// Lets the controllers work for ever.

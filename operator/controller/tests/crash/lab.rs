@@ -11,7 +11,7 @@ use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::{Answer, AskError, Asked, Endpoint, Monitors, Request};
 use moncluster_controller::operator::{self, Config};
-use moncluster_memapi::{Crash, Faults, Gate, Random, Right, Side, Snapshot, World};
+use moncluster_memapi::{Crash, FaultProxy, Faults, Random, Right, Side, Snapshot, World};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -171,30 +171,30 @@ impl<'a> Run<'a> {
         loop {
             let crash = crashes.next().copied();
             let faults = if began.elapsed() < TROUBLE { self.faults } else { Faults::default() };
-            let mut gate = world.gate(random.draw(), faults, crash);
+            let mut proxy = world.proxy(random.draw(), faults, crash);
             if self.records {
-                gate = gate.recording();
+                proxy = proxy.recording();
             }
             let heal = async {
                 sleep(TROUBLE.saturating_sub(began.elapsed())).await;
-                gate.heal();
+                proxy.heal();
                 std::future::pending::<()>().await;
             };
             tokio::select! {
                 biased;
                 () = std::future::ready(()), if std::mem::take(&mut is_dead) => {}
                 result = &mut user => {
-                    calls += gate.calls();
-                    moments.extend(gate.take_moments());
+                    calls += proxy.calls();
+                    moments.extend(proxy.take_moments());
                     ended = result;
                     break;
                 }
-                () = gate.died() => {}
-                () = operate(&world, &gate) => {}
+                () = proxy.died() => {}
+                () = operate(&world, &proxy) => {}
                 () = heal => {}
             }
-            calls += gate.calls();
-            moments.extend(gate.take_moments());
+            calls += proxy.calls();
+            moments.extend(proxy.take_moments());
             let pause = sleep(Duration::from_millis(random.below(8000)));
             tokio::select! {
                 biased;
@@ -236,9 +236,9 @@ impl Outcome {
 }
 
 /// One operator, until it dies or loses its lease.
-async fn operate(world: &World, gate: &Gate) {
+async fn operate(world: &World, proxy: &FaultProxy) {
     let clock = Clock::simulated(world.now());
-    let monitors = Arc::new(Simulated { world: world.clone(), gate: gate.clone() });
+    let monitors = Arc::new(Simulated { world: world.clone(), proxy: proxy.clone() });
     let config = Config {
         namespaces: Vec::new(),
         lease_namespace: "operator".into(),
@@ -247,12 +247,12 @@ async fn operate(world: &World, gate: &Gate) {
         defaults: Defaults { image: "moncluster:test".into(), ..Defaults::default() },
     };
     let metrics = Arc::new(Metrics::new(clock));
-    operator::run(world.faulty_client(gate), monitors, clock, config, metrics, std::future::pending()).await;
+    operator::run(world.faulty_client(proxy), monitors, clock, config, metrics, std::future::pending()).await;
 }
 
 struct Simulated {
     world: World,
-    gate: Gate,
+    proxy: FaultProxy,
 }
 
 impl Monitors for Simulated {
@@ -261,7 +261,7 @@ impl Monitors for Simulated {
             let body = request.body.clone().unwrap_or(Value::Null);
             let ip = at.ip.to_string();
             let answer =
-                self.world.ask_monitor(&self.gate, &ip, request.method.as_str(), &request.path, &body).await;
+                self.world.ask_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
             match answer {
                 Ok((status, body)) => Ok(Answer { status, body }),
                 Err(_) => Err(AskError::Failed("connection refused".into())),
@@ -294,7 +294,7 @@ fn make(from: Origin) -> Snapshot {
         };
         world.put("monclusters", NAMESPACE, CLUSTER, cluster(replicas));
         let life = tokio::spawn(world.clone().run());
-        let gate = world.gate(0, Faults::default(), None);
+        let proxy = world.proxy(0, Faults::default(), None);
         let settled = async {
             let began = Instant::now();
             loop {
@@ -323,7 +323,7 @@ fn make(from: Origin) -> Snapshot {
         tokio::select! {
             biased;
             () = settled => {}
-            () = operate(&world, &gate) => panic!("the operator ended"),
+            () = operate(&world, &proxy) => panic!("the operator ended"),
         }
         life.abort();
         assert_eq!(world.violations(), Vec::<String>::new());
