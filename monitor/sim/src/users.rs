@@ -182,7 +182,7 @@ impl Users {
 impl User {
     #[must_use]
     pub fn entity(&self) -> EntityName {
-        EntityName::new(EntityType::Client, format!("guest{}", self.number))
+        EntityName::new(EntityType::Client, format!("user{}", self.number))
     }
 
     /// The result of the handshake.

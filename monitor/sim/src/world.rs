@@ -72,7 +72,7 @@ pub struct World<P> {
     /// Sessions and frames, in wire mode.
     wire: Option<Wire>,
     rng: ChaCha8Rng,
-    agenda: Agenda<Happening>,
+    agenda: Agenda<SimEvent>,
     next_request: u64,
     calm: bool,
     /// The command check that waits for its answer.
@@ -86,7 +86,7 @@ pub struct World<P> {
 const EVENTS_PER_SECOND_MAX: u64 = 40_000;
 
 #[derive(Debug)]
-enum Happening {
+enum SimEvent {
     /// A timer of a process may be due.
     Wake { node: usize, life: u64 },
     /// The disk may be done with a write.
@@ -162,7 +162,7 @@ impl<P: Process> World<P> {
         }
         for client in 0..world.plan.clients {
             let at = world.now + Duration::from_millis(500);
-            world.plan_for(at, Happening::Client { client, after: 0 });
+            world.plan_for(at, SimEvent::Client { client, after: 0 });
         }
         if world.plan.users > 0 {
             world.invite_users();
@@ -173,29 +173,29 @@ impl<P: Process> World<P> {
 
     /// Handles the next event. Returns false if there is none.
     pub fn step(&mut self) -> bool {
-        let Some((at, happening)) = self.agenda.take_next() else { return false };
+        let Some((at, event)) = self.agenda.take_next() else { return false };
         self.now = self.now.max(at);
-        match happening {
-            Happening::Wake { node, life } => self.wake(node, life),
-            Happening::Disk { node, life } => self.disk_done(node, life),
-            Happening::Arrives { from, to, number, message } => self.arrives(from, to, number, message),
-            Happening::Session { node, life, event } => {
+        match event {
+            SimEvent::Wake { node, life } => self.wake(node, life),
+            SimEvent::Disk { node, life } => self.disk_done(node, life),
+            SimEvent::Arrives { from, to, number, message } => self.arrives(from, to, number, message),
+            SimEvent::Session { node, life, event } => {
                 if self.nodes[node].life == life {
                     self.feed(node, *event);
                 }
             }
-            Happening::Connect { from, to } => self.connect(from, to),
-            Happening::Asked { node, life, id, request } => self.asked(node, life, id, *request),
-            Happening::Answered { id, reply } => self.answered(id, &reply),
-            Happening::Client { client, after } => self.client(client, after),
-            Happening::User { user, turn } => self.user_turn(user, turn),
-            Happening::ToUser { user, session, word } => self.reaches_user(user, session, *word),
-            Happening::WireTimer { node, peer, life } => self.wire_timer(node, peer, life),
-            Happening::WireCall { from, to, life, attempt } => self.wire_call(from, to, life, attempt),
-            Happening::WireStall { line } => self.wire_stall(line),
-            Happening::WireArrival { line, end } => self.wire_arrival(line, end),
-            Happening::Fault(fault) => self.inflict(*fault),
-            Happening::Repair(repair) => self.repair(repair),
+            SimEvent::Connect { from, to } => self.connect(from, to),
+            SimEvent::Asked { node, life, id, request } => self.asked(node, life, id, *request),
+            SimEvent::Answered { id, reply } => self.answered(id, &reply),
+            SimEvent::Client { client, after } => self.client(client, after),
+            SimEvent::User { user, turn } => self.user_turn(user, turn),
+            SimEvent::ToUser { user, session, word } => self.reaches_user(user, session, *word),
+            SimEvent::WireTimer { node, peer, life } => self.wire_timer(node, peer, life),
+            SimEvent::WireCall { from, to, life, attempt } => self.wire_call(from, to, life, attempt),
+            SimEvent::WireStall { line } => self.wire_stall(line),
+            SimEvent::WireArrival { line, end } => self.wire_arrival(line, end),
+            SimEvent::Fault(fault) => self.inflict(*fault),
+            SimEvent::Repair(repair) => self.repair(repair),
         }
         true
     }
@@ -222,7 +222,7 @@ impl<P: Process> World<P> {
             machine.orders_until = at;
         }
         let life = machine.life;
-        self.plan_for(at, Happening::Asked { node, life, id, request: Box::new(request) });
+        self.plan_for(at, SimEvent::Asked { node, life, id, request: Box::new(request) });
         id
     }
 
@@ -283,7 +283,7 @@ impl<P: Process> World<P> {
         if process.wake.is_none_or(|planned| at < planned) {
             process.wake = Some(at);
             let life = machine.life;
-            self.plan_for(at, Happening::Wake { node, life });
+            self.plan_for(at, SimEvent::Wake { node, life });
         }
     }
 
@@ -359,7 +359,7 @@ impl<P: Process> World<P> {
             Effect::AdminReply { request, reply } => {
                 self.check(|invariants, nodes| invariants.answered(nodes, node, request.0, reply.code));
                 let at = self.now + self.micros(self.plan.weather.delay);
-                self.plan_for(at, Happening::Answered { id: request.0, reply: Box::new(reply) });
+                self.plan_for(at, SimEvent::Answered { id: request.0, reply: Box::new(reply) });
             }
             Effect::Halt(halt) => self.halted(node, halt),
             Effect::Log(level, text) => {
@@ -449,8 +449,8 @@ impl<P: Process> World<P> {
         Duration::from_micros(self.rng.random_range(low..=high.max(low)))
     }
 
-    fn plan_for(&mut self, at: Duration, happening: Happening) {
-        self.agenda.add(at, happening);
+    fn plan_for(&mut self, at: Duration, event: SimEvent) {
+        self.agenda.add(at, event);
     }
 }
 
@@ -483,8 +483,8 @@ mod tests {
             .map(|order| world.ask(0, Request::Consensus(order)))
             .collect();
         let arriving: Vec<u64> = std::iter::from_fn(|| world.agenda.take_next())
-            .filter_map(|(_, happening)| match happening {
-                Happening::Asked { id, .. } => Some(id),
+            .filter_map(|(_, event)| match event {
+                SimEvent::Asked { id, .. } => Some(id),
                 _ => None,
             })
             .collect();

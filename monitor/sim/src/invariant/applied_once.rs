@@ -44,7 +44,7 @@ impl Invariant for AppliedOnce {
         for entry in chosen.log.iter().flat_map(|(_, entries)| entries) {
             self.entries += 1;
             // Entries of monitors have numbers of their process, which start again with it.
-            if !entry.message.starts_with("guest ") {
+            if !entry.message.starts_with("user ") {
                 continue;
             }
             let before = self.logged.insert((entry.message.clone(), entry.key()), self.entries);

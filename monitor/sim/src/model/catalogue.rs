@@ -33,7 +33,7 @@ pub(super) enum Item {
 
 /// What happens to one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Happening {
+pub(super) enum ModelEvent {
     Arrival(u8, Id),
     Write,
     Timer,
@@ -70,7 +70,7 @@ pub(super) struct Catalogue {
     books: Vec<Book>,
     book_ids: HashMap<u128, Id>,
     outcomes: Vec<Outcome>,
-    outcome_ids: Map<(Id, Happening), Id>,
+    outcome_ids: Map<(Id, ModelEvent), Id>,
     /// Which book follows another after an outcome, and which were compared with which disks.
     next_books: Map<(Id, Id), Id>,
     sound: HashSet<(Id, [Id; MEMBERS_MAX]), BuildHasherDefault<Numbers>>,
@@ -180,7 +180,7 @@ impl Catalogue {
     }
 
     /// What comes of an event at a member.
-    pub(super) fn outcome(&mut self, member: Id, happening: Happening) -> Id {
+    pub(super) fn outcome(&mut self, member: Id, happening: ModelEvent) -> Id {
         if let Some(id) = self.outcome_ids.get(&(member, happening)) {
             return *id;
         }
@@ -195,7 +195,7 @@ impl Catalogue {
         &self.outcomes[id as usize]
     }
 
-    fn find_out(&mut self, id: Id, happening: Happening) -> Outcome {
+    fn find_out(&mut self, id: Id, happening: ModelEvent) -> Outcome {
         let mut member = self.member_of(id).clone();
         let done = self.happen(&mut member, happening);
         let mut votes = Vec::new();
@@ -222,9 +222,9 @@ impl Catalogue {
         }
     }
 
-    fn happen(&self, member: &mut Member, happening: Happening) -> Done {
+    fn happen(&self, member: &mut Member, happening: ModelEvent) -> Done {
         match happening {
-            Happening::Arrival(from, item) => {
+            ModelEvent::Arrival(from, item) => {
                 let peer = addrs(usize::from(from));
                 member.handle(match &self.items[item as usize].0 {
                     Item::Message(message) => Event::PeerMessage { peer, message: message.clone() },
@@ -232,17 +232,17 @@ impl Catalogue {
                     Item::Up => Event::PeerConnected { peer, features: u64::MAX },
                 })
             }
-            Happening::Write => member.write(),
-            Happening::Timer => member.wake(),
-            Happening::Pass(until_ms) => member.pass(Duration::from_millis(until_ms.into())),
-            Happening::Cut => member.cut(),
-            Happening::Boot => member.boot(),
-            Happening::Propose(number) => {
+            ModelEvent::Write => member.write(),
+            ModelEvent::Timer => member.wake(),
+            ModelEvent::Pass(until_ms) => member.pass(Duration::from_millis(until_ms.into())),
+            ModelEvent::Cut => member.cut(),
+            ModelEvent::Boot => member.boot(),
+            ModelEvent::Propose(number) => {
                 let number = u64::from(number);
                 let write = Request::Client(Key(0), Action::Write(Value(number)));
                 member.ask(RequestId(number), write)
             }
-            Happening::Change(number, which) => {
+            ModelEvent::Change(number, which) => {
                 let change = self.changes[usize::from(which)].clone();
                 member.ask(RequestId(number.into()), Request::Members(change))
             }

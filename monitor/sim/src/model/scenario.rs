@@ -8,7 +8,7 @@ use mon_types::id::MapEpoch;
 use mon_types::monmap::{MonInfo, MonMap};
 
 use super::book::Book;
-use super::catalogue::{Catalogue, Happening};
+use super::catalogue::{Catalogue, ModelEvent};
 use super::member::Member;
 use super::state::{Budget, State, Step};
 use crate::node::{addrs, fsid, name};
@@ -162,15 +162,15 @@ struct Path<'a> {
 }
 
 impl Path<'_> {
-    fn happen(&mut self, index: u8, happening: Happening) {
+    fn happen(&mut self, index: u8, happening: ModelEvent) {
         let happened = self.state.happen(self.catalogue, index, happening);
         happened.unwrap_or_else(|why| panic!("broken before the start: {why}"));
     }
 
     /// Starts a member. What is due at once is not what an exploration is about.
     fn boot(&mut self, index: u8) {
-        self.happen(index, Happening::Boot);
-        self.happen(index, Happening::Timer);
+        self.happen(index, ModelEvent::Boot);
+        self.happen(index, ModelEvent::Timer);
     }
 
     fn step(&mut self, step: Step) {
@@ -207,11 +207,11 @@ impl Path<'_> {
         let clock = |index| self.catalogue.member_of(self.state.member(index)).clock();
         let until = self.state.indices().map(clock).max().unwrap_or_default() + time;
         for index in self.state.indices() {
-            self.happen(index, Happening::Pass(until.as_millis() as u32));
+            self.happen(index, ModelEvent::Pass(until.as_millis() as u32));
         }
         for index in self.state.indices() {
             if self.catalogue.member_of(self.state.member(index)).is_due() {
-                self.happen(index, Happening::Timer);
+                self.happen(index, ModelEvent::Timer);
                 self.calm();
             }
         }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::catalogue::{Catalogue, Happening, Id};
+use super::catalogue::{Catalogue, Id, ModelEvent};
 use crate::hash::Numbers;
 use crate::node::name;
 
@@ -126,29 +126,29 @@ impl State {
         match step {
             Step::Arrive(from, to) => {
                 let item = next.pop(catalogue, from, to);
-                next.happen(catalogue, to, Happening::Arrival(from, item))?;
+                next.happen(catalogue, to, ModelEvent::Arrival(from, item))?;
             }
-            Step::Write(index) => next.happen(catalogue, index, Happening::Write)?,
+            Step::Write(index) => next.happen(catalogue, index, ModelEvent::Write)?,
             Step::Timer(index) => {
                 next.budget.timers -= 1;
-                next.happen(catalogue, index, Happening::Timer)?;
+                next.happen(catalogue, index, ModelEvent::Timer)?;
             }
             Step::Cut(index) => {
                 next.budget.cuts -= 1;
                 let others = next.living_others(catalogue, index);
                 others.iter().for_each(|other| next.clear(index, *other));
-                next.happen(catalogue, index, Happening::Cut)?;
+                next.happen(catalogue, index, ModelEvent::Cut)?;
                 for other in others {
                     next.meet(catalogue, index, other);
                 }
-                next.happen(catalogue, index, Happening::Boot)?;
+                next.happen(catalogue, index, ModelEvent::Boot)?;
             }
             Step::Die(index) => {
                 next.budget.deaths -= 1;
                 for other in next.living_others(catalogue, index) {
                     next.clear(index, other);
                 }
-                next.happen(catalogue, index, Happening::Cut)?;
+                next.happen(catalogue, index, ModelEvent::Cut)?;
             }
             Step::Reset(one, other) => {
                 next.budget.resets -= 1;
@@ -161,13 +161,13 @@ impl State {
             Step::Propose(index) => {
                 next.budget.writes -= 1;
                 next.requests += 1;
-                next.happen(catalogue, index, Happening::Propose(next.requests))?;
+                next.happen(catalogue, index, ModelEvent::Propose(next.requests))?;
             }
             Step::Change(index) => {
                 let which = catalogue.changes.len() as u8 - next.budget.changes;
                 next.budget.changes -= 1;
                 next.requests += 1;
-                next.happen(catalogue, index, Happening::Change(next.requests, which))?;
+                next.happen(catalogue, index, ModelEvent::Change(next.requests, which))?;
             }
         }
         Ok(next)
@@ -193,7 +193,7 @@ impl State {
         &mut self,
         catalogue: &mut Catalogue,
         index: u8,
-        happening: Happening,
+        happening: ModelEvent,
     ) -> Result<(), String> {
         let before = self.member(index);
         let id = catalogue.outcome(before, happening);

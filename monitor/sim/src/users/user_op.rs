@@ -138,7 +138,7 @@ fn learners(value: Value, map_epoch: u64, rng: &mut ChaCha8Rng) -> (UserOp, Mess
         1 => Some(map_epoch),
         _ => Some(map_epoch.saturating_sub(1)),
     };
-    let mut id = format!("guest{}", value.0);
+    let mut id = format!("user{}", value.0);
     if let Some(expected) = expected {
         id = format!("{id}-e{expected}");
         ask["expected_epoch"] = Json::from(expected);
@@ -155,7 +155,7 @@ fn log(user: &User, value: Value) -> Message {
         stamp: UTime::from_duration(std::time::Duration::from_secs(1_790_000_000 + value.0)),
         seq: user.logged,
         priority: Priority::INFO,
-        message: format!("guest {} says {}", user.number, value.0),
+        message: format!("user {} says {}", user.number, value.0),
         channel: "cluster".into(),
         tail: Default::default(),
     };

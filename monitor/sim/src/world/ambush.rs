@@ -6,7 +6,7 @@ use mon_core::consensus::Role;
 use rand::RngExt;
 
 use super::faults::{Repair, both};
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::node::Node;
 use crate::process::Process;
 
@@ -27,7 +27,7 @@ impl<P: Process> World<P> {
         let Some(leader) = self.leader().filter(|leader| is_busy(&self.nodes[*leader])) else {
             if self.now < until {
                 let again = self.next_look(until);
-                self.plan_for(again, Happening::Repair(Repair::Ambush(ambush)));
+                self.plan_for(again, SimEvent::Repair(Repair::Ambush(ambush)));
             }
             return;
         };
@@ -45,7 +45,7 @@ impl<P: Process> World<P> {
     /// When an ambush checks again: at random times. Times before the next event are skipped, as nothing can have
     /// changed by then.
     fn next_look(&mut self, until: Duration) -> Duration {
-        let is_ambush = |what: &Happening| matches!(what, Happening::Repair(Repair::Ambush(_)));
+        let is_ambush = |what: &SimEvent| matches!(what, SimEvent::Repair(Repair::Ambush(_)));
         let changes = self.agenda.next_of(|what| !is_ambush(what)).map_or(until, |at| at.min(until));
         // Moments of long ago have no say in where those near the next change lie.
         let mut again = self.now.max(changes.saturating_sub(FORGOTTEN));

@@ -2,7 +2,7 @@
 
 use mon_core::event::RequestId;
 
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::node::name;
 use crate::process::{Process, Request};
 
@@ -38,7 +38,7 @@ impl<P: Process> World<P> {
         if let Some(client) = self.clients.answer(id, self.now, outcome) {
             let rest = self.plan.rest.as_micros() as u64;
             let at = self.now + self.micros((0, rest));
-            self.plan_for(at, Happening::Client { client, after: 0 });
+            self.plan_for(at, SimEvent::Client { client, after: 0 });
         }
     }
 
@@ -55,9 +55,9 @@ impl<P: Process> World<P> {
         let (node, key, action) = self.clients.begin(client, id, self.now, count, leader, &mut self.rng);
         let (life, at) = (self.nodes[node].life, self.now + self.micros(self.plan.weather.delay));
         let request = Box::new(Request::Client(key, action));
-        self.plan_for(at, Happening::Asked { node, life, id, request });
+        self.plan_for(at, SimEvent::Asked { node, life, id, request });
         // After this time the client continues, and its request remains open.
         let at = self.now + self.micros((200_000, 3_000_000));
-        self.plan_for(at, Happening::Client { client, after: id });
+        self.plan_for(at, SimEvent::Client { client, after: id });
     }
 }

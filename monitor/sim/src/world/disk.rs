@@ -9,7 +9,7 @@ use mon_types::kv::Transaction;
 use rand::RngExt;
 
 use super::faults::Repair;
-use super::{Happening, World, new_node};
+use super::{SimEvent, World, new_node};
 use crate::node::{Node, Write, name};
 use crate::process::Process;
 use crate::register::stored_map;
@@ -26,7 +26,7 @@ impl<P: Process> World<P> {
         let at = process.writes.back().map_or(self.now, |last| last.at.max(self.now)) + took;
         process.writes.push_back(Write { at, id, transaction, sync });
         let life = machine.life;
-        self.plan_for(at, Happening::Disk { node, life });
+        self.plan_for(at, SimEvent::Disk { node, life });
     }
 
     /// The disk is no longer slow, and does pending writes at normal speed.
@@ -43,7 +43,7 @@ impl<P: Process> World<P> {
                 write.at = write.at.min(at);
                 at = write.at;
             }
-            self.plan_for(at, Happening::Disk { node, life });
+            self.plan_for(at, SimEvent::Disk { node, life });
         }
     }
 
@@ -72,7 +72,7 @@ impl<P: Process> World<P> {
     /// Makes a disk nearly full. Returns whether a process was told.
     pub(super) fn fill_disk(&mut self, node: usize, until: Duration) -> bool {
         self.nodes[node].full = true;
-        self.plan_for(until, Happening::Repair(Repair::MakeRoom(node)));
+        self.plan_for(until, SimEvent::Repair(Repair::MakeRoom(node)));
         let live = self.nodes[node].is_live();
         self.measure_disk(node);
         live

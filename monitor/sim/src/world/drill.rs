@@ -16,7 +16,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::faults::both;
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::history::Action;
 use crate::node::name;
 use crate::process::{Process, Request};
@@ -151,7 +151,7 @@ impl<P: Process> World<P> {
             bounds.together += PAUSE;
         }
         // All faults have ended, and no member must be replaced any more.
-        self.agenda.retain(|happening| !matches!(happening, Happening::Repair(_)));
+        self.agenda.retain(|event| !matches!(event, SimEvent::Repair(_)));
         let _late = self.wait_for(bounds.together, Self::joins);
         self.pass(Duration::from_secs(2));
         let Some(mut before) = self.standing() else { return };

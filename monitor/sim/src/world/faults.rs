@@ -12,7 +12,7 @@ use super::ambush::Ambush;
 use super::refusal::Refusal;
 use super::succession::Succession;
 use super::sync_cut::SyncCut;
-use super::{Happening, World, new_node};
+use super::{SimEvent, World, new_node};
 use crate::fault::{Class, Fault};
 use crate::focus::Focus;
 use crate::net::Link;
@@ -53,7 +53,7 @@ impl<P: Process> World<P> {
         if number < self.plan.faults_max
             && let Some(fault) = self.plan.menu.draw(self.plan.seed, number)
         {
-            self.plan_for(self.now + fault.gap, Happening::Fault(Box::new(fault)));
+            self.plan_for(self.now + fault.gap, SimEvent::Fault(Box::new(fault)));
         }
     }
 
@@ -88,7 +88,7 @@ impl<P: Process> World<P> {
             Class::Ambush => {
                 let until = self.now + Duration::from_secs(2);
                 let ambush = Ambush { until, end: until.max(end) };
-                self.plan_for(self.now, Happening::Repair(Repair::Ambush(ambush)));
+                self.plan_for(self.now, SimEvent::Repair(Repair::Ambush(ambush)));
                 leader.is_some()
             }
             Class::Refusal => self.begin_refusal(),
@@ -135,7 +135,7 @@ impl<P: Process> World<P> {
             Class::Clog => {
                 let extra = Duration::from_millis(rng.random_range(50..2_000));
                 self.net.clogged.insert((node, other), extra);
-                self.plan_for(end, Happening::Repair(Repair::Unclog((node, other))));
+                self.plan_for(end, SimEvent::Repair(Repair::Unclog((node, other))));
                 node != other
             }
             Class::Reset => {
@@ -160,7 +160,7 @@ impl<P: Process> World<P> {
             Class::WriteError => {
                 let runs = self.nodes[node].process.is_some();
                 self.nodes[node].write_fails = runs;
-                self.plan_for(end, Happening::Repair(Repair::Start(node)));
+                self.plan_for(end, SimEvent::Repair(Repair::Start(node)));
                 runs
             }
             Class::DiskLost => self.lose_machine(node),
@@ -186,14 +186,14 @@ impl<P: Process> World<P> {
                 self.feed(node, Event::Terminate);
                 self.plan_for(
                     end.max(self.now + Duration::from_secs(2)),
-                    Happening::Repair(Repair::Start(node)),
+                    SimEvent::Repair(Repair::Start(node)),
                 );
                 live
             }
             Class::QuorumExit => {
                 self.nodes[node].exited = true;
                 self.ask(node, Request::Consensus(ConsensusCommand::QuorumExit));
-                self.plan_for(end, Happening::Repair(Repair::Enter(node)));
+                self.plan_for(end, SimEvent::Repair(Repair::Enter(node)));
                 self.nodes[node].is_live()
             }
             Class::SyncForce => {
@@ -204,7 +204,7 @@ impl<P: Process> World<P> {
                 for node in &chosen {
                     self.ask(*node, Request::Consensus(ConsensusCommand::SyncForce));
                     let at = self.now + Duration::from_millis(rng.random_range(1..500));
-                    self.plan_for(at, Happening::Repair(Repair::Restart(*node)));
+                    self.plan_for(at, SimEvent::Repair(Repair::Restart(*node)));
                 }
                 !chosen.is_empty()
             }
@@ -220,7 +220,7 @@ impl<P: Process> World<P> {
             format!("{} is killed{}", name(node), if power { " with its power" } else { "" })
         });
         self.end(node, power);
-        self.plan_for(until, Happening::Repair(Repair::Start(node)));
+        self.plan_for(until, SimEvent::Repair(Repair::Start(node)));
         true
     }
 
@@ -230,7 +230,7 @@ impl<P: Process> World<P> {
         }
         self.trace.line(self.now, || format!("{} is stopped", name(node)));
         self.nodes[node].paused = true;
-        self.plan_for(until, Happening::Repair(Repair::Resume(node)));
+        self.plan_for(until, SimEvent::Repair(Repair::Resume(node)));
         true
     }
 
@@ -238,7 +238,7 @@ impl<P: Process> World<P> {
         self.trace.line(self.now, || format!("cut {links:?}"));
         links.iter().for_each(|link| self.net.cut(*link));
         let any = !links.is_empty();
-        self.plan_for(until, Happening::Repair(Repair::Mend(links)));
+        self.plan_for(until, SimEvent::Repair(Repair::Mend(links)));
         any
     }
 
@@ -343,7 +343,7 @@ impl<P: Process> World<P> {
         self.nodes.push(machine);
         self.plan_for(
             self.now + Duration::from_secs(1),
-            Happening::Repair(Repair::Replace { old: node, new, tries: 0 }),
+            SimEvent::Repair(Repair::Replace { old: node, new, tries: 0 }),
         );
         true
     }
@@ -363,7 +363,7 @@ impl<P: Process> World<P> {
     fn replace_later(&mut self, old: usize, new: usize, tries: u32) {
         if tries < 60 && !self.calm {
             let repair = Repair::Replace { old, new, tries: tries + 1 };
-            self.plan_for(self.now + Duration::from_secs(2), Happening::Repair(repair));
+            self.plan_for(self.now + Duration::from_secs(2), SimEvent::Repair(repair));
         }
     }
 

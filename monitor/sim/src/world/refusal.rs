@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use super::faults::Repair;
 use super::scripted::POLL_INTERVAL;
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::process::Process;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl<P: Process> World<P> {
     }
 
     fn look_again(&mut self, refusal: Refusal) {
-        self.plan_for(self.now + POLL_INTERVAL, Happening::Repair(Repair::Refusal(refusal)));
+        self.plan_for(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Refusal(refusal)));
     }
 
     pub(super) fn refusal(&mut self, mut refusal: Refusal) {

@@ -6,7 +6,7 @@ use mon_core::event::Event;
 use mon_types::message::Envelope;
 use rand::RngExt;
 
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::net::pair;
 use crate::node::name;
 use crate::process::Process;
@@ -54,7 +54,7 @@ impl<P: Process> World<P> {
         let at = (self.now + delay).max(*last);
         *last = at;
         let number = self.net.number(link);
-        self.plan_for(at, Happening::Arrives { from, to, number, message });
+        self.plan_for(at, SimEvent::Arrives { from, to, number, message });
     }
 
     pub(super) fn arrives(&mut self, from: usize, to: usize, number: u64, message: Box<Envelope>) {
@@ -117,7 +117,7 @@ impl<P: Process> World<P> {
             return;
         }
         let at = self.now + self.micros(self.plan.weather.delay) * 3;
-        self.plan_for(at, Happening::Connect { from, to });
+        self.plan_for(at, SimEvent::Connect { from, to });
     }
 
     pub(super) fn connect(&mut self, from: usize, to: usize) {
@@ -136,7 +136,7 @@ impl<P: Process> World<P> {
         self.tell_down(one, dead);
         if self.net.held.contains_key(&(one, dead)) {
             self.net.connecting.insert(pair(from, to));
-            self.plan_for(self.now + RETRY, Happening::Connect { from: one, to: dead });
+            self.plan_for(self.now + RETRY, SimEvent::Connect { from: one, to: dead });
         }
     }
 
@@ -199,7 +199,7 @@ impl<P: Process> World<P> {
         let mut at = self.now + self.micros(self.plan.weather.delay);
         for refused in refused {
             let event = Event::PeerDown { peer: self.nodes[peer].identity.addrs.clone(), refused: *refused };
-            self.plan_for(at, Happening::Session { node, life, event: Box::new(event) });
+            self.plan_for(at, SimEvent::Session { node, life, event: Box::new(event) });
             at += DIAL;
         }
     }
@@ -231,8 +231,8 @@ impl<P: Process> World<P> {
 
     fn keep_arriving(&mut self, from: usize, to: usize, number: u64) {
         let current = self.net.number((from, to));
-        for happening in self.agenda.all_mut() {
-            if let Happening::Arrives { from: f, to: t, number: n, .. } = happening
+        for event in self.agenda.all_mut() {
+            if let SimEvent::Arrives { from: f, to: t, number: n, .. } = event
                 && (*f, *t, *n) == (from, to, number)
             {
                 *n = current;

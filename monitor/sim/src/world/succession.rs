@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use super::faults::Repair;
 use super::scripted::POLL_INTERVAL;
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::process::Process;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl<P: Process> World<P> {
     }
 
     fn succeed(&mut self, succession: Succession) {
-        self.plan_for(self.now + POLL_INTERVAL, Happening::Repair(Repair::Succession(succession)));
+        self.plan_for(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Succession(succession)));
     }
 
     pub(super) fn succession(&mut self, mut succession: Succession) {

@@ -7,7 +7,7 @@ use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 
 use super::faults::Repair;
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::process::{Process, Request};
 
 /// How far it is.
@@ -37,13 +37,13 @@ impl<P: Process> World<P> {
             return false;
         }
         self.ask(node, Request::Consensus(ConsensusCommand::SyncForce));
-        self.plan_for(self.now + AWAY, Happening::Repair(Repair::Restart(node)));
+        self.plan_for(self.now + AWAY, SimEvent::Repair(Repair::Restart(node)));
         self.wait_for_copy(SyncCut { until: self.now + PATIENCE, node, mercy, seen: None });
         true
     }
 
     fn wait_for_copy(&mut self, cut: SyncCut) {
-        self.plan_for(self.now + GLANCE, Happening::Repair(Repair::SyncCut(cut)));
+        self.plan_for(self.now + GLANCE, SimEvent::Repair(Repair::SyncCut(cut)));
     }
 
     pub(super) fn sync_cut(&mut self, mut cut: SyncCut) {

@@ -9,7 +9,7 @@ use mon_types::id::{GlobalId, Version};
 use mon_types::message::{Envelope, MMonSubscribe, Message, SubscribeItem};
 use rand::RngExt;
 
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::history::{Action, Operation, Outcome};
 use crate::node::name;
 use crate::process::Process;
@@ -52,7 +52,7 @@ impl<P: Process> World<P> {
         let this = &mut self.users.list[user];
         this.turn += 1;
         let turn = this.turn;
-        self.plan_for(self.now + after, Happening::User { user, turn });
+        self.plan_for(self.now + after, SimEvent::User { user, turn });
     }
 
     /// Does a user's next operation.
@@ -234,7 +234,7 @@ impl<P: Process> World<P> {
         let Some(link) = &mut self.users.list[user].link else { return };
         link.arrival_there = link.arrival_there.max(self.now + delay);
         let (node, life, at) = (link.node, link.life, link.arrival_there);
-        self.plan_for(at, Happening::Session { node, life, event: Box::new(event) });
+        self.plan_for(at, SimEvent::Session { node, life, event: Box::new(event) });
     }
 
     /// Delivers a message of a process to a session.
@@ -265,7 +265,7 @@ impl<P: Process> World<P> {
         let Some(link) = &mut self.users.list[user].link else { return };
         link.arrival_here = link.arrival_here.max(self.now + delay);
         let at = link.arrival_here;
-        self.plan_for(at, Happening::ToUser { user, session, word: Box::new(word) });
+        self.plan_for(at, SimEvent::ToUser { user, session, word: Box::new(word) });
     }
 
     /// A process has ended, and its connections with it.

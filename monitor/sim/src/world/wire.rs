@@ -10,7 +10,7 @@ use mon_types::message::Envelope;
 use mon_wire::{Connection, Incoming, SessionEvent, SessionFrame};
 use rand::RngExt;
 
-use super::{Happening, World};
+use super::{SimEvent, World};
 use crate::node::{addrs, index_of_addrs, name};
 use crate::process::Process;
 use crate::wire::{Chunk, End, Peer, Step, Wire, step};
@@ -114,7 +114,7 @@ impl<P: Process> World<P> {
         let at = clock.when(due).max(self.now + Duration::from_micros(1));
         if this.timer.is_none_or(|planned| at < planned) {
             this.timer = Some(at);
-            self.plan_for(at, Happening::WireTimer { node, peer, life });
+            self.plan_for(at, SimEvent::WireTimer { node, peer, life });
         }
     }
 
@@ -162,7 +162,7 @@ impl<P: Process> World<P> {
             }
         };
         let life = self.nodes[node].life;
-        self.plan_for(self.now, Happening::Session { node, life, event: Box::new(event) });
+        self.plan_for(self.now, SimEvent::Session { node, life, event: Box::new(event) });
     }
 
     fn dial(&mut self, from: usize, to: usize) {
@@ -172,7 +172,7 @@ impl<P: Process> World<P> {
         if let Some(peer) = wire.peers.get_mut(&(from, to)) {
             peer.call = Some(attempt);
         }
-        self.plan_for(at, Happening::WireCall { from, to, life, attempt });
+        self.plan_for(at, SimEvent::WireCall { from, to, life, attempt });
     }
 
     /// A call reaches the other side, or does not.
@@ -182,7 +182,7 @@ impl<P: Process> World<P> {
         }
         if self.nodes[from].paused {
             let later = self.now + Duration::from_millis(20);
-            return self.plan_for(later, Happening::WireCall { from, to, life, attempt });
+            return self.plan_for(later, SimEvent::WireCall { from, to, life, attempt });
         }
         let called = self.nodes[to].process.is_some() && self.net.is_whole(from, to);
         let now = [self.mono(from), self.mono(to)];
@@ -192,7 +192,7 @@ impl<P: Process> World<P> {
         };
         if called {
             wire.connect(attempt, from, to, now, self.now);
-            self.plan_for(self.now + HANDSHAKE_MAX, Happening::WireStall { line: attempt });
+            self.plan_for(self.now + HANDSHAKE_MAX, SimEvent::WireStall { line: attempt });
             self.drive(attempt, from);
             self.drive(attempt, to);
         } else {
@@ -265,7 +265,7 @@ impl<P: Process> World<P> {
         let extra = self.net.clogged.get(&link).copied().unwrap_or_default();
         line.arrival[end] = line.arrival[end].max(self.now + delay + extra);
         let at = line.arrival[end];
-        self.plan_for(at, Happening::WireArrival { line: number, end });
+        self.plan_for(at, SimEvent::WireArrival { line: number, end });
     }
 
     pub(super) fn wire_arrival(&mut self, number: u64, end: usize) {
