@@ -30,6 +30,7 @@ mod settings;
 mod step_down;
 pub(crate) mod sync;
 mod timecheck;
+mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -232,54 +233,6 @@ impl Consensus {
         self.sync_persisted(cx, id)?;
         self.handover_persisted(cx, id)?;
         self.run_until_idle(cx)
-    }
-
-    /// Time has passed.
-    ///
-    /// # Errors
-    /// When we must stop.
-    pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        self.tick_ping(cx);
-        self.tick_step_down(cx)?;
-        self.tick_learner(cx);
-        self.paxos.tick(cx)?;
-        self.with_elector(cx, |elector, cx, input| elector.tick(cx, input));
-        self.tick_timecheck(cx);
-        self.tick_scrub(cx)?;
-        self.tick_sync(cx)?;
-        self.run_until_idle(cx)?;
-        self.tick_forced_sync(cx);
-        self.tick_leaving(cx)?;
-        self.tick_survivor(cx)?;
-        self.tick_probe(cx)?;
-        self.tick_first_value_extra(cx)?;
-        self.tick_old_leases(cx);
-        self.run_until_idle(cx)
-    }
-
-    /// When [`Consensus::deadline`] is due.
-    #[must_use]
-    pub fn next_deadline(&self) -> Option<Duration> {
-        [
-            self.paxos.next_deadline(),
-            self.elector.next_deadline(),
-            self.election_wanted.then(|| self.elector.not_before()),
-            self.probe_deadline(),
-            self.sync_deadline(),
-            self.step_down_deadline(),
-            self.leaving_deadline(),
-            self.survivor_deadline(),
-            self.timecheck_deadline(),
-            self.scrub_deadline(),
-            self.first_value_extra_deadline(),
-            (self.members.others().next().is_some()
-                || self.role == Role::Learner
-                || !self.extra_peers.is_empty())
-            .then_some(self.next_ping),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
     }
 
     /// Carries out what a command asked for.

@@ -1,0 +1,108 @@
+//! Everything that the consensus does when time has passed. A new timer does not compile before it says when it is due.
+
+use std::time::Duration;
+
+use crate::consensus::{Consensus, Role};
+use crate::cx::Cx;
+use crate::effect::Halt;
+
+struct Timer {
+    /// When the process must wake for it.
+    due: fn(&Consensus) -> Option<Duration>,
+    /// Called whenever any timer is due: it looks at the time itself.
+    tick: fn(&mut Consensus, &mut Cx<'_>) -> Result<(), Halt>,
+}
+
+/// For work that can wait for the next ping.
+const WITH_OTHERS: fn(&Consensus) -> Option<Duration> = |_| None;
+
+/// Timers that may end the term.
+const OF_THE_TERM: &[Timer] = &[
+    Timer {
+        due: Consensus::ping_deadline,
+        tick: |consensus, cx| {
+            consensus.tick_ping(cx);
+            Ok(())
+        },
+    },
+    Timer { due: Consensus::step_down_deadline, tick: Consensus::tick_step_down },
+    Timer {
+        due: WITH_OTHERS,
+        tick: |consensus, cx| {
+            consensus.tick_learner(cx);
+            Ok(())
+        },
+    },
+    Timer {
+        due: |consensus| consensus.paxos.next_deadline(),
+        tick: |consensus, cx| consensus.paxos.tick(cx),
+    },
+    Timer {
+        due: |consensus| consensus.elector.next_deadline(),
+        tick: |consensus, cx| {
+            consensus.with_elector(cx, |elector, cx, input| elector.tick(cx, input));
+            Ok(())
+        },
+    },
+    Timer {
+        due: Consensus::timecheck_deadline,
+        tick: |consensus, cx| {
+            consensus.tick_timecheck(cx);
+            Ok(())
+        },
+    },
+    Timer { due: Consensus::scrub_deadline, tick: Consensus::tick_scrub },
+    Timer { due: Consensus::sync_deadline, tick: Consensus::tick_sync },
+];
+
+/// Timers that go by the role which those have left.
+const OF_THE_ROLE: &[Timer] = &[
+    Timer {
+        due: WITH_OTHERS,
+        tick: |consensus, cx| {
+            consensus.tick_forced_sync(cx);
+            Ok(())
+        },
+    },
+    Timer { due: Consensus::leaving_deadline, tick: |consensus, cx| consensus.tick_leaving(cx) },
+    Timer { due: Consensus::survivor_deadline, tick: Consensus::tick_survivor },
+    Timer { due: Consensus::probe_or_election_deadline, tick: Consensus::tick_probe },
+    Timer { due: Consensus::first_value_extra_deadline, tick: Consensus::tick_first_value_extra },
+    Timer {
+        due: WITH_OTHERS,
+        tick: |consensus, cx| {
+            consensus.tick_old_leases(cx);
+            Ok(())
+        },
+    },
+];
+
+impl Consensus {
+    /// Time has passed.
+    ///
+    /// # Errors
+    /// When we must stop.
+    pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        for timers in [OF_THE_TERM, OF_THE_ROLE] {
+            timers.iter().try_for_each(|timer| (timer.tick)(self, cx))?;
+            self.run_until_idle(cx)?;
+        }
+        Ok(())
+    }
+
+    /// When [`Consensus::deadline`] is due.
+    #[must_use]
+    pub fn next_deadline(&self) -> Option<Duration> {
+        OF_THE_TERM.iter().chain(OF_THE_ROLE).filter_map(|timer| (timer.due)(self)).min()
+    }
+
+    fn ping_deadline(&self) -> Option<Duration> {
+        let has_peers = self.members.others().next().is_some() || !self.extra_peers.is_empty();
+        (has_peers || self.role == Role::Learner).then_some(self.next_ping)
+    }
+
+    fn probe_or_election_deadline(&self) -> Option<Duration> {
+        let election = self.election_wanted.then(|| self.elector.not_before());
+        election.into_iter().chain(self.probe_deadline()).min()
+    }
+}
