@@ -35,7 +35,6 @@ mod timers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::connection_tracker::ConnectionTracker;
 use mon_types::id::{Epoch, Fsid, Rank, Version};
@@ -112,7 +111,6 @@ pub struct Consensus {
     pub(crate) exited: bool,
     pub(crate) next_ping: Duration,
     pub(crate) active_since: Option<Duration>,
-    pub(crate) command_table: Bytes,
     pub(crate) reads: u64,
     pub(crate) outcomes: Vec<Outcome>,
 }
@@ -162,7 +160,6 @@ impl Consensus {
             exited: false,
             next_ping: Duration::ZERO,
             active_since: None,
-            command_table: identity.command_table.clone(),
             reads: 0,
             outcomes: Vec::new(),
             config,
@@ -370,12 +367,6 @@ impl Consensus {
     /// Learners that follow us (when we lead), with what they have.
     pub fn following_learners(&self) -> impl Iterator<Item = (&str, Version)> {
         self.paxos.learners()
-    }
-
-    /// The command table of the leader, encoded; ours while there is none.
-    #[must_use]
-    pub fn leader_command_table(&self) -> &Bytes {
-        &self.command_table
     }
 
     /// Whether we were told to stay out of the quorum, and left it.

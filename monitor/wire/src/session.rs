@@ -238,12 +238,6 @@ impl Session {
         }
     }
 
-    /// Whether an attempt that [`Self::poll_dial`] asked for is still wanted.
-    #[must_use]
-    pub fn is_dialing(&self) -> bool {
-        self.state == State::Dialing
-    }
-
     /// The attempt failed before it was authenticated.
     pub fn handle_dial_failed(&mut self, now: Duration) {
         if self.state == State::Dialing {

@@ -108,7 +108,7 @@ fn a_member_without_its_node_is_replaced_in_time() {
     }
 }
 
-/// The last scenario sees whether they were enough together. Fewer are made only where time was over, and then the proxy
+/// The last scenario sees whether they were enough together. Fewer are made only where time was over, and then the gate
 /// lists it among what was skipped.
 fn count(runs: usize) {
     static MADE: Mutex<(usize, usize)> = Mutex::new((0, 0));

@@ -43,7 +43,6 @@ impl Consensus {
         self.scrub.stop();
         self.following = None;
         self.active_since = None;
-        self.command_table = self.identity.command_table.clone();
         if self.view.take().is_some() {
             self.outside_since = Some(cx.now.mono);
             cx.out.log(Level::Debug, "left the quorum");

@@ -26,7 +26,6 @@ mod propose;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
 use mon_types::features::{Features, MonFeatures};
@@ -103,8 +102,6 @@ pub(crate) struct Elected {
     pub(crate) leases: bool,
     /// The newest value that each of ours has committed; only the leader knows.
     pub(crate) lasts: BTreeMap<Rank, Version>,
-    /// The leader's command table, when it is not us.
-    pub(crate) command_table: Bytes,
 }
 
 /// What an election depends on but does not own.

@@ -98,7 +98,6 @@ impl Consensus {
         self.role = if we_lead { Role::Leader } else { Role::Peon };
         self.election_wanted = false;
         self.note_joined(cx);
-        self.command_table = elected.command_table.clone();
         let view = QuorumView {
             epoch: elected.epoch,
             leader: elected.leader,

@@ -148,7 +148,6 @@ impl Elector {
             all_ours,
             leases,
             lasts,
-            command_table: input.identity.command_table.clone(),
         }));
     }
 
@@ -191,7 +190,6 @@ impl Elector {
             all_ours: peer_info.is_some_and(|peer_info| peer_info.all_ours),
             leases: false,
             lasts: BTreeMap::new(),
-            command_table: m.sharing,
         }));
     }
 }
