@@ -149,8 +149,9 @@ impl Consensus {
             ScrubOp::Result if view.we_lead && view.members.contains(&rank) => {
                 if let Some(running) = &mut self.scrub.running
                     && let Some(step) = &mut running.step
-                    // The second answer to the stretch before, which was asked for twice.
-                    && (m.num_keys == 0 || m.key > running.from)
+                    // Not the second answer to the stretch before, which was asked for twice. `num_keys` does not tell
+                    // whether a stretch is empty: stock monitors repeat the number that was asked for.
+                    && (m.result.prefix_keys.is_empty() || m.key > running.from)
                     && m.version == step.version
                 {
                     step.told.insert(rank, m.result);

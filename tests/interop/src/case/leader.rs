@@ -26,7 +26,8 @@ fn check_leads(cluster: &Cluster) -> Result<()> {
 
 /// What stock peons forward is answered; they serve reads by our leases; nobody calls an election.
 pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
-    let cluster = ours_and_pair(world, "")?;
+    // Whatever the number of keys, the last stretch of the scrub is then empty.
+    let cluster = ours_and_pair(world, "mon scrub max keys = 1")?;
     for peon in ["b", "c"] {
         let key = format!("via/{peon}");
         let client = format!("client.via-{peon}");
