@@ -147,9 +147,7 @@ pub enum Halt {
     /// This monitor was in the monmap, and is no more.
     #[error("this monitor was removed from the monmap; wipe its data directory before using the name again")]
     Removed,
-    #[error(
-        "{0}; move the data directory away and let the monitor sync from its peers, one monitor at a time"
-    )]
+    #[error("{0}")]
     StoreDamaged(#[from] mon_types::kv::StoreError),
     /// The cluster has been raised to a release that this one is too old for.
     #[error("the cluster requires features that this release lacks: {0}; run a newer release")]
