@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use bytes::Bytes;
+use mon_types::addr::EntityAddr;
 use mon_types::encode::Decode;
 use mon_types::id::{Fsid, Version};
 use mon_types::message::{
@@ -45,6 +46,8 @@ enum Request {
     Command { command: String, input: Bytes, answer: Answer },
     /// Sent to the monitor that we have.
     Tell { command: String, input: Bytes, answer: Answer },
+    /// Sent once.
+    Send(Box<Envelope>),
     /// Kept up until the receiver is dropped.
     Subscribe { what: BTreeMap<String, SubscribeItem>, messages: mpsc::UnboundedSender<Message> },
 }
@@ -55,6 +58,18 @@ impl Client {
     /// # Errors
     /// When the monitors refuse us, or none is found within [`Target::open_timeout`].
     pub async fn open(target: Target) -> Result<Self, ClientError> {
+        Self::open_at(target, None).await
+    }
+
+    /// The same for a daemon, which monitors know by the type and number in its name and by its address.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn open_as_daemon(target: Target, addr: EntityAddr) -> Result<Self, ClientError> {
+        Self::open_at(target, Some(addr)).await
+    }
+
+    async fn open_at(target: Target, daemon: Option<EntityAddr>) -> Result<Self, ClientError> {
         let (requests, inbox) = mpsc::unbounded_channel();
         let (monitor_out, monitor) = watch::channel(None);
         let (monmap_out, monmap) = watch::channel(None);
@@ -63,7 +78,7 @@ impl Client {
         let mut task = Task {
             fsid: target.fsid,
             resend: target.resend,
-            hunt: Hunt::new(target),
+            hunt: Hunt::new(target, daemon),
             inbox,
             monitor: monitor_out,
             monmap: monmap_out,
@@ -121,6 +136,12 @@ impl Client {
         // Without a task the receiver ends at once, which says it all.
         let _ = self.requests.send(Request::Subscribe { what, messages });
         receiver
+    }
+
+    /// Sends any message, once: it is lost with the connection. Answers reach [`Client::subscribe`].
+    pub fn send(&self, message: impl Into<Message>) {
+        // Without a task it is lost as well.
+        let _ = self.requests.send(Request::Send(Box::new(message.into().with_tid(0))));
     }
 
     /// The monitor that the client is connected to; none while it hunts.
@@ -257,6 +278,7 @@ impl Task {
             Request::Tell { command, input, answer } => {
                 (Message::from(MCommand { fsid, cmd: vec![command], input }), answer)
             }
+            Request::Send(message) => return link.send(&message),
             Request::Subscribe { what, messages } => {
                 self.subscribers.push(messages);
                 self.what.extend(what.clone());

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use mon_cephx::client::ClientSession;
+use mon_types::addr::EntityAddr;
 use mon_types::id::GlobalId;
 use rand::seq::SliceRandom;
 
@@ -14,6 +15,8 @@ use crate::target::Target;
 /// What is known for the next attempt.
 pub(crate) struct Hunt {
     target: Target,
+    /// Our address, if we are a daemon.
+    daemon: Option<EntityAddr>,
     /// From the latest monmap, or from the target.
     monitors: Vec<SocketAddr>,
     /// The monitor that we had last: tried last now.
@@ -27,9 +30,9 @@ const WAIT_MIN: Duration = Duration::from_millis(20);
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Hunt {
-    pub(crate) fn new(target: Target) -> Self {
+    pub(crate) fn new(target: Target, daemon: Option<EntityAddr>) -> Self {
         let monitors = target.monitors.clone();
-        Self { target, monitors, left: None, session: None, wait: WAIT_MIN }
+        Self { target, daemon, monitors, left: None, session: None, wait: WAIT_MIN }
     }
 
     /// Takes the addresses of a new monmap.
@@ -43,7 +46,7 @@ impl Hunt {
     pub(crate) async fn round(&mut self) -> Result<Link, LinkError> {
         let mut last = LinkError::NoMonitors;
         for monitor in self.order() {
-            match Link::open(monitor, &self.target, self.session.as_ref()).await {
+            match Link::open(monitor, &self.target, self.daemon, self.session.as_ref()).await {
                 Ok((link, session)) => {
                     self.session = Some(session);
                     self.left = Some(monitor);

@@ -51,10 +51,11 @@ impl Link {
     pub(crate) async fn open(
         monitor: SocketAddr,
         target: &Target,
+        daemon: Option<EntityAddr>,
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, ClientSession), LinkError> {
         let waited = target.connect_timeout;
-        match tokio::time::timeout(waited, Self::open_patiently(monitor, target, earlier)).await {
+        match tokio::time::timeout(waited, Self::open_patiently(monitor, target, daemon, earlier)).await {
             Ok(result) => result,
             Err(_) => Err(LinkError::Slow { monitor, waited }),
         }
@@ -63,6 +64,7 @@ impl Link {
     async fn open_patiently(
         monitor: SocketAddr,
         target: &Target,
+        daemon: Option<EntityAddr>,
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, ClientSession), LinkError> {
         let socket_error = |error| LinkError::Socket { monitor, error: Arc::new(error) };
@@ -73,8 +75,8 @@ impl Link {
 
         let limits = Arc::new(limits(target));
         let remote = EntityAddr::msgr2(monitor);
-        let mut connection =
-            Connection::new(Side::Connector, EntityType::Client, remote, Arc::clone(&limits), clock.now());
+        let kind = if daemon.is_some() { target.entity.kind } else { EntityType::Client };
+        let mut connection = Connection::new(Side::Connector, kind, remote, Arc::clone(&limits), clock.now());
         let mut handshake = Handshake { target, monitor, earlier, seen: EntityAddr::default(), cephx: None };
         let mut received = BytesMut::with_capacity(READ_BYTES);
         let auth = loop {
@@ -100,13 +102,13 @@ impl Link {
             socket.set_port(0);
         }
         let identity = Arc::new(Identity {
-            kind: EntityType::Client,
-            addrs: AddrVec([addr].into()),
-            number: None,
+            kind,
+            addrs: AddrVec([daemon.unwrap_or(addr)].into()),
+            number: daemon.and_then(|_| target.entity.id.parse().ok()),
             features_supported: Features::all(Release::Tentacle).0,
             features_required: 0,
         });
-        // Attempts are told apart by our nonce, which is new each time.
+        // Monitors keep nothing of an earlier session that this would have to exceed.
         let global_seq = GlobalSeq::starting_at(0);
         let mut session = Session::new(Policy::Client, identity, AddrVec::msgr2(monitor), limits, global_seq);
         session.attach_outgoing(connection, rand::random());

@@ -1,150 +1,31 @@
 //! `mon bench`: the same client measures our monitors and stock ones.
 //!
-//! Everything goes over msgr2 as the `ceph` command would send it. With `--peer ceph` a trio of stock
-//! monitors is started in a temporary folder, measured the same way after ours, and compared.
+//! Everything goes over msgr2 as the `ceph` command would send it. With `--peer` a trio of stock
+//! monitors or of etcd is started in a temporary folder, measured the same way after ours, and compared.
 
+mod args;
+mod etcd;
 mod failover;
 mod latency;
 mod listener;
 mod load;
+mod osds;
 mod report;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand, ValueEnum};
 use mon_client::stock::{StockError, StockTrio};
 use mon_client::{Client, ClientError, Mode, Target, TargetError};
-use mon_types::entity::EntityName;
 
+pub(crate) use self::args::BenchArgs;
+
+use self::args::{
+    ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim, What,
+};
 use crate::dev;
 use crate::exit::Failed;
-
-/// What `mon bench` was asked to do.
-#[derive(Debug, Args)]
-pub(crate) struct BenchArgs {
-    #[command(subcommand)]
-    what: What,
-}
-
-#[derive(Debug, Subcommand)]
-enum What {
-    /// Write config-keys, each client one after the other
-    #[command(after_help = "Examples:\n  \
-        mon bench put --conf /tmp/cluster/ceph.conf\n  \
-        mon bench put --conf /tmp/cluster/ceph.conf --peer ceph --clients 1,64    beside stock Ceph")]
-    Put(LoadArgs),
-    /// Read config-keys, each client one after the other
-    #[command(after_help = "Examples:\n  \
-        mon bench get --conf /tmp/cluster/ceph.conf\n  \
-        mon bench get --conf /tmp/cluster/ceph.conf --mode crc --clients 16 -o json")]
-    Get(LoadArgs),
-    /// Write without pause, take a monitor away, give it back, and show for how long no write came through
-    #[command(after_help = "Examples:\n  \
-        mon bench failover --conf /tmp/cluster/ceph.conf\n  \
-        mon bench failover --conf /tmp/cluster/ceph.conf --kill peon --signal STOP -o json")]
-    Failover(FailoverArgs),
-}
-
-/// Where, and how to say what came of it.
-#[derive(Debug, Args)]
-struct ClusterArgs {
-    /// ceph.conf of the cluster to measure; its keyring must hold the name's key
-    #[arg(long, short = 'c', env = "CEPH_CONF", value_name = "FILE", required_unless_present = "peer")]
-    conf: Option<PathBuf>,
-    /// Entity to be
-    #[arg(long, short = 'n', value_name = "TYPE.ID", default_value = "client.admin")]
-    name: EntityName,
-    /// Keyring with its key, instead of the one that ceph.conf names
-    #[arg(long, short = 'k', value_name = "FILE")]
-    keyring: Option<PathBuf>,
-    /// Also start three stock monitors in a temporary folder, and compare
-    #[arg(long, value_enum)]
-    peer: Option<Peer>,
-    /// Release of these
-    #[arg(long, value_name = "RELEASE", default_value_t = 20, value_parser = clap::value_parser!(u8).range(16..=20))]
-    peer_release: u8,
-    /// How frames travel
-    #[arg(long, value_enum, default_value_t = ModeArg::Secure)]
-    mode: ModeArg,
-    /// How to show the result
-    #[arg(long, short = 'o', value_enum, default_value_t = Output::Table)]
-    output: Output,
-}
-
-#[derive(Debug, Args)]
-struct LoadArgs {
-    #[command(flatten)]
-    cluster: ClusterArgs,
-    /// Numbers of clients, one measurement each
-    #[arg(long, value_delimiter = ',', default_value = "1,16,64,256", value_parser = clap::value_parser!(u32).range(1..=4096))]
-    clients: Vec<u32>,
-    /// Seconds that each measurement takes
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
-    seconds: u64,
-    /// Bytes of each value
-    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=60_000))]
-    value_size: u32,
-}
-
-#[derive(Debug, Args)]
-struct FailoverArgs {
-    #[command(flatten)]
-    cluster: ClusterArgs,
-    /// Which monitor to take away
-    #[arg(long, value_enum, default_value_t = Victim::Leader)]
-    kill: Victim,
-    /// How; a stopped monitor goes on and a killed one is started again at the end, if it is of `mon dev` or of --peer
-    #[arg(long, value_enum, ignore_case = true, default_value_t = SignalArg::Kill)]
-    signal: SignalArg,
-    /// Number of clients that write, spread over the monitors
-    #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
-    clients: u32,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Peer {
-    /// Stock Ceph
-    Ceph,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum ModeArg {
-    /// Encrypted
-    Secure,
-    /// In clear, with checksums
-    Crc,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Output {
-    /// For people
-    Table,
-    /// For programs
-    Json,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Victim {
-    /// The leader
-    Leader,
-    /// A member of the quorum that does not lead
-    Peon,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum SignalArg {
-    /// SIGKILL: the process is gone
-    #[value(name = "KILL")]
-    Kill,
-    /// SIGTERM: it is asked to end, as for maintenance, and hands over first if it leads
-    #[value(name = "TERM")]
-    Term,
-    /// SIGSTOP: the process is silent
-    #[value(name = "STOP")]
-    Stop,
-}
 
 /// Why there is no measurement.
 #[derive(Debug, thiserror::Error)]
@@ -158,6 +39,16 @@ pub(crate) enum BenchError {
     /// Stock Ceph.
     #[error(transparent)]
     Stock(#[from] StockError),
+    #[error(transparent)]
+    Etcd(#[from] etcd::EtcdError),
+    #[error("only put and get can be compared with etcd; use --peer ceph")]
+    NotForEtcd,
+    #[error("fake OSDs stay in the map, so this needs a new cluster: make one with 'mon dev up'")]
+    NotDisposable,
+    #[error("'{0}' is not over after {1:?}; see the monitors' logs")]
+    Unfinished(&'static str, Duration),
+    #[error("cannot use the answer to '{command}': {why}")]
+    Unreadable { command: &'static str, why: String },
     /// A command that must work does not.
     #[error("{command}: error {code}: {message}")]
     Refused {
@@ -175,7 +66,7 @@ pub(crate) enum BenchError {
     #[error("the quorum of {0} has no such monitor to take away; choose another with --kill, or start more")]
     NoVictim(usize),
     /// The process to signal is not on this machine.
-    #[error("no process here listens on {0}; failover must run on the monitors' machine, as their user")]
+    #[error("no process here listens on {0}; this must run on the monitors' machine, as their user")]
     NoProcess(SocketAddr),
     /// It does not come back.
     #[error("mon.{0} is not back in the quorum after {1:?}; see its log")]
@@ -227,7 +118,14 @@ impl Keeper {
 /// # Errors
 /// Whatever kept it from measuring.
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
+    crate::host::allow_many_connections();
     match args.what {
+        What::Failover(FailoverArgs { cluster, .. }) | What::Osds(OsdsArgs { cluster, .. })
+            if cluster.peer == Some(Peer::Etcd) =>
+        {
+            Err(BenchError::NotForEtcd)
+        }
+        What::Osds(args) => osds(&args).await,
         What::Put(args) => load(&args, load::Operation::Put).await,
         What::Get(args) => load(&args, load::Operation::Get).await,
         What::Failover(args) => failover(&args).await,
@@ -248,6 +146,11 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
         progress.set_prefix(subject.name.clone());
         wait_for_quorum(&subject.target).await?;
         results.push((subject.name, load::measure(&subject.target, &plan, &progress).await?));
+    }
+    if args.cluster.peer == Some(Peer::Etcd) {
+        progress.set_prefix("etcd");
+        let mut trio = etcd::EtcdTrio::start(&args.etcd)?;
+        results.push(("etcd".into(), load::steps(&trio.connect(&plan).await?, &plan, &progress).await?));
     }
     progress.finish_and_clear();
     report::load(args.cluster.output, &plan, args.cluster.mode, &results);
@@ -270,6 +173,26 @@ async fn failover(args: &FailoverArgs) -> Result<(), BenchError> {
     Ok(())
 }
 
+async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
+    if let Some(conf) = &args.cluster.conf
+        && !dev::is_own(conf)?
+    {
+        return Err(BenchError::NotDisposable);
+    }
+    let plan = osds::Plan { count: args.count, duration: Duration::from_secs(args.seconds) };
+    let progress = report::progress(args.cluster.output, osds::TICKS * args.cluster.subjects());
+    let mut results = Vec::new();
+    for which in args.cluster.which() {
+        let subject = args.cluster.subject(which)?;
+        progress.set_prefix(subject.name.clone());
+        wait_for_quorum(&subject.target).await?;
+        results.push((subject.name, osds::measure(&subject.target, plan, &progress).await?));
+    }
+    progress.finish_and_clear();
+    osds::print(args.cluster.output, plan, &results);
+    Ok(())
+}
+
 #[derive(Debug, Clone, Copy)]
 enum Which {
     Conf,
@@ -278,13 +201,13 @@ enum Which {
 
 impl ClusterArgs {
     fn which(&self) -> impl Iterator<Item = Which> + use<> {
-        [self.conf.is_some().then_some(Which::Conf), self.peer.map(|Peer::Ceph| Which::Peer)]
+        [self.conf.is_some().then_some(Which::Conf), (self.peer == Some(Peer::Ceph)).then_some(Which::Peer)]
             .into_iter()
             .flatten()
     }
 
     fn subjects(&self) -> u64 {
-        self.which().count() as u64
+        u64::from(self.conf.is_some()) + u64::from(self.peer.is_some())
     }
 
     fn subject(&self, which: Which) -> Result<Subject, BenchError> {

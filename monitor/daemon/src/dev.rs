@@ -143,12 +143,20 @@ enum Output {
 
 /// Starts the member that listens at an address, if the file is the ceph.conf of such a cluster; says whether it is.
 pub(crate) fn start_member(conf: &Path, at: SocketAddr) -> Result<bool, Failed> {
-    let conf = conf.canonicalize().map_err(|error| files::cannot("find", conf, &error))?;
-    let Some(cluster) = conf.parent().map(Cluster::find).transpose()?.flatten() else { return Ok(false) };
-    let member = cluster.members.iter().find(|member| member.socket() == at);
-    let Some(member) = member.filter(|_| cluster.conf() == conf) else { return Ok(false) };
+    let Some(cluster) = cluster_of(conf)? else { return Ok(false) };
+    let Some(member) = cluster.members.iter().find(|member| member.socket() == at) else { return Ok(false) };
     process::start(&cluster, member)?;
     Ok(true)
+}
+
+/// Whether a file is the ceph.conf of such a cluster.
+pub(crate) fn is_own(conf: &Path) -> Result<bool, Failed> {
+    Ok(cluster_of(conf)?.is_some())
+}
+
+fn cluster_of(conf: &Path) -> Result<Option<Cluster>, Failed> {
+    let conf = conf.canonicalize().map_err(|error| files::cannot("find", conf, &error))?;
+    Ok(conf.parent().map(Cluster::find).transpose()?.flatten().filter(|cluster| cluster.conf() == conf))
 }
 
 /// Does what the command says.

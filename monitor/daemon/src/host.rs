@@ -101,6 +101,14 @@ fn distribution(os_release: &str) -> (String, String, String) {
     (value("ID"), value("VERSION_ID"), value("PRETTY_NAME"))
 }
 
+/// Raises the limit of open files as far as the process may. Shells and systemd start it at 1,024, and each OSD takes one.
+pub(crate) fn allow_many_connections() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    // Where it stays low, the log says so when connections cannot be accepted.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

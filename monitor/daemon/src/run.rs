@@ -67,6 +67,7 @@ pub(crate) fn run(settings: &Settings) -> Result<Exit, Failed> {
     if detach::is_detached() {
         detach::leave_session();
     }
+    host::allow_many_connections();
     // This may change the user, which must happen before any thread starts.
     let prepared = start::prepare(settings)?;
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;

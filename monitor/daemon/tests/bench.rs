@@ -74,3 +74,25 @@ fn failover_takes_away_whom_it_was_told_and_gives_it_back() {
     dev.wait_for_quorum(&others);
     dev.expect(0..3);
 }
+
+#[test]
+fn fake_osds_boot_make_a_pool_and_lose_a_rack() {
+    let dev = Dev::up("3", &[]);
+    let report = bench(&dev, &["osds", "--count", "100", "--seconds", "1"]);
+    for figure in
+        ["boot_epochs", "pools_epochs", "rack_epochs", "changes_epochs", "changes_cpu_ms", "resident_mib"]
+    {
+        assert!(report["clusters"][0]["figures"][figure].as_f64().unwrap() > 0.0, "{figure}: {report}");
+    }
+    let dump = dev.commands(&[r#"{"prefix":"osd dump","format":"json"}"#.to_owned()]);
+    let map: Value = serde_json::from_str(&dump[0]).unwrap();
+    let up = map["osds"].as_array().unwrap().iter().filter(|osd| osd["up"] == 1).count();
+    assert_eq!((up, map["blocklist"].as_object().unwrap().len()), (60, 100));
+    assert_eq!(map["pools"][0]["flags_names"], "hashpspool");
+
+    let mut again = Command::new(env!("CARGO_BIN_EXE_mon"));
+    let again = again.args(["bench", "osds", "--conf"]).arg(dev.path("ceph.conf")).output().unwrap();
+    assert!(
+        !again.status.success() && String::from_utf8_lossy(&again.stderr).contains("needs a new cluster")
+    );
+}

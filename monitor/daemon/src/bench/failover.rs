@@ -208,7 +208,7 @@ fn longest_around(log: &[Ack], happened: Instant) -> Duration {
     gap(log, last_before(log, happened), last)
 }
 
-async fn choose(client: &Client, victim: Victim) -> Result<(String, SocketAddr), BenchError> {
+pub(super) async fn choose(client: &Client, victim: Victim) -> Result<(String, SocketAddr), BenchError> {
     let quorum = Quorum::ask(client).await?;
     let map = client.monmap().await?;
     let addrs: BTreeMap<String, SocketAddr> = map

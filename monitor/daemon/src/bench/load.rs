@@ -33,6 +33,19 @@ pub(super) struct Plan {
     pub(super) value_size: usize,
 }
 
+/// A client with the operation that it repeats.
+pub(super) trait Repeated: Clone + Send + 'static {
+    /// Whether the answer says that it was done.
+    fn once(&mut self) -> impl Future<Output = Result<bool, BenchError>> + Send;
+}
+
+impl Repeated for (Client, String) {
+    async fn once(&mut self) -> Result<bool, BenchError> {
+        let (client, command) = self;
+        Ok(client.command(command.clone(), Bytes::new()).await?.code == 0)
+    }
+}
+
 /// What one step came to.
 #[derive(Debug, Clone)]
 pub(super) struct Step {
@@ -56,6 +69,10 @@ const TICK: Duration = Duration::from_millis(100);
 const WARM_UP: Duration = Duration::from_millis(500);
 
 impl Plan {
+    pub(super) fn clients_max(&self) -> usize {
+        self.clients.iter().copied().max().unwrap_or(0)
+    }
+
     /// How many ticks of progress a measurement has.
     pub(super) fn ticks(&self) -> u64 {
         let step = (self.duration + WARM_UP).as_millis() / TICK.as_millis();
@@ -72,18 +89,19 @@ pub(super) async fn measure(
     plan: &Plan,
     progress: &ProgressBar,
 ) -> Result<Vec<Step>, BenchError> {
-    let count = plan.clients.iter().copied().max().unwrap_or(0);
+    let count = plan.clients_max();
     let clients = connect(target, count).await?;
     for (index, client) in
         clients.iter().enumerate().take(if plan.operation == Operation::Get { count } else { 1 })
     {
         set(client, index, plan.value_size).await?;
     }
-    let mut steps = Vec::new();
-    for &count in &plan.clients {
-        progress.set_message(format!("{count} clients"));
-        steps.push(step(&clients[..count], plan, progress).await?);
-    }
+    let command = |index| match plan.operation {
+        Operation::Put => set_command(index, plan.value_size),
+        Operation::Get => json!({ "prefix": "config-key get", "key": key(index) }).to_string(),
+    };
+    let repeated: Vec<_> = clients.iter().cloned().zip((0..).map(command)).collect();
+    let steps = steps(&repeated, plan, progress).await?;
     for (index, client) in clients.iter().enumerate() {
         let command = json!({ "prefix": "config-key rm", "key": key(index) }).to_string();
         client.command(command, Bytes::new()).await?;
@@ -114,7 +132,7 @@ pub(super) async fn connect(target: &Target, count: usize) -> Result<Vec<Client>
 }
 
 /// Each client writes one key over and over: the store must not grow with the measurement.
-fn key(client: usize) -> String {
+pub(super) fn key(client: usize) -> String {
     format!("mon-bench/{client}")
 }
 
@@ -135,17 +153,25 @@ pub(super) async fn set(client: &Client, index: usize, value_size: usize) -> Res
     Err(BenchError::Refused { command: "config-key set", code: reply.code, message: reply.message })
 }
 
-async fn step(clients: &[Client], plan: &Plan, progress: &ProgressBar) -> Result<Step, BenchError> {
+/// Runs each step with as many of these clients as it has.
+pub(super) async fn steps(
+    clients: &[impl Repeated],
+    plan: &Plan,
+    progress: &ProgressBar,
+) -> Result<Vec<Step>, BenchError> {
+    let mut steps = Vec::new();
+    for &count in &plan.clients {
+        progress.set_message(format!("{count} clients"));
+        steps.push(step(&clients[..count], plan, progress).await?);
+    }
+    Ok(steps)
+}
+
+async fn step(clients: &[impl Repeated], plan: &Plan, progress: &ProgressBar) -> Result<Step, BenchError> {
     let from = Instant::now() + WARM_UP;
     let until = from + plan.duration;
-    let mut loops = JoinSet::new();
-    for (index, client) in clients.iter().enumerate() {
-        let command = match plan.operation {
-            Operation::Put => set_command(index, plan.value_size),
-            Operation::Get => json!({ "prefix": "config-key get", "key": key(index) }).to_string(),
-        };
-        loops.spawn(closed_loop(client.clone(), command, from, until));
-    }
+    let mut loops: JoinSet<_> =
+        clients.iter().map(|client| closed_loop(client.clone(), from, until)).collect();
     let mut ticks = tokio::time::interval(TICK);
     let (mut latencies, mut errors) = (Vec::new(), 0);
     loop {
@@ -168,23 +194,21 @@ async fn step(clients: &[Client], plan: &Plan, progress: &ProgressBar) -> Result
 
 /// The latencies of the answers between two times, and how many of the answers were errors.
 async fn closed_loop(
-    client: Client,
-    command: String,
+    mut client: impl Repeated,
     from: Instant,
     until: Instant,
 ) -> Result<(Vec<Duration>, usize), BenchError> {
     let (mut latencies, mut errors) = (Vec::new(), 0);
     let mut asked = Instant::now();
     while asked < until {
-        let Ok(reply) = tokio::time::timeout_at(until, client.command(command.clone(), Bytes::new())).await
-        else {
+        let Ok(reply) = tokio::time::timeout_at(until, client.once()).await else {
             break;
         };
         let answered = Instant::now();
-        match reply?.code {
-            0 if answered >= from => latencies.push(answered - asked),
-            0 => {}
-            _ => errors += 1,
+        match reply? {
+            true if answered >= from => latencies.push(answered - asked),
+            true => {}
+            false => errors += 1,
         }
         asked = answered;
     }

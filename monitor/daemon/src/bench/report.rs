@@ -166,14 +166,14 @@ fn ratio(results: &[(String, Gap)], time: impl Fn(&Gap) -> Option<Duration>) -> 
     Some(time(ours)?.as_secs_f64() / time(theirs)?.as_secs_f64())
 }
 
-fn table(header: &[&str]) -> Table {
+pub(super) fn table(header: &[&str]) -> Table {
     let mut table = Table::new();
     table.load_style(presets::UTF8_HORIZONTAL_ONLY).set_header(header);
     table
 }
 
 /// Milliseconds, to the microsecond.
-fn ms(time: Duration) -> f64 {
+pub(super) fn ms(time: Duration) -> f64 {
     time.as_micros() as f64 / 1000.0
 }
 

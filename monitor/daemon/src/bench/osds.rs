@@ -1,0 +1,218 @@
+//! A large cluster without its disks: OSDs that speak to the monitors, and do nothing else.
+
+mod fake;
+mod layout;
+mod report;
+mod usage;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use indicatif::ProgressBar;
+use mon_client::{Client, Target};
+use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::{OsdId, OsdMap};
+use mon_types::encode::Decode;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+pub(super) use self::report::print;
+
+use self::fake::FakeOsd;
+use self::layout::OSDS_PER_RACK;
+use self::usage::Usage;
+use super::latency::Latencies;
+use super::{BenchError, Victim, failover};
+
+/// What to measure.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Plan {
+    pub(super) count: u16,
+    /// For how long the map is changed.
+    pub(super) duration: Duration,
+}
+
+/// What came of it.
+#[derive(Debug, Clone)]
+pub(super) struct Figures {
+    /// From the first connection until the map has all OSDs up.
+    boot: Phase,
+    /// From the first `osd pool create` until all groups are made.
+    pools: Phase,
+    /// From the first report until the map has a rack's OSDs down.
+    rack: Phase,
+    changes: Phase,
+    /// Of the commands that made these changes.
+    latencies: Latencies,
+    /// The most that the leader has had in memory.
+    resident_bytes: u64,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Phase {
+    took: Duration,
+    epochs: u64,
+    /// Of all of the leader's threads.
+    cpu: Duration,
+}
+
+/// How many ticks of progress a measurement has.
+pub(super) const TICKS: u64 = 4;
+const CHANGES_PER_SECOND: u32 = 100;
+/// How long a phase may take.
+const PHASE_MAX: Duration = Duration::from_secs(600);
+/// How often the monitors are asked whether a phase is over.
+const ASK_EVERY: Duration = Duration::from_millis(20);
+
+/// Fills a cluster that has no OSDs, and measures its leader.
+///
+/// # Errors
+/// When the cluster has OSDs, the leader is not on this machine, or a phase does not end.
+pub(super) async fn measure(
+    target: &Target,
+    plan: Plan,
+    progress: &ProgressBar,
+) -> Result<Figures, BenchError> {
+    // As patient as stock daemons: a busy monitor is what is measured.
+    let patience = Duration::from_secs(30);
+    let target = Target { keepalive: (patience / 3, patience), connect_timeout: patience, ..target.clone() };
+    let admin = Client::open(target.clone()).await?;
+    let (_, leader) = failover::choose(&admin, Victim::Leader).await?;
+    let meter = Meter { admin: &admin, leader: Usage::of_listener(leader)?, progress };
+    if stat(&admin, "num_osds").await? > 0 {
+        return Err(BenchError::NotDisposable);
+    }
+    progress.set_message("registering OSDs");
+    let key = layout::register(&admin, plan.count).await?;
+    let (map, of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_MAX, ..target });
+    let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map)).await?;
+    let ((), pools) = meter.phase("pools are made", make_pools(&admin, plan.count)).await?;
+    let ((), rack) = meter.phase("a rack is lost", lose_rack(&admin, &mut osds)).await?;
+    let (latencies, changes) = meter.phase("the map changes", change(&admin, plan.duration)).await?;
+    Ok(Figures { boot, pools, rack, changes, latencies, resident_bytes: meter.leader.resident_bytes_max()? })
+}
+
+struct Meter<'a> {
+    admin: &'a Client,
+    leader: Usage,
+    progress: &'a ProgressBar,
+}
+
+impl Meter<'_> {
+    async fn phase<T>(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = Result<T, BenchError>>,
+    ) -> Result<(T, Phase), BenchError> {
+        self.progress.set_message(name);
+        let (epoch, cpu, begun) = (stat(self.admin, "epoch").await?, self.leader.cpu()?, Instant::now());
+        let done = tokio::time::timeout(PHASE_MAX, work).await;
+        let result = done.map_err(|_| BenchError::Unfinished(name, PHASE_MAX))??;
+        let (took, cpu) = (begun.elapsed(), self.leader.cpu()?.saturating_sub(cpu));
+        let epochs = stat(self.admin, "epoch").await?.saturating_sub(epoch);
+        self.progress.inc(1);
+        Ok((result, Phase { took, epochs, cpu }))
+    }
+}
+
+async fn boot(admin: &Client, target: &Target, map: &OsdMap) -> Result<Vec<FakeOsd>, BenchError> {
+    let starts = map.existing().map(|(id, _)| FakeOsd::start(target.clone(), map.clone(), id));
+    let mut osds = some_at_a_time(starts).await?;
+    osds.sort_by_key(FakeOsd::id);
+    wait_until_up(admin, osds.len()).await?;
+    Ok(osds)
+}
+
+/// One pool of 1,024 groups for each hundred OSDs: without a manager, stock monitors give a pool no more.
+async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
+    for pool in 0..osds.div_ceil(100) {
+        let arguments = json!({"pool": format!("bench-{pool}"), "pg_num": 1024, "autoscale_mode": "off"});
+        command(admin, "osd pool create", arguments, Bytes::new()).await?;
+    }
+    // Whole maps are large.
+    let mut asking = tokio::time::interval(ASK_EVERY * 10);
+    while osdmap(admin).await?.pools.iter().any(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
+        asking.tick().await;
+    }
+    Ok(())
+}
+
+/// The OSDs of the last rack end, and for each of them three peers find its port closed.
+async fn lose_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchError> {
+    let lost: Vec<OsdId> =
+        osds.drain(osds.len() - usize::from(OSDS_PER_RACK)..).map(|osd| osd.id()).collect();
+    let map = osdmap(admin).await?;
+    for (target, reporter) in lost.iter().flat_map(|id| [*id; 3]).zip(osds.iter().cycle()) {
+        reporter.report(&map, target);
+    }
+    wait_until_up(admin, osds.len()).await
+}
+
+/// Blocklists clients at a fixed rate, however fast the answers come.
+async fn change(admin: &Client, duration: Duration) -> Result<Latencies, BenchError> {
+    let mut pace = tokio::time::interval(Duration::from_secs(1) / CHANGES_PER_SECOND);
+    let mut commands = JoinSet::new();
+    for nonce in 1..=duration.as_secs().saturating_mul(CHANGES_PER_SECOND.into()) {
+        let (due, admin) = (pace.tick().await, admin.clone());
+        let arguments = json!({"blocklistop": "add", "addr": format!("192.0.2.1:0/{nonce}")});
+        commands.spawn(async move {
+            command(&admin, "osd blocklist", arguments, Bytes::new()).await.map(|_| due.elapsed())
+        });
+    }
+    commands.join_all().await.into_iter().collect::<Result<_, _>>().map(Latencies::new)
+}
+
+async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
+    let mut asking = tokio::time::interval(ASK_EVERY);
+    while stat(admin, "num_up_osds").await? != count as u64 {
+        asking.tick().await;
+    }
+    Ok(())
+}
+
+/// Runs jobs side by side, but no more than a monitor takes handshakes.
+async fn some_at_a_time<T: Send + 'static>(
+    jobs: impl Iterator<Item = impl Future<Output = Result<T, BenchError>> + Send + 'static>,
+) -> Result<Vec<T>, BenchError> {
+    const AT_A_TIME: usize = 200;
+    let (mut running, mut done) = (JoinSet::new(), Vec::new());
+    for job in jobs {
+        if running.len() >= AT_A_TIME {
+            done.extend(running.join_next().await.and_then(Result::ok).transpose()?);
+        }
+        running.spawn(job);
+    }
+    done.into_iter().map(Ok).chain(running.join_all().await).collect()
+}
+
+/// A number of `osd stat`.
+async fn stat(admin: &Client, name: &str) -> Result<u64, BenchError> {
+    let output = command(admin, "osd stat", json!({"format": "json"}), Bytes::new()).await?;
+    let stat: Value = serde_json::from_slice(&output).map_err(|error| unreadable("osd stat", &error))?;
+    stat[name].as_u64().ok_or_else(|| unreadable("osd stat", &format!("no {name}")))
+}
+
+async fn osdmap(admin: &Client) -> Result<OsdMap, BenchError> {
+    let output = command(admin, "osd getmap", json!({}), Bytes::new()).await?;
+    OsdMap::from_bytes(&output).map_err(|error| unreadable("osd getmap", &error))
+}
+
+/// The output of a command that must succeed.
+async fn command(
+    admin: &Client,
+    prefix: &'static str,
+    mut arguments: Value,
+    input: Bytes,
+) -> Result<Bytes, BenchError> {
+    arguments["prefix"] = prefix.into();
+    let reply = admin.command(arguments.to_string(), input).await?;
+    match reply.code {
+        0 => Ok(reply.output),
+        code => Err(BenchError::Refused { command: prefix, code, message: reply.message }),
+    }
+}
+
+fn unreadable(command: &'static str, why: &dyn std::fmt::Display) -> BenchError {
+    BenchError::Unreadable { command, why: why.to_string() }
+}

@@ -1,0 +1,41 @@
+//! Gives OSDs their numbers, their key and their places.
+
+use bytes::Bytes;
+use mon_client::Client;
+use mon_osdmap::crush::{CrushMap, Location};
+use mon_types::crypto_key::CryptoKey;
+use serde_json::json;
+
+use super::{BenchError, command, osdmap, some_at_a_time, unreadable};
+
+const OSDS_PER_HOST: u16 = 10;
+pub(super) const OSDS_PER_RACK: u16 = 40;
+/// A CRUSH weight of 1.
+const WEIGHT: u32 = 0x1_0000;
+
+/// Returns the key, which all of them share.
+pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, BenchError> {
+    // The monitors know which type of key they take.
+    const NEW_KEY: &str = "auth get-or-create-key";
+    let secret = command(admin, NEW_KEY, json!({"entity": "client.mon-bench"}), Bytes::new()).await?;
+    let secret = String::from_utf8_lossy(&secret).trim().to_owned();
+    let input = Bytes::from(json!({"cephx_secret": secret}).to_string());
+    command(admin, "osd setmaxosd", json!({"newmax": count}), Bytes::new()).await?;
+    let new = |id| {
+        let (admin, input) = (admin.clone(), input.clone());
+        async move { command(&admin, "osd new", json!({"uuid": uuid::Uuid::new_v4(), "id": id}), input).await }
+    };
+    some_at_a_time((0..count).map(new)).await?;
+
+    let map = osdmap(admin).await?;
+    let mut crush = CrushMap::clone(&map.crush);
+    for id in 0..count {
+        let (host, rack) = (format!("host{}", id / OSDS_PER_HOST), format!("rack{}", id / OSDS_PER_RACK));
+        let place = [("host", host), ("rack", rack), ("root", "default".into())];
+        let place = Location(place.map(|(kind, name)| (kind.to_owned(), name)).into());
+        let placed = crush.set_item(id.into(), WEIGHT, &format!("osd.{id}"), &place);
+        placed.map_err(|error| unreadable("osd getmap", &error))?;
+    }
+    command(admin, "osd setcrushmap", json!({}), crush.to_bytes(map.encode_features()).into()).await?;
+    secret.parse().map_err(|error| unreadable(NEW_KEY, &error))
+}

@@ -1,0 +1,64 @@
+//! The figures of each cluster side by side, and the first as a multiple of the second.
+
+use serde_json::{Map, Value, json};
+
+use super::{Figures, Plan};
+use crate::bench::Output;
+use crate::bench::report::{ms, table};
+
+pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Figures)]) {
+    let mut columns: Vec<_> = results.iter().map(|(name, figures)| (name.as_str(), named(figures))).collect();
+    let ratios = match columns.as_slice() {
+        [(_, ours), (_, theirs)] => Some(
+            ours.iter().zip(theirs).map(|((key, ours), (_, theirs))| (key.clone(), ours / theirs)).collect(),
+        ),
+        _ => None::<Vec<_>>,
+    };
+    match output {
+        Output::Json => {
+            let object = |all: Vec<(String, f64)>| {
+                all.into_iter().map(|(key, value)| (key, value.into())).collect::<Map<_, _>>()
+            };
+            let clusters: Value = columns
+                .into_iter()
+                .map(|(name, all)| json!({"name": name, "figures": object(all)}))
+                .collect();
+            let ratios = ratios.map(object);
+            println!(
+                "{:#}",
+                json!({"operation": "osds", "osds": plan.count, "clusters": clusters, "ratios": ratios})
+            );
+        }
+        Output::Table => {
+            columns.extend(ratios.map(|ratios| ("ratio", ratios)));
+            let title = format!("{} OSDs", plan.count);
+            let header: Vec<&str> =
+                [title.as_str()].into_iter().chain(columns.iter().map(|(name, _)| *name)).collect();
+            let mut table = table(&header);
+            for (row, (key, _)) in columns.iter().take(1).flat_map(|(_, all)| all).enumerate() {
+                let cells = columns.iter().map(|(_, all)| shown(all[row].1));
+                table.add_row([key.replace('_', " ")].into_iter().chain(cells).collect::<Vec<_>>());
+            }
+            println!("{table}");
+        }
+    }
+}
+
+fn named(figures: &Figures) -> Vec<(String, f64)> {
+    let Figures { boot, pools, rack, changes, latencies, resident_bytes } = figures;
+    let mut all = Vec::new();
+    for (name, phase) in [("boot", boot), ("pools", pools), ("rack", rack), ("changes", changes)] {
+        all.push((format!("{name}_ms"), ms(phase.took)));
+        all.push((format!("{name}_epochs"), phase.epochs as f64));
+        all.push((format!("{name}_cpu_ms"), ms(phase.cpu)));
+    }
+    all.push(("changes_cpu_ms_per_epoch".into(), ms(changes.cpu) / changes.epochs as f64));
+    all.push(("changes_p50_ms".into(), ms(latencies.quantile(0.5))));
+    all.push(("changes_p99_ms".into(), ms(latencies.quantile(0.99))));
+    all.push(("resident_mib".into(), (resident_bytes >> 20) as f64));
+    all
+}
+
+fn shown(value: f64) -> String {
+    if value >= 10.0 || value.fract() == 0.0 { format!("{value:.0}") } else { format!("{value:.2}") }
+}

@@ -1,0 +1,43 @@
+//! What a monitor's process has used of this machine, by `/proc`.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rustix::process::Pid;
+
+use crate::bench::{BenchError, listener};
+
+pub(super) struct Usage {
+    addr: SocketAddr,
+    pid: Pid,
+}
+
+/// The unit of times in `/proc/PID/stat` (`USER_HZ`).
+const TICK: Duration = Duration::from_millis(10);
+
+impl Usage {
+    pub(super) fn of_listener(addr: SocketAddr) -> Result<Self, BenchError> {
+        Ok(Self { addr, pid: listener::process(addr).ok_or(BenchError::NoProcess(addr))? })
+    }
+
+    /// User and system time of all its threads.
+    pub(super) fn cpu(&self) -> Result<Duration, BenchError> {
+        self.read("stat", |stat| {
+            // The program's name before them may have spaces.
+            let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+            times.map(|ticks| Some(TICK * ticks.parse().ok()?)).sum()
+        })
+    }
+
+    pub(super) fn resident_bytes_max(&self) -> Result<u64, BenchError> {
+        self.read("status", |status| {
+            let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"))?;
+            Some(kib.trim().parse::<u64>().ok()? << 10)
+        })
+    }
+
+    fn read<T>(&self, file: &str, parse: impl Fn(&str) -> Option<T>) -> Result<T, BenchError> {
+        let text = std::fs::read_to_string(format!("/proc/{}/{file}", self.pid.as_raw_nonzero()));
+        text.ok().and_then(|text| parse(&text)).ok_or(BenchError::NoProcess(self.addr))
+    }
+}
