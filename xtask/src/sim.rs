@@ -14,8 +14,8 @@ use planted::Planted;
 
 /// What the gate runs in each mode: so many seeds, with so many events before each comes to rest. Over frames a `MutedLeader`
 /// seldom finds a quorum at rest: in fewer runs it does not strike at all, and a fault that never struck fails the gate.
-const MODES: [(&str, u32, &str); 3] =
-    [("consensus", 500, EVENTS), ("monitor", 300, "2500"), ("wire", 800, "3000")];
+const MODES: [(&str, u32, &str); 4] =
+    [("consensus", 500, EVENTS), ("monitor", 300, "2500"), ("wire", 800, "3000"), ("daemons", 150, "8000")];
 const EVENTS: &str = "20000";
 /// How many states of the model per scenario: about a minute in all.
 const MODEL_STATES: u32 = 1_500_000;

@@ -190,6 +190,26 @@ bugs! {
     LeaseByWallClock,
     /// `paxos/lease_wait.rs`: a new leader does not wait for members that may still read under an old lease.
     OldLeasesIgnored,
+    /// `service/osd/failure.rs`: a report from before an OSD's last boot marks it down again.
+    OldReportCounts,
+    /// `service/osd/failure.rs`: one peer that misses an OSD marks it down.
+    OneReporterSuffices,
+    /// `service/osd/seal.rs`: the whole map lacks what sealing adds to the step that leads to it.
+    MapWithoutCleanup,
+    /// `service/osd/pool/create.rs`: a pool of the same round does not count as existing.
+    PendingPoolUnseen,
+    /// `service/osd/load.rs`: a monitor that starts does not read which groups are still to be made.
+    CreatingGroupsLost,
+    /// `service/mgr/failover.rs`: a manager that is replaced may go on writing.
+    ManagerNotBlocklisted,
+    /// `service/fs/blocklist.rs`: a metadata server that loses its rank before it is active may go on writing.
+    RecoveringMdsNotBlocklisted,
+    /// `service/fs/ranks.rs`: a rank that got a daemon still waits for one, and gets a second.
+    RankStaysFailed,
+    /// `service/fs/pending.rs`: a file system changes under its old epoch, so that its daemons do not hear of it.
+    MdsNotTold,
+    /// `service/fs/pending.rs`: the map of file systems leaves an epoch out.
+    FsEpochSkipped,
     /// `wire/session.rs`: after a reconnect the session accepts messages again that it has received already.
     FramesReplayedTwice,
     /// `sim/world/faults.rs`: breaks no line, but a rule for administrators: a machine that lost its disk comes back
@@ -232,6 +252,24 @@ impl Bug {
                 | Self::OnlyVoterReplaced
                 | Self::GlobalIdsGivenAgain
                 | Self::LeaseNeverEnds
+        )
+    }
+
+    /// Whether only OSDs, managers or metadata servers show the bug.
+    #[must_use]
+    pub fn needs_daemons(self) -> bool {
+        matches!(
+            self,
+            Self::OldReportCounts
+                | Self::OneReporterSuffices
+                | Self::MapWithoutCleanup
+                | Self::PendingPoolUnseen
+                | Self::CreatingGroupsLost
+                | Self::ManagerNotBlocklisted
+                | Self::RecoveringMdsNotBlocklisted
+                | Self::RankStaysFailed
+                | Self::MdsNotTold
+                | Self::FsEpochSkipped
         )
     }
 

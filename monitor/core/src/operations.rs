@@ -177,6 +177,12 @@ impl Operations {
         &self.state.maps.monmap.map
     }
 
+    /// The committed OSD map.
+    #[must_use]
+    pub fn osdmap(&self) -> &mon_osdmap::OsdMap {
+        &self.state.maps.osd.map
+    }
+
     /// Monitors without a vote, with their addresses.
     #[must_use]
     pub fn learners(&self) -> &BTreeMap<String, AddrVec> {

@@ -25,8 +25,13 @@
 //! | the state of services equals the content of the store | PaxosService.h: `update_from_paxos` | [`decoded`] |
 //! | watchers over HTTP get every version once, as it was committed | KVMonitor: `check_sub` | [`watchers`] |
 //! | a half-synced store serves nobody | Monitor.cc: `STATE_SYNCHRONIZING` | [`served`] |
+//! | an epoch of the OSD map has one checksum everywhere | OSDMap.h: `full_crc` | [`osd_checksums`] |
+//! | an OSD is marked down only for a cause | `mon_osd_min_down_reporters` | [`osd_downs`] |
+//! | a pool is made once, with all of its groups | `osd_pg_creating` | [`pools`] |
+//! | a manager or metadata server is blocklisted by the time that it is replaced | `last_failure_osd_epoch` | [`fencing`] |
+//! | a rank has one daemon | FSMap: `sanity` | [`ranks`] |
 //!
-//! The last six apply only to the whole monitor, and so do the checks of what each user receives ([`crate::users`]).
+//! The last eleven apply only to the whole monitor, as do the checks of what each user receives ([`crate::users`]).
 //!
 //! [`crate::history`] checks the clients' answers, and [`crate::World::settle_down`] that a cluster recovers.
 
@@ -34,11 +39,13 @@ pub mod agreement;
 pub mod applied_once;
 pub mod ballots;
 pub mod committed_log;
+pub mod daemon_maps;
 pub mod decoded;
 pub mod digests;
 mod disks;
 pub mod durability;
 pub mod exits;
+pub mod fencing;
 pub mod fresh_reads;
 pub mod leaders;
 pub mod learners;
@@ -47,8 +54,12 @@ pub mod majority;
 pub mod map_changes;
 pub mod memory;
 pub mod no_gaps;
+pub mod osd_checksums;
+pub mod osd_downs;
 pub mod phase_one;
+pub mod pools;
 pub mod promises;
+pub mod ranks;
 pub mod served;
 pub mod service_versions;
 pub mod syncs;
@@ -61,10 +72,11 @@ use std::fmt;
 use mon_core::config::Config;
 use mon_core::consensus::Consensus;
 use mon_core::effect::KvChange;
+use mon_core::event::ClientInfo;
 use mon_core::operations::Operations;
 use mon_store::MemoryStore;
 use mon_types::kv::Transaction;
-use mon_types::message::Envelope;
+use mon_types::message::{Envelope, Message};
 
 use crate::node::Node;
 use crate::process::{Process, Request};
@@ -154,6 +166,9 @@ pub trait Invariant: fmt::Debug {
         Ok(())
     }
 
+    /// A daemon has sent a message, which may arrive at any later time.
+    fn daemon_said(&mut self, _daemon: &ClientInfo, _message: &Message) {}
+
     /// A request has reached a process.
     fn asked(&mut self, _at: &Subject<'_>, _id: u64, _request: &Request) {}
 
@@ -220,6 +235,11 @@ impl Invariants {
                 Box::<decoded::Decoded>::default(),
                 Box::<served::Served>::default(),
                 Box::<watchers::Watchers>::default(),
+                Box::<osd_checksums::OsdChecksums>::default(),
+                Box::<osd_downs::OsdDowns>::default(),
+                Box::<pools::Pools>::default(),
+                Box::<fencing::Fencing>::default(),
+                Box::<ranks::Ranks>::default(),
             ]);
         }
         if !services {
@@ -309,6 +329,11 @@ impl Invariants {
             self.committed.add(chosen);
         }
         Ok(())
+    }
+
+    /// A daemon has sent a message.
+    pub fn daemon_said(&mut self, daemon: &ClientInfo, message: &Message) {
+        self.list.iter_mut().for_each(|invariant| invariant.daemon_said(daemon, message));
     }
 
     /// A reply leaves a process.

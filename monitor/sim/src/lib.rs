@@ -6,6 +6,7 @@
 
 mod agenda;
 pub mod clients;
+mod daemons;
 pub mod fault;
 pub mod focus;
 mod hash;

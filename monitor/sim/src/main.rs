@@ -34,8 +34,9 @@ struct Arguments {
     /// How many events each run has before it is brought to rest.
     #[arg(long, global = true, default_value_t = 20_000)]
     events: u64,
-    /// What runs: the consensus alone (the default), the whole monitor with sessions of clients (`monitor`), or one of
-    /// both over real frames (`wire`). `bugs` looks for all bugs when none is given, or for those of a mode.
+    /// What runs: the consensus alone (the default), the whole monitor with sessions of clients (`monitor`), one of both
+    /// over real frames (`wire`), or the whole monitor with OSDs, managers and metadata servers (`daemons`).
+    /// `bugs` looks for all bugs when none is given, or for those of a mode.
     #[arg(long, global = true)]
     mode: Option<Mode>,
     /// Shrink the faults of a failing run.
@@ -349,6 +350,7 @@ fn bugs(arguments: &Arguments) -> ExitCode {
     println!("{:<28} {:<9} {:>6} {:>8}  found by", "bug", "mode", "seeds", "seconds");
     for bug in Bug::ALL {
         let mode = match () {
+            () if bug.needs_daemons() => Mode::Daemons,
             () if bug.needs_frames() => Mode::Wire,
             () if bug.needs_services() => Mode::Monitor,
             () => Mode::Consensus,

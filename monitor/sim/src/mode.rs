@@ -16,10 +16,12 @@ pub enum Mode {
     Monitor,
     /// Either of these, with real sessions and frames between monitors.
     Wire,
+    /// The whole monitor, with OSDs, managers and metadata servers.
+    Daemons,
 }
 
 impl Mode {
-    pub const ALL: [Self; 3] = [Self::Consensus, Self::Monitor, Self::Wire];
+    pub const ALL: [Self; 4] = [Self::Consensus, Self::Monitor, Self::Wire, Self::Daemons];
 
     /// As the command line names it.
     #[must_use]
@@ -28,6 +30,7 @@ impl Mode {
             Self::Consensus => "consensus",
             Self::Monitor => "monitor",
             Self::Wire => "wire",
+            Self::Daemons => "daemons",
         }
     }
 
@@ -39,6 +42,7 @@ impl Mode {
             Self::Consensus => plan.without_services(),
             Self::Monitor => plan.with_users(),
             Self::Wire => plan.with_frames(),
+            Self::Daemons => plan.with_daemons(),
         }
     }
 
@@ -48,6 +52,7 @@ impl Mode {
         match self {
             Self::Consensus => u64::MAX,
             Self::Monitor | Self::Wire => 3_000,
+            Self::Daemons => 8_000,
         }
     }
 
@@ -74,6 +79,6 @@ impl std::str::FromStr for Mode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let known = Self::ALL.into_iter().find(|mode| mode.word() == text);
-        known.ok_or_else(|| format!("'{text}' is no mode: use consensus, monitor or wire"))
+        known.ok_or_else(|| format!("'{text}' is no mode: use consensus, monitor, wire or daemons"))
     }
 }

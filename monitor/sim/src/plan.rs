@@ -55,6 +55,8 @@ pub struct Plan {
     pub keys: u64,
     /// Number of users (clients with sessions). Only the whole monitor has them.
     pub users: usize,
+    /// Whether there are OSDs, managers and metadata servers.
+    pub daemons: bool,
     pub focus: Focus,
     /// Longest pause of a client between two operations.
     pub rest: Duration,
@@ -106,6 +108,7 @@ impl Plan {
             clients: rng.random_range(1..7),
             keys: rng.random_range(1..6),
             users: 0,
+            daemons: false,
             focus: Focus::None,
             rest: Duration::from_millis(rng.random_range(10..400)),
             menu,
@@ -148,6 +151,34 @@ impl Plan {
     pub fn plays_stock(&self, node: usize) -> bool {
         let (mixed, which) = (self.seed % 2 == 1, self.seed / 2 % 3);
         self.config.stock_rule && (!mixed || node as u64 % 3 == which)
+    }
+
+    /// The plan for a whole Ceph cluster. Daemons are given up after seconds, so that a run has many failovers.
+    #[must_use]
+    pub fn with_daemons(mut self) -> Self {
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x6461_656d_6f6e);
+        (self.daemons, self.users, self.clients) = (true, 1, 1);
+        self.rest = Duration::from_secs(2);
+        self.voters = self.voters.min(5);
+        self.menu.gap = self.menu.gap.max(Duration::from_millis(rng.random_range(500..5_000)));
+        // Beside stock monitors a command may be done twice.
+        self.config.stock_rule = false;
+        // Maps are large: a sync by a few bytes at a time would take the whole run.
+        self.config.sync_payload_keys_max *= 50;
+        self.config.sync_payload_bytes_max *= 100;
+        let services = &mut self.config.services;
+        services.tick_interval = Duration::from_millis(rng.random_range(500..2_000));
+        services.manager.beacon_grace = Duration::from_secs(6);
+        let options = [
+            ("mds_beacon_grace", "4"),
+            ("mds_beacon_mon_down_grace", "6"),
+            ("mon_allow_pool_delete", "true"),
+            ("mon_osd_down_out_interval", "6"),
+            ("mon_osd_report_timeout", "86400"),
+            ("osd_heartbeat_grace", "4"),
+        ];
+        services.options.extend(options.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self
     }
 
     /// The plan for the consensus alone.

@@ -6,6 +6,7 @@
 mod ambush;
 mod asking;
 mod command_checks;
+mod daemons;
 mod disk;
 mod drill;
 mod faults;
@@ -16,6 +17,7 @@ mod refusal;
 mod scripted;
 mod sessions;
 mod settle;
+mod sim_event;
 mod succession;
 mod sync_cut;
 mod users;
@@ -26,18 +28,17 @@ use std::time::Duration;
 
 use mon_core::consensus::Role;
 use mon_core::effect::{Effect, Halt, Level};
-use mon_core::event::{Event, SessionId};
+use mon_core::event::Event;
 use mon_store::KvStore;
 use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
-use mon_types::message::Envelope;
 use mon_types::monmap::{MonInfo, MonMap};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::agenda::Agenda;
 use crate::clients::Clients;
-use crate::fault::{Class, Fault};
+use crate::fault::Class;
 use crate::invariant::{Invariants, Violation};
 use crate::net::Net;
 use crate::node::{Clock, Node, Running, addrs, fsid, name};
@@ -46,7 +47,7 @@ use crate::process::{Process, Request};
 use crate::trace::Trace;
 use crate::users::Users;
 use crate::wire::Wire;
-use faults::Repair;
+use sim_event::SimEvent;
 
 /// See the module documentation.
 #[derive(Debug)]
@@ -60,6 +61,7 @@ pub struct World<P> {
     pub nodes: Vec<Node<P>>,
     pub clients: Clients,
     pub users: Users,
+    daemons: daemons::Daemons,
     /// What happened.
     pub trace: Trace,
     /// Number of faults by kind.
@@ -85,42 +87,6 @@ pub struct World<P> {
 
 const EVENTS_PER_SECOND_MAX: u64 = 40_000;
 
-#[derive(Debug)]
-enum SimEvent {
-    /// A timer of a process may be due.
-    Wake { node: usize, life: u64 },
-    /// The disk may be done with a write.
-    Disk { node: usize, life: u64 },
-    /// A message reaches its receiver.
-    Arrives { from: usize, to: usize, number: u64, message: Box<Envelope> },
-    /// A process learns of a change of a session.
-    Session { node: usize, life: u64, event: Box<Event> },
-    /// A process tries to connect.
-    Connect { from: usize, to: usize },
-    /// A request reaches a process.
-    Asked { node: usize, life: u64, id: u64, request: Box<Request> },
-    /// An answer reaches a client.
-    Answered { id: u64, reply: Box<mon_core::effect::CommandReply> },
-    /// A client's next operation, unless it was planned again.
-    Client { client: usize, after: u64 },
-    /// A user's next operation, unless it was planned again.
-    User { user: usize, turn: u64 },
-    /// A message reaches a user.
-    ToUser { user: usize, session: SessionId, word: Box<users::Word> },
-    /// A session's timer may be due.
-    WireTimer { node: usize, peer: usize, life: u64 },
-    /// A new connection reaches the other process.
-    WireCall { from: usize, to: usize, life: u64, attempt: u64 },
-    /// A handshake may have taken too long.
-    WireStall { line: u64 },
-    /// Bytes arrive at one end of a connection.
-    WireArrival { line: u64, end: usize },
-    /// A fault begins.
-    Fault(Box<Fault>),
-    /// A fault ends.
-    Repair(Repair),
-}
-
 impl<P: Process> World<P> {
     /// A world in which all planned monitors run.
     #[must_use]
@@ -140,6 +106,7 @@ impl<P: Process> World<P> {
             nodes,
             clients: Clients::new(plan.clients, plan.keys, !P::SERVICES),
             users: Users::default(),
+            daemons: daemons::Daemons::default(),
             trace: Trace::new(readable),
             faults: BTreeMap::new(),
             faults_drawn: 0,
@@ -167,37 +134,11 @@ impl<P: Process> World<P> {
         if world.plan.users > 0 {
             world.invite_users();
         }
+        if world.plan.daemons {
+            world.install_daemons();
+        }
         world.draw_fault(0);
         world
-    }
-
-    /// Handles the next event. Returns false if there is none.
-    pub fn step(&mut self) -> bool {
-        let Some((at, event)) = self.agenda.take_next() else { return false };
-        self.now = self.now.max(at);
-        match event {
-            SimEvent::Wake { node, life } => self.wake(node, life),
-            SimEvent::Disk { node, life } => self.disk_done(node, life),
-            SimEvent::Arrives { from, to, number, message } => self.arrives(from, to, number, message),
-            SimEvent::Session { node, life, event } => {
-                if self.nodes[node].life == life {
-                    self.feed(node, *event);
-                }
-            }
-            SimEvent::Connect { from, to } => self.connect(from, to),
-            SimEvent::Asked { node, life, id, request } => self.asked(node, life, id, *request),
-            SimEvent::Answered { id, reply } => self.answered(id, &reply),
-            SimEvent::Client { client, after } => self.client(client, after),
-            SimEvent::User { user, turn } => self.user_turn(user, turn),
-            SimEvent::ToUser { user, session, word } => self.reaches_user(user, session, *word),
-            SimEvent::WireTimer { node, peer, life } => self.wire_timer(node, peer, life),
-            SimEvent::WireCall { from, to, life, attempt } => self.wire_call(from, to, life, attempt),
-            SimEvent::WireStall { line } => self.wire_stall(line),
-            SimEvent::WireArrival { line, end } => self.wire_arrival(line, end),
-            SimEvent::Fault(fault) => self.inflict(*fault),
-            SimEvent::Repair(repair) => self.repair(repair),
-        }
-        true
     }
 
     /// The machine whose process leads and can commit, if there is one.

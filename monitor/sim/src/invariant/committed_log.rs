@@ -13,6 +13,8 @@ use mon_types::kv_delta::KvDelta;
 use mon_types::log::{LogEntry, LogIncremental};
 use mon_types::monmap::MonMap;
 
+use super::daemon_maps::DaemonMaps;
+
 /// Changes of one version of the key/value service.
 pub type Delta = BTreeMap<String, Option<Bytes>>;
 
@@ -26,6 +28,7 @@ pub struct CommittedLog {
     kv_versions: BTreeMap<Version, u64>,
     /// Monmaps by epoch.
     pub maps: BTreeMap<u64, MonMap>,
+    pub daemon_maps: DaemonMaps,
     /// Versions of the cluster log.
     pub log: BTreeMap<u64, Vec<LogEntry>>,
     /// Membership operations that were done, by their ids.
@@ -50,6 +53,7 @@ pub struct CommittedValue {
     pub kv: Vec<(u64, Delta)>,
     /// Its monmap.
     pub maps: Vec<MonMap>,
+    pub daemon_maps: DaemonMaps,
     /// Its entries of the cluster log.
     pub log: Vec<(u64, Vec<LogEntry>)>,
     /// Ids of membership operations whose results it stores.
@@ -61,7 +65,7 @@ pub struct CommittedValue {
 }
 
 /// Services with versions of their own.
-pub const SERVICES: [&str; 5] = ["auth", "health", "kv", "logm", "monmap"];
+pub const SERVICES: [&str; 8] = ["auth", "health", "kv", "logm", "mdsmap", "mgr", "monmap", "osdmap"];
 
 impl CommittedLog {
     /// Reads the values up to a version that no store has shown before.
@@ -95,6 +99,7 @@ impl CommittedLog {
             self.kv.insert(version, delta);
         }
         self.maps.extend(chosen.maps.into_iter().map(|map| (u64::from(map.epoch.0), map)));
+        self.daemon_maps.add(chosen.daemon_maps);
         self.log.extend(chosen.log);
         self.operations.extend(chosen.operations);
         self.done.extend(chosen.done.into_iter().map(|mark| (mark, chosen.version)));
@@ -176,7 +181,7 @@ impl CommittedValue {
                     self.done.push(mark.into());
                 }
             }
-            _ => {}
+            _ => self.daemon_maps.take(prefix, key, value).map_err(bad)?,
         }
         if key == "last_committed"
             && let Some(service) = SERVICES.into_iter().find(|service| *service == prefix)

@@ -25,6 +25,9 @@ impl Invariant for ServiceVersions {
                 "kv" => chosen.kv.iter().map(|(version, _)| *version).collect(),
                 "logm" => chosen.log.iter().map(|(version, _)| *version).collect(),
                 "monmap" => chosen.maps.iter().map(|map| map.epoch.0.into()).collect(),
+                "osdmap" => chosen.daemon_maps.osd.values().map(|stored| stored.map.epoch.0.into()).collect(),
+                "mdsmap" => chosen.daemon_maps.fs.values().map(|map| map.epoch.0.into()).collect(),
+                "mgr" => chosen.daemon_maps.mgr.iter().map(|map| map.epoch.0.into()).collect(),
                 _ => continue,
             };
             let due: Vec<u64> = if after == before { Vec::new() } else { vec![after] };

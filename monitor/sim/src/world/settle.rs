@@ -51,7 +51,8 @@ impl<P: Process> World<P> {
         if let Some(what) = self.trespass() {
             self.violate("caps", what);
         }
-        self.drill();
+        // Drills need a cluster in which nothing else happens.
+        if self.plan.daemons { self.wait_for_daemons() } else { self.drill() }
     }
 
     fn end_all_faults(&mut self) {

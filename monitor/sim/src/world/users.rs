@@ -30,7 +30,7 @@ const ONCE: &str = "kv:r/2";
 /// Time limit of answers in a cluster without faults.
 const CALM_PATIENCE: Duration = Duration::from_secs(25);
 
-/// A message to a user.
+/// A message to a user or a daemon.
 #[derive(Debug)]
 pub(super) enum Word {
     Message(Box<Envelope>),
@@ -95,7 +95,7 @@ impl<P: Process> World<P> {
         self.next_turn(user, pause);
     }
 
-    fn is_member(&self, node: usize) -> bool {
+    pub(super) fn is_member(&self, node: usize) -> bool {
         let leader = self.leader().and_then(|leader| self.nodes[leader].core());
         leader.is_none_or(|leader| leader.consensus().monmap().rank_of(&name(node)).is_some())
     }
@@ -250,7 +250,7 @@ impl<P: Process> World<P> {
             }
             _ => return,
         };
-        let Some(user) = self.users.owner(session) else { return };
+        let Some(user) = self.users.owner(session) else { return self.tell_daemon(session, word) };
         if let Word::Message(envelope) = &word
             && let Message::MonCommandAck(ack) = &envelope.message
             && let Err(what) = self.users.judge_leaving(user, envelope.tid, ack, self.invariants.committed())

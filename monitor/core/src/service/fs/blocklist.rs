@@ -7,12 +7,14 @@ use mon_types::time::UTime;
 
 use super::pending::{current, edit};
 use super::ranks;
+use crate::bug::{self, Bug};
 use crate::service::{Round, View, osd};
 
 /// Takes a daemon out of the map, and turns it away where it held a rank: both become true at once.
 pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
     let info = current(round).daemon(gid)?.clone();
-    let blocklisted = info.state.holds_rank().then(|| turn_away(round, &info));
+    let is_spared = bug::is_on(Bug::RecoveringMdsNotBlocklisted) && info.state.is_recovering();
+    let blocklisted = (info.state.holds_rank() && !is_spared).then(|| turn_away(round, &info));
     let now = round.now.wall;
     round.live.fs.heard.remove(&gid);
     ranks::drop_daemon(edit(round), gid, blocklisted, now)

@@ -5,6 +5,7 @@ use mon_types::osd::PoolId;
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
+use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::request::Prepared;
@@ -19,7 +20,7 @@ pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
     let view = round.view;
     round.next.fs.map.get_or_insert_with(|| {
         let mut map = view.maps.fs.map.clone();
-        map.epoch = map.epoch.next();
+        map.epoch = if bug::is_on(Bug::FsEpochSkipped) { map.epoch.next().next() } else { map.epoch.next() };
         // What an older release wrote lacks it.
         if view.identity.release >= Release::Tentacle {
             map.btime.get_or_insert_default();
@@ -32,7 +33,9 @@ pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
 pub(super) fn touch(map: &mut FsMap, id: FsId, now: UTime) -> Option<&mut Filesystem> {
     let epoch = map.epoch;
     let fs = map.filesystems.get_mut(&id)?;
-    fs.mds_map.epoch = epoch;
+    if !bug::is_on(Bug::MdsNotTold) {
+        fs.mds_map.epoch = epoch;
+    }
     fs.mds_map.modified = now;
     Some(fs)
 }

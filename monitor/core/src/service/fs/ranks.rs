@@ -4,6 +4,7 @@ use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsRank, MdsState};
 use mon_types::time::UTime;
 
 use super::pending::touch;
+use crate::bug::{self, Bug};
 
 /// A daemon that stands by, or follows a journal, gets a rank. What it does first depends on what became of the rank.
 pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
@@ -18,7 +19,9 @@ pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: U
     } else {
         MdsState::CREATING
     };
-    fs.failed.remove(&rank);
+    if !bug::is_on(Bug::RankStaysFailed) {
+        fs.failed.remove(&rank);
+    }
     fs.inside.insert(rank);
     fs.up.insert(rank, gid);
     info.rank = rank;

@@ -8,6 +8,7 @@ use mon_types::time::UTime;
 
 use super::blocklist::blocklist;
 use super::{Heard, current, edit};
+use crate::bug::{self, Bug};
 use crate::service::{Round, log};
 
 /// How often managers send beacons (`mgr_tick_period`).
@@ -72,6 +73,7 @@ pub(super) fn drop_active(round: &mut Round<'_>) {
     let (gid, name) = (map.active_gid, map.active_name.clone());
     let clients = map.clients.iter().map(|(_, addrs)| addrs);
     let addrs: Vec<AddrVec> = [&map.active_addrs].into_iter().chain(clients).cloned().collect();
+    let addrs = if bug::is_on(Bug::ManagerNotBlocklisted) { Vec::new() } else { addrs };
     let epoch = blocklist(round, &addrs, UTime::from_duration(until));
     round.live.mgr.beacons.remove(&gid);
     round.next.mgr.metadata.insert(name, None);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use mon_osdmap::OsdId;
 use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::OsdState;
+use mon_osdmap::osd::{Osd, OsdState};
 use mon_types::caps::Access;
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -15,6 +15,7 @@ use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 use super::beacon::{laggy_secs, sender};
 use super::boot::has_flag;
 use super::pending::{announce, changed_for};
+use crate::bug::{self, Bug};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, log};
 
@@ -27,7 +28,11 @@ pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOS
     let Some(reporter) = sender(round.osdmap(), requester) else { return nothing };
     let (target, map) = (message.target, round.osdmap());
     let maps = Prepared::Unchanged(Answer::OsdMaps(message.epoch.next()));
-    let is_known = map.is_up(target) && map.addrs(target).is_some_and(|at| at.client == message.target_addrs);
+    // An OSD that was marked down while it lived comes up again at the same address.
+    let is_recent = |osd: &Osd| osd.info.up_from <= message.epoch || bug::is_on(Bug::OldReportCounts);
+    let is_known = map
+        .osd(target)
+        .is_some_and(|osd| osd.is_up() && osd.addrs.client == message.target_addrs && is_recent(osd));
     if message.fsid != round.identity.fsid || !is_known {
         // It has an old map.
         return maps;
@@ -80,7 +85,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let missing = now.saturating_sub(*last);
     let mut grace = round.number("osd_heartbeat_grace").max(0) as f64;
     if round.is_on("mon_osd_adjust_heartbeat_grace") {
-        let since_down = |osd: &mon_osdmap::osd::Osd| {
+        let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
         };
         let theirs: f64 = reports
@@ -92,7 +97,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
         grace += laggy_secs(round, osd, since_down(osd)) + theirs / reports.0.len() as f64;
     }
     let wanted = usize::try_from(round.number("mon_osd_min_down_reporters")).unwrap_or(usize::MAX);
-    if missing.as_secs_f64() < grace || places.len() < wanted {
+    if missing.as_secs_f64() < grace || (places.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
         return false;
     }
     let (count, secs) = (places.len(), missing.as_secs_f64());

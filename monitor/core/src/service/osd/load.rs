@@ -8,6 +8,7 @@ use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use super::{Committed, Osd};
+use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::Service;
@@ -22,7 +23,9 @@ pub(super) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool,
         Some(next) => next,
         None => full(cx.store, versions.last)?,
     };
-    let creating = stored_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?.unwrap_or_default();
+    let creating = stored_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
+    let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
+    let creating = creating.filter(|_| !is_lost).unwrap_or_default();
     *map = Arc::new(Committed { versions, map: next, creating: Arc::new(creating), found: Arc::default() });
     if cx.store.read_version(Osd::NAME, FULL_LATEST)? != versions.last {
         // Each stock monitor notes it for itself, and a scrub compares it.

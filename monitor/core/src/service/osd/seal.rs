@@ -11,6 +11,7 @@ use mon_types::kv::Transaction;
 use super::creating::Creating;
 use super::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
 use super::{Committed, Osd, clean, first, fullness, metadata, prime, snaps};
+use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
@@ -51,6 +52,7 @@ pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(),
     );
     value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
     let map = base.map.apply(&inc).map_err(impossible)?;
+    let map = if bug::is_on(Bug::MapWithoutCleanup) { next } else { map };
     inc.encode_features = map.encode_features();
     metadata::store(&round.next.osd.metadata, value);
     snaps::store(&inc, value);

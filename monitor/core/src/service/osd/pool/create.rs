@@ -6,6 +6,7 @@ use mon_types::release::Release;
 
 use super::groups::{check_count, check_density};
 use super::refused;
+use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -35,7 +36,8 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let map = round.next_osdmap();
         map.pool_named(name).and_then(|id| map.pool(id)).map(|pool| pool.kind)
     };
-    if let Some(known) = known {
+    let is_unseen = bug::is_on(Bug::PendingPoolUnseen) && round.osdmap().pool_named(name).is_none();
+    if let Some(known) = known.filter(|_| !is_unseen) {
         if known != kind {
             let kind = if kind == PoolType::Erasure { "erasure" } else { "replicated" };
             return Err(refused(Errno::EINVAL, format!("pool '{name}' cannot change to type {kind}")));

@@ -1,0 +1,159 @@
+//! The administrator: sets the cluster up, keeps changing it, and in the end undoes what keeps it from serving.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use mon_core::event::ClientInfo;
+use mon_osdmap::OsdId;
+use mon_osdmap::pool::PoolFlags;
+use mon_types::fsmap::MdsState;
+use mon_types::message::{Envelope, MMonCommand, Message};
+use rand::RngExt;
+use serde_json::{Value, json};
+
+use super::{OSDS, Program, Turn, disk_of};
+use crate::invariant::Finding;
+use crate::invariant::daemon_maps::DaemonMaps;
+use crate::node::fsid;
+
+const FILE_SYSTEMS: [&str; 2] = ["f", "g"];
+
+#[derive(Debug)]
+pub(super) struct Administrator {
+    /// Steps that must succeed. The commands of a step are sent together, when those of the one before are answered.
+    setup: VecDeque<Vec<Value>>,
+    /// Unanswered commands by their numbers. Each new session gets them again.
+    open: BTreeMap<u64, Value>,
+    last_tid: u64,
+    /// The pools that it has made and not deleted, besides those of file systems. No name is used twice.
+    pools: VecDeque<String>,
+}
+
+impl Program for Administrator {
+    fn connected(&mut self, turn: &mut Turn<'_>) {
+        for (tid, command) in &self.open {
+            let cmd = vec![command.to_string()];
+            let command =
+                MMonCommand { paxos: Default::default(), fsid: fsid(), cmd, input: Default::default() };
+            turn.said.push(Message::from(command).with_tid(*tid));
+        }
+    }
+
+    fn tick(&mut self, turn: &mut Turn<'_>) {
+        if !self.open.is_empty() {
+            return;
+        }
+        let commands = match self.setup.front() {
+            Some(step) => step.clone(),
+            None if turn.calm => repairs(turn.maps),
+            None => self.change(turn),
+        };
+        for command in commands {
+            self.last_tid += 1;
+            self.open.insert(self.last_tid, command);
+        }
+        self.connected(turn);
+    }
+
+    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+        let Message::MonCommandAck(ack) = envelope.message else {
+            return Err(format!("{} was not asked for", envelope.message.name()));
+        };
+        let Some(command) = self.open.remove(&envelope.tid) else { return Ok(()) };
+        if ack.code != 0 && !self.setup.is_empty() {
+            return Err(format!("{command} is refused: {}", ack.message));
+        }
+        if self.open.is_empty() && self.setup.pop_front().is_some() {
+            self.tick(turn);
+        }
+        Ok(())
+    }
+
+    fn lacks(&self, _: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+        if let Some(command) = self.open.values().chain(self.setup.iter().flatten()).next() {
+            return Some(format!("has no answer to {command}"));
+        }
+        let mut pools = maps.osdmap().into_iter().flat_map(|map| map.pools.iter());
+        if let Some((id, _)) = pools.find(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
+            return Some(format!("waits for the groups of pool {id}"));
+        }
+        maps.fsmap().into_iter().flat_map(|map| map.filesystems.values()).find_map(|fs| {
+            let fs = &fs.mds_map;
+            let active = fs.holders().filter(|info| info.state == MdsState::ACTIVE).count();
+            let is_served = i32::try_from(active) == Ok(fs.max_mds) && active == fs.inside.len();
+            (!is_served).then(|| format!("sees {active} active ranks in {}, not {}", fs.fs_name, fs.max_mds))
+        })
+    }
+}
+
+impl Administrator {
+    pub(super) fn new() -> Self {
+        let new = |id| json!({"prefix": "osd new", "uuid": disk_of(OsdId(id)).to_string(), "id": id});
+        let place = |id| {
+            let place = [format!("host=h{id}"), "root=default".into()];
+            json!({"prefix": "osd crush create-or-move", "id": id, "weight": 1.0, "args": place})
+        };
+        let pools = FILE_SYSTEMS.iter().flat_map(|fs| [format!("{fs}-meta"), format!("{fs}-data")]);
+        let file_system = |fs| {
+            let (metadata, data) = (format!("{fs}-meta"), format!("{fs}-data"));
+            json!({"prefix": "fs new", "fs_name": fs, "metadata": metadata, "data": data})
+        };
+        let setup = [
+            (0..OSDS).map(new).collect(),
+            (0..OSDS).map(place).chain(pools.map(|name| create_pool(&name))).collect(),
+            FILE_SYSTEMS.map(file_system).into(),
+        ];
+        Self { setup: setup.into(), open: BTreeMap::new(), last_tid: 0, pools: VecDeque::new() }
+    }
+
+    fn change(&mut self, turn: &mut Turn<'_>) -> Vec<Value> {
+        let fs = FILE_SYSTEMS[turn.rng.random_range(0..FILE_SYSTEMS.len())];
+        let (osd, rank) = (turn.rng.random_range(0..OSDS), turn.rng.random_range(0..2));
+        let command = match turn.rng.random_range(0..24) {
+            0..3 => {
+                let name = format!("p{}", self.last_tid);
+                self.pools.push_back(name.clone());
+                // Twice, as two scripts would that need the same pool.
+                return vec![create_pool(&name); 2];
+            }
+            3..6 => return self.pools.pop_front().iter().map(|name| delete_pool(name)).collect(),
+            6..9 => set(fs, "max_mds", rank + 1),
+            9 | 10 => set(fs, "allow_standby_replay", turn.rng.random::<bool>()),
+            11 => json!({"prefix": "mds fail", "role_or_gid": format!("{fs}:{rank}")}),
+            12 => json!({"prefix": "fs fail", "fs_name": fs}),
+            13 => json!({"prefix": "mgr fail"}),
+            14 => json!({"prefix": "osd out", "ids": [osd.to_string()]}),
+            _ => return repairs(turn.maps),
+        };
+        vec![command]
+    }
+}
+
+/// What only a person can undo.
+fn repairs(maps: &DaemonMaps) -> Vec<Value> {
+    let out = maps.osdmap().into_iter().flat_map(|map| map.existing()).filter(|(_, osd)| !osd.is_in());
+    let mut commands: Vec<_> =
+        out.map(|(id, _)| json!({"prefix": "osd in", "ids": [id.to_string()]})).collect();
+    for fs in maps.fsmap().into_iter().flat_map(|map| map.filesystems.values()).map(|fs| &fs.mds_map) {
+        let name = &fs.fs_name;
+        let repaired = |rank| json!({"prefix": "mds repaired", "role": format!("{name}:{rank}")});
+        commands.extend(fs.damaged.iter().map(repaired));
+        commands.extend((!fs.is_joinable()).then(|| set(name, "joinable", true)));
+        // A daemon that follows a rank takes no other, and all may be needed.
+        let is_followed = fs.up.keys().any(|rank| fs.follower(*rank).is_some());
+        commands.extend(is_followed.then(|| set(name, "allow_standby_replay", false)));
+    }
+    commands
+}
+
+fn create_pool(name: &str) -> Value {
+    json!({"prefix": "osd pool create", "pool": name, "pg_num": 2})
+}
+
+fn delete_pool(name: &str) -> Value {
+    json!({"prefix": "osd pool rm", "pool": name, "pool2": name, "yes_i_really_really_mean_it": true})
+}
+
+fn set(fs: &str, variable: &str, value: impl ToString) -> Value {
+    let value = value.to_string();
+    json!({"prefix": "fs set", "fs_name": fs, "var": variable, "val": value, "yes_i_really_mean_it": true})
+}

@@ -1,0 +1,59 @@
+//! A manager: sends beacons, serves when the map says so, and starts again when it was replaced.
+
+use mon_core::event::ClientInfo;
+use mon_types::encode::Decode;
+use mon_types::message::{Envelope, MMgrBeacon, Message};
+use mon_types::mgrmap::MgrMap;
+
+use super::{Program, Turn};
+use crate::invariant::Finding;
+use crate::invariant::daemon_maps::DaemonMaps;
+use crate::node::fsid;
+
+#[derive(Debug, Default)]
+pub(super) struct Manager {
+    /// The first epoch that it does not have.
+    next: u32,
+    is_active: bool,
+}
+
+impl Program for Manager {
+    fn connected(&mut self, turn: &mut Turn<'_>) {
+        turn.subscribe("mgrmap", self.next);
+    }
+
+    fn tick(&mut self, turn: &mut Turn<'_>) {
+        turn.say(MMgrBeacon {
+            fsid: fsid(),
+            gid: turn.me.global_id.0,
+            name: turn.me.entity.id.clone(),
+            available: self.is_active,
+            server_addrs: if self.is_active { turn.me.addrs.clone() } else { Default::default() },
+            features: turn.me.features,
+            ..MMgrBeacon::default()
+        });
+    }
+
+    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+        let Message::MgrMap(told) = envelope.message else {
+            return Err(format!("{} was not asked for", envelope.message.name()));
+        };
+        let map = MgrMap::from_bytes(&told.map.0).map_err(|error| error.to_string())?;
+        if map.epoch.0 < self.next {
+            return Err(format!("is sent mgrmap {} after a later one", map.epoch));
+        }
+        self.next = map.epoch.0 + 1;
+        let is_active = map.active_gid == turn.me.global_id.0;
+        turn.exits = self.is_active && !is_active;
+        self.is_active = is_active;
+        Ok(())
+    }
+
+    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+        let Some(map) = maps.mgr.as_ref().filter(|map| map.available) else {
+            return Some("sees no manager that is available".into());
+        };
+        let is_known = map.active_gid == me.global_id.0 || map.standbys.contains_key(&me.global_id.0);
+        (!is_known).then(|| "is not in the map".into())
+    }
+}

@@ -1,0 +1,115 @@
+//! A metadata server: stands by, takes a rank through its states, and starts again when it is no longer in the map.
+
+use mon_core::event::ClientInfo;
+use mon_types::encode::Decode;
+use mon_types::fsmap::{FsMap, Gid, INLINE_DATA, MdsMap, MdsState};
+use mon_types::id::{MapEpoch, Version};
+use mon_types::message::{Envelope, MMDSBeacon, Message, PaxosServiceMessage};
+use mon_types::release::Release;
+use rand::RngExt;
+
+use super::{Program, Turn};
+use crate::invariant::Finding;
+use crate::invariant::daemon_maps::DaemonMaps;
+use crate::node::fsid;
+
+#[derive(Debug)]
+pub(super) struct MetadataServer {
+    /// The newest map that it has.
+    epoch: MapEpoch,
+    /// What that map says of it.
+    state: MdsState,
+    /// What its beacons ask for.
+    wanted: MdsState,
+    seq: u64,
+}
+
+impl Program for MetadataServer {
+    fn connected(&mut self, turn: &mut Turn<'_>) {
+        turn.subscribe("mdsmap", self.epoch.next().0);
+    }
+
+    fn tick(&mut self, turn: &mut Turn<'_>) {
+        if self.wanted == self.state {
+            self.wanted = self.next_state(turn);
+        }
+        self.seq += 1;
+        let mut compat = FsMap::first(Release::Tentacle, Default::default()).default_compat;
+        compat.incompat.insert(INLINE_DATA.0, INLINE_DATA.1);
+        turn.say(MMDSBeacon {
+            paxos: PaxosServiceMessage::at(Version(self.epoch.0.into())),
+            fsid: fsid(),
+            gid: Gid(turn.me.global_id.0),
+            state: self.wanted,
+            seq: self.seq,
+            name: turn.me.entity.id.clone(),
+            compat,
+            health: Default::default(),
+            metadata: Default::default(),
+            features: turn.me.features,
+            join_fs: String::new(),
+        });
+    }
+
+    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+        let map = match envelope.message {
+            Message::MdsMap(told) => MdsMap::from_bytes(&told.encoded).map_err(|error| error.to_string())?,
+            Message::MdsBeacon(_) => return Ok(()),
+            other => return Err(format!("{} was not asked for", other.name())),
+        };
+        if map.epoch <= self.epoch {
+            return Ok(());
+        }
+        self.epoch = map.epoch;
+        let gid = Gid(turn.me.global_id.0);
+        let Some(info) = map.daemons.get(&gid) else {
+            turn.exits = self.state != MdsState::BOOT;
+            return Ok(());
+        };
+        let committed = turn.maps.fs.get(&map.epoch).and_then(|map| map.daemon(gid));
+        if committed.is_none_or(|committed| (committed.state, committed.rank) != (info.state, info.rank)) {
+            return Err(format!(
+                "is told to be {}, which fsmap {} does not say",
+                info.state.name(),
+                map.epoch
+            ));
+        }
+        if info.state != self.state {
+            (self.state, self.wanted) = (info.state, info.state);
+        }
+        Ok(())
+    }
+
+    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+        let rests = [MdsState::ACTIVE, MdsState::STANDBY, MdsState::STANDBY_REPLAY].contains(&self.state);
+        match maps.fsmap().and_then(|map| map.daemon(Gid(me.global_id.0))) {
+            Some(info) if rests && info.state == self.state && !info.is_laggy() => None,
+            Some(info) => Some(format!("is {}, and {} in the map", self.state.name(), info.state.name())),
+            None => Some("is not in the map".into()),
+        }
+    }
+}
+
+impl MetadataServer {
+    pub(super) fn new() -> Self {
+        Self { epoch: MapEpoch(0), state: MdsState::BOOT, wanted: MdsState::BOOT, seq: 0 }
+    }
+
+    /// What it asks for when the work of its present state is done.
+    fn next_state(&self, turn: &mut Turn<'_>) -> MdsState {
+        let is_unlucky = !turn.calm && self.state != MdsState::BOOT && turn.rng.random_bool(0.01);
+        match self.state {
+            state if is_unlucky && state.holds_rank() && turn.rng.random() => MdsState::DAMAGED,
+            _ if is_unlucky => MdsState::DNE,
+            MdsState::REPLAY if turn.rng.random() => MdsState::RESOLVE,
+            MdsState::REPLAY | MdsState::RESOLVE => MdsState::RECONNECT,
+            MdsState::RECONNECT => MdsState::REJOIN,
+            MdsState::REJOIN if turn.rng.random() => MdsState::CLIENTREPLAY,
+            MdsState::CREATING | MdsState::STARTING | MdsState::REJOIN | MdsState::CLIENTREPLAY => {
+                MdsState::ACTIVE
+            }
+            MdsState::STOPPING => MdsState::STOPPED,
+            state => state,
+        }
+    }
+}

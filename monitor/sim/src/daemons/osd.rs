@@ -1,0 +1,174 @@
+//! An OSD: boots, follows the map, makes placement groups, and reports others, with or without reason.
+
+use std::collections::BTreeSet;
+
+use mon_core::event::ClientInfo;
+use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::{OsdId, OsdMap, PgId};
+use mon_types::id::{MapEpoch, Version};
+use mon_types::message::osd::{FailureFlags, Superblock};
+use mon_types::message::{
+    Envelope, MOSDAlive, MOSDBeacon, MOSDBoot, MOSDFailure, MOSDMap, MOSDMarkMeDown, MOSDPGCreated, Message,
+    PaxosServiceMessage,
+};
+use rand::RngExt;
+
+use super::{Daemon, OSDS, Program, Turn, disk_of};
+use crate::invariant::Finding;
+use crate::invariant::daemon_maps::DaemonMaps;
+use crate::node::fsid;
+
+#[derive(Debug)]
+pub(super) struct Osd {
+    id: OsdId,
+    /// The newest map that it has.
+    epoch: MapEpoch,
+    /// Groups that it has made, of pools that are still being made. Each new session hears of them again.
+    created: BTreeSet<PgId>,
+    /// A report that is on its way for a long time.
+    late_report: Option<MOSDFailure>,
+}
+
+impl Program for Osd {
+    fn connected(&mut self, turn: &mut Turn<'_>) {
+        turn.subscribe("osdmap", self.epoch.next().0);
+        turn.subscribe("osd_pg_creates", 0);
+        for pg in &self.created {
+            turn.say(MOSDPGCreated { paxos: self.paxos(), pg: *pg });
+        }
+    }
+
+    fn tick(&mut self, turn: &mut Turn<'_>) {
+        let Some(map) = turn.maps.osd.get(&self.epoch).map(|stored| &stored.map) else { return };
+        self.created
+            .retain(|pg| map.pool(pg.pool).is_none_or(|pool| pool.flags.contains(PoolFlags::CREATING)));
+        if !self.is_up(turn.me, map) {
+            if map.exists(self.id) {
+                self.boot(turn);
+            }
+            return;
+        }
+        if turn.calm {
+            return;
+        }
+        match turn.rng.random_range(0..100) {
+            0..12 => self.report(turn, map),
+            12..24 => self.late_report.take().into_iter().for_each(|report| turn.say(report)),
+            24..28 => turn.say(MOSDAlive { paxos: self.paxos(), want: self.epoch }),
+            28..40 => turn.say(MOSDBeacon { paxos: self.paxos(), ..MOSDBeacon::default() }),
+            40 if Daemon::Osd(self.id).may_die() => self.stop(turn),
+            _ => {}
+        }
+    }
+
+    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+        match envelope.message {
+            Message::OsdMap(told) => self.take_maps(turn.maps, &told),
+            Message::OsdPgCreate2(order) => {
+                for pg in order.pgs.keys().map(|shard| shard.pg) {
+                    if self.created.insert(pg) {
+                        turn.say(MOSDPGCreated { paxos: self.paxos(), pg });
+                    }
+                }
+                Ok(())
+            }
+            other => Err(format!("{} was not asked for", other.name())),
+        }
+    }
+
+    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+        match maps.osdmap() {
+            Some(map) if map.epoch != self.epoch => {
+                Some(format!("has map {}, not {}", self.epoch, map.epoch))
+            }
+            Some(map) if self.is_up(me, map) && map.is_in(self.id) => None,
+            Some(_) | None => Some("is not up and in".into()),
+        }
+    }
+}
+
+impl Osd {
+    pub(super) fn new(id: OsdId) -> Self {
+        Self { id, epoch: MapEpoch(0), created: BTreeSet::new(), late_report: None }
+    }
+
+    fn paxos(&self) -> PaxosServiceMessage {
+        PaxosServiceMessage::at(Version(self.epoch.0.into()))
+    }
+
+    fn is_up(&self, me: &ClientInfo, map: &OsdMap) -> bool {
+        map.up_osd_at(&me.addrs) == Some(self.id)
+    }
+
+    fn boot(&self, turn: &mut Turn<'_>) {
+        let superblock = Superblock {
+            cluster: fsid(),
+            whoami: self.id,
+            osd: disk_of(self.id),
+            current_epoch: self.epoch,
+            newest_map: self.epoch,
+            ..Superblock::default()
+        };
+        let (cluster, osd_features) = (turn.me.addrs.clone(), turn.me.features);
+        turn.say(MOSDBoot { paxos: self.paxos(), superblock, cluster, osd_features, ..MOSDBoot::default() });
+    }
+
+    fn stop(&self, turn: &mut Turn<'_>) {
+        turn.say(MOSDMarkMeDown {
+            paxos: self.paxos(),
+            fsid: fsid(),
+            target: self.id,
+            target_addrs: turn.me.addrs.clone(),
+            epoch: self.epoch,
+            ..MOSDMarkMeDown::default()
+        });
+        turn.exits = true;
+    }
+
+    /// Says that another does not answer, refuses connections, or answers again. A monitor cannot tell whether it is true.
+    fn report(&mut self, turn: &mut Turn<'_>, map: &OsdMap) {
+        let target = OsdId(turn.rng.random_range(0..OSDS));
+        let Some(addrs) = map.addrs(target).filter(|_| target != self.id && map.is_up(target)) else {
+            return;
+        };
+        let flags = match turn.rng.random_range(0..6) {
+            0 => FailureFlags::default(),
+            1 | 2 => FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0),
+            _ => FailureFlags::FAILED,
+        };
+        let report = MOSDFailure {
+            paxos: self.paxos(),
+            fsid: fsid(),
+            target,
+            target_addrs: addrs.client.clone(),
+            epoch: self.epoch,
+            flags,
+            failed_for_secs: turn.rng.random_range(0..8),
+        };
+        match turn.rng.random_bool(0.3) {
+            true => self.late_report = Some(report),
+            false => turn.say(report),
+        }
+    }
+
+    /// Maps may come twice, and ahead of the subscription. The subscription itself must leave no gap, which `lacks` shows.
+    fn take_maps(&mut self, maps: &DaemonMaps, told: &MOSDMap) -> Finding {
+        for (epoch, bytes) in &told.incremental_maps {
+            let epoch = MapEpoch(*epoch);
+            if maps.osd.get(&epoch).is_none_or(|stored| stored.incremental != bytes) {
+                return Err(format!("is sent a step to osdmap {epoch} that was not committed"));
+            }
+            if epoch == self.epoch.next() {
+                self.epoch = epoch;
+            }
+        }
+        for (epoch, bytes) in &told.maps {
+            let epoch = MapEpoch(*epoch);
+            if maps.osd.get(&epoch).is_none_or(|stored| Some(stored.checksum) != OsdMap::full_crc(bytes)) {
+                return Err(format!("is sent an osdmap {epoch} that was not committed"));
+            }
+            self.epoch = self.epoch.max(epoch);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,69 @@
+//! The maps of OSDs, managers and file systems in committed values, read from their bytes.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use mon_osdmap::OsdMap;
+use mon_types::encode::{Decode, DecodeError};
+use mon_types::fsmap::FsMap;
+use mon_types::id::MapEpoch;
+use mon_types::mgrmap::MgrMap;
+
+/// The maps of one value, or of all so far. Their keys are the numbers under which they are stored.
+#[derive(Debug, Default)]
+pub struct DaemonMaps {
+    pub osd: BTreeMap<MapEpoch, StoredOsdMap>,
+    pub fs: BTreeMap<MapEpoch, FsMap>,
+    /// Only the newest.
+    pub mgr: Option<MgrMap>,
+}
+
+/// One epoch of the OSD map.
+#[derive(Debug, Default)]
+pub struct StoredOsdMap {
+    pub map: OsdMap,
+    /// Of the whole map's bytes.
+    pub checksum: u32,
+    /// The step from the epoch before.
+    pub incremental: Bytes,
+}
+
+impl DaemonMaps {
+    /// The newest OSD map.
+    #[must_use]
+    pub fn osdmap(&self) -> Option<&OsdMap> {
+        self.osd.values().next_back().map(|stored| &stored.map)
+    }
+
+    /// The newest map of file systems.
+    #[must_use]
+    pub fn fsmap(&self) -> Option<&FsMap> {
+        self.fs.values().next_back()
+    }
+
+    /// Reads a key that a value writes, if it holds one of these maps.
+    pub(super) fn take(&mut self, prefix: &str, key: &str, value: &Bytes) -> Result<(), DecodeError> {
+        let full = key.strip_prefix("full_");
+        let Ok(epoch) = full.unwrap_or(key).parse().map(MapEpoch) else { return Ok(()) };
+        match (prefix, full) {
+            ("osdmap", None) => self.osd.entry(epoch).or_default().incremental = value.clone(),
+            // One without its step is an old map that trimming writes again.
+            ("osdmap", Some(_)) => {
+                if let Some(stored) = self.osd.get_mut(&epoch) {
+                    stored.map = OsdMap::from_bytes(value)?;
+                    stored.checksum = OsdMap::full_crc(value).unwrap_or_default();
+                }
+            }
+            ("mdsmap", None) => _ = self.fs.insert(epoch, FsMap::from_bytes(value)?),
+            ("mgr", None) => self.mgr = Some(MgrMap::from_bytes(value)?),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, newer: Self) {
+        self.osd.extend(newer.osd);
+        self.fs.extend(newer.fs);
+        self.mgr = newer.mgr.or_else(|| self.mgr.take());
+    }
+}

@@ -1,0 +1,56 @@
+//! An epoch of the OSD map has one checksum: in the stored map, in the step to it, in the map that an OSD makes by that
+//! step, and in the memory of every monitor. An OSD that finds another asks for whole maps from then on.
+
+use std::collections::BTreeMap;
+
+use mon_osdmap::{Incremental, OsdMap};
+use mon_types::encode::Decode;
+use mon_types::id::MapEpoch;
+
+use super::committed_log::{CommittedLog, CommittedValue};
+use super::{Finding, Invariant, Subject};
+
+/// See the module documentation.
+#[derive(Debug, Default)]
+pub struct OsdChecksums {
+    committed: BTreeMap<MapEpoch, u32>,
+    /// The epoch that was last compared at each machine.
+    compared: BTreeMap<usize, MapEpoch>,
+}
+
+impl Invariant for OsdChecksums {
+    fn name(&self) -> &'static str {
+        "osdmap checksums"
+    }
+
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+        for (epoch, stored) in &chosen.daemon_maps.osd {
+            let step = Incremental::from_bytes(&stored.incremental).map_err(|error| error.to_string())?;
+            let before = committed.daemon_maps.osdmap().cloned().unwrap_or_default();
+            let made = before.apply(&step).map_err(|error| format!("the step to osdmap {epoch}: {error}"))?;
+            if step.full_crc != stored.checksum || checksum(&made) != Some(stored.checksum) {
+                return Err(format!("the step to osdmap {epoch} does not lead to the map that is stored"));
+            }
+            self.committed.insert(*epoch, stored.checksum);
+        }
+        Ok(())
+    }
+
+    fn started(&mut self, at: &Subject<'_>) -> Finding {
+        self.compared.remove(&at.node);
+        Ok(())
+    }
+
+    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+        let Some(map) = at.services.map(|services| services.osdmap()) else { return Ok(()) };
+        let is_new = map.epoch > MapEpoch(0) && self.compared.insert(at.node, map.epoch) != Some(map.epoch);
+        match is_new && checksum(map) != self.committed.get(&map.epoch).copied() {
+            true => Err(format!("goes by an osdmap {} that is not the committed one", map.epoch)),
+            false => Ok(()),
+        }
+    }
+}
+
+fn checksum(map: &OsdMap) -> Option<u32> {
+    OsdMap::full_crc(&map.to_bytes_for(map.encode_features()))
+}

@@ -1,0 +1,83 @@
+//! An OSD is marked down only for a cause: it asked for that, another process booted under its number, or since it last
+//! came up one peer found its port closed or two missed it. No run is long enough for beacons to be overdue.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mon_core::event::ClientInfo;
+use mon_osdmap::OsdId;
+use mon_osdmap::osd::Osd;
+use mon_types::addr::AddrVec;
+use mon_types::id::MapEpoch;
+use mon_types::message::Message;
+use mon_types::message::osd::FailureFlags;
+
+use super::committed_log::{CommittedLog, CommittedValue};
+use super::{Finding, Invariant};
+
+/// See the module documentation.
+#[derive(Debug, Default)]
+pub struct OsdDowns {
+    said: BTreeMap<OsdId, Said>,
+}
+
+/// What was said to monitors of one OSD.
+#[derive(Debug, Default)]
+struct Said {
+    booted_at: BTreeSet<AddrVec>,
+    stopped_at: BTreeSet<AddrVec>,
+    /// The newest map by which a peer found its port closed.
+    refused: MapEpoch,
+    /// The newest map by which each peer missed it.
+    missed: BTreeMap<String, MapEpoch>,
+}
+
+impl Said {
+    fn is_cause(&self, osd: &Osd) -> bool {
+        self.stopped_at.contains(&osd.addrs.client)
+            || self.booted_at.len() > 1
+            || self.refused >= osd.info.up_from
+            || self.missed.values().filter(|epoch| **epoch >= osd.info.up_from).count() >= 2
+    }
+}
+
+impl Invariant for OsdDowns {
+    fn name(&self) -> &'static str {
+        "osds down"
+    }
+
+    fn daemon_said(&mut self, daemon: &ClientInfo, message: &Message) {
+        match message {
+            Message::OsdBoot(boot) => {
+                self.said.entry(boot.superblock.whoami).or_default().booted_at.insert(daemon.addrs.clone());
+            }
+            Message::OsdMarkMeDown(stop) => {
+                self.said.entry(stop.target).or_default().stopped_at.insert(stop.target_addrs.clone());
+            }
+            Message::OsdFailure(report) if report.flags.contains(FailureFlags::FAILED) => {
+                let said = self.said.entry(report.target).or_default();
+                let newest = match report.flags.contains(FailureFlags::IMMEDIATE) {
+                    true => &mut said.refused,
+                    false => said.missed.entry(daemon.entity.id.clone()).or_default(),
+                };
+                *newest = report.epoch.max(*newest);
+            }
+            _ => {}
+        }
+    }
+
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+        let Some((before, after)) = committed.daemon_maps.osdmap().zip(chosen.daemon_maps.osdmap()) else {
+            return Ok(());
+        };
+        for (id, osd) in before.existing().filter(|(id, osd)| osd.is_up() && !after.is_up(*id)) {
+            let said = self.said.entry(id).or_default();
+            if !said.is_cause(osd) {
+                let (since, epoch) = (osd.info.up_from, after.epoch);
+                return Err(format!(
+                    "osd.{id}, up since {since}, is down in {epoch} without a cause: {said:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}

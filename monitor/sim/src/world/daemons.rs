@@ -1,0 +1,192 @@
+//! The processes of OSDs, managers and metadata servers, and their sessions. A connection keeps order. What a daemon has
+//! sent may arrive after it has gone on to another monitor, or has died.
+
+use std::time::Duration;
+
+use mon_core::event::{ClientInfo, Event, SessionId};
+use rand::RngExt;
+
+use super::users::Word;
+use super::{SimEvent, World};
+use crate::daemons::{Daemon, Program, Turn};
+use crate::invariant::Finding;
+use crate::process::Process;
+use crate::users::Link;
+
+/// Numbers of the daemons' sessions start here, above those of users.
+const SESSIONS: u64 = 1 << 32;
+
+#[derive(Debug, Default)]
+pub(super) struct Daemons {
+    hosts: Vec<Host>,
+    processes_started: u32,
+    sessions_opened: u64,
+}
+
+/// Where one daemon runs.
+#[derive(Debug)]
+struct Host {
+    daemon: Daemon,
+    process: Option<(ClientInfo, Box<dyn Program>)>,
+    link: Option<Link>,
+}
+
+impl Daemons {
+    fn owner(&self, session: SessionId) -> Option<usize> {
+        self.hosts.iter().position(|host| host.link.as_ref().is_some_and(|link| link.session == session))
+    }
+}
+
+impl<P: Process> World<P> {
+    pub(super) fn install_daemons(&mut self) {
+        for (host, daemon) in Daemon::all().enumerate() {
+            self.daemons.hosts.push(Host { daemon, process: None, link: None });
+            let at = self.now + self.micros((0, 1_000_000));
+            self.plan_for(at, SimEvent::Daemon { host });
+        }
+    }
+
+    /// Lets a daemon do what it does every second, unless it dies or is cut off for a while.
+    pub(super) fn daemon_turn(&mut self, host: usize) {
+        let fate = if self.calm { None } else { Some(self.rng.random_range(0..100)) };
+        let pause = match fate {
+            Some(0) if self.daemons.hosts[host].daemon.may_die() => {
+                self.end_daemon(host);
+                (0, 15_000_000)
+            }
+            // It comes back with what it knew, and may have been replaced by then.
+            Some(1) => {
+                self.disconnect_daemon(host);
+                (0, 15_000_000)
+            }
+            Some(2..8) => {
+                self.disconnect_daemon(host);
+                (0, 100_000)
+            }
+            Some(_) | None => {
+                self.connect_daemon(host);
+                self.run_daemon(host, |program, turn| {
+                    program.tick(turn);
+                    Ok(())
+                });
+                (500_000, 1_000_000)
+            }
+        };
+        let at = self.now + self.micros(pause);
+        self.plan_for(at, SimEvent::Daemon { host });
+    }
+
+    /// Starts the process and opens a session, where either is missing.
+    fn connect_daemon(&mut self, host: usize) {
+        if let Some(link) = &self.daemons.hosts[host].link {
+            let machine = &self.nodes[link.node];
+            if machine.life == link.life && machine.process.is_some() && self.is_member(link.node) {
+                return;
+            }
+            self.disconnect_daemon(host);
+        }
+        let is_there = |node: &usize| self.nodes[*node].process.is_some() && self.is_member(*node);
+        let members: Vec<usize> = (0..self.nodes.len()).filter(is_there).collect();
+        if members.is_empty() {
+            return;
+        }
+        let node = members[self.rng.random_range(0..members.len())];
+        let Daemons { hosts, processes_started, sessions_opened } = &mut self.daemons;
+        let this = &mut hosts[host];
+        let (me, _) = this.process.get_or_insert_with(|| {
+            *processes_started += 1;
+            this.daemon.start(*processes_started)
+        });
+        *sessions_opened += 1;
+        let (session, life, now) = (SessionId(SESSIONS + *sessions_opened), self.nodes[node].life, self.now);
+        this.link = Some(Link { session, node, life, since: now, arrival_there: now, arrival_here: now });
+        let client = me.clone();
+        self.send_as_daemon(host, |session| Event::ClientOpened { session, client });
+        self.run_daemon(host, |program, turn| {
+            program.connected(turn);
+            Ok(())
+        });
+    }
+
+    fn disconnect_daemon(&mut self, host: usize) {
+        self.send_as_daemon(host, |session| Event::ClientClosed { session });
+        self.daemons.hosts[host].link = None;
+    }
+
+    fn end_daemon(&mut self, host: usize) {
+        self.disconnect_daemon(host);
+        if let Some((me, _)) = self.daemons.hosts[host].process.take() {
+            self.trace.line(self.now, || format!("{} at {} ends", me.entity, me.addrs));
+        }
+    }
+
+    /// One step of a daemon that has a session.
+    fn run_daemon(&mut self, host: usize, step: impl FnOnce(&mut dyn Program, &mut Turn<'_>) -> Finding) {
+        let Host { process: Some((me, program)), link: Some(_), .. } = &mut self.daemons.hosts[host] else {
+            return;
+        };
+        let maps = &self.invariants.committed().daemon_maps;
+        let mut turn = Turn { me, maps, rng: &mut self.rng, calm: self.calm, said: Vec::new(), exits: false };
+        if let Err(what) = step(program.as_mut(), &mut turn) {
+            let what = format!("{}: {what}", me.entity);
+            return self.violate("daemons", what);
+        }
+        let Turn { said, exits, .. } = turn;
+        said.iter().for_each(|envelope| self.invariants.daemon_said(me, &envelope.message));
+        for envelope in said {
+            self.send_as_daemon(host, |session| Event::ClientMessage { session, message: envelope.into() });
+        }
+        if exits {
+            self.end_daemon(host);
+        }
+    }
+
+    fn send_as_daemon(&mut self, host: usize, event: impl FnOnce(SessionId) -> Event) {
+        let delay = self.micros(self.plan.weather.delay);
+        let Some(link) = &mut self.daemons.hosts[host].link else { return };
+        link.arrival_there = link.arrival_there.max(self.now + delay);
+        let (node, life, at, event) = (link.node, link.life, link.arrival_there, event(link.session).into());
+        self.plan_for(at, SimEvent::Session { node, life, event });
+    }
+
+    /// Sends a word of a monitor to the daemon whose session this is, if there is one.
+    pub(super) fn tell_daemon(&mut self, session: SessionId, word: Word) {
+        let Some(host) = self.daemons.owner(session) else { return };
+        let delay = self.micros(self.plan.weather.delay);
+        let Some(link) = &mut self.daemons.hosts[host].link else { return };
+        link.arrival_here = link.arrival_here.max(self.now + delay);
+        let at = link.arrival_here;
+        self.plan_for(at, SimEvent::ToDaemon { session, word: Box::new(word) });
+    }
+
+    pub(super) fn reaches_daemon(&mut self, session: SessionId, word: Word) {
+        let Some(host) = self.daemons.owner(session) else { return };
+        match word {
+            Word::Message(envelope) => {
+                let daemon = self.daemons.hosts[host].daemon;
+                self.trace.line(self.now, || format!("{daemon:?} <- {}", envelope.message.name()));
+                self.run_daemon(host, |program, turn| program.hear(turn, *envelope));
+            }
+            Word::Closed => self.daemons.hosts[host].link = None,
+            // Daemons bring their own.
+            Word::GlobalId(_) => {}
+        }
+    }
+
+    /// Without faults all OSDs must come up, all groups be made, and a manager and all ranks become active.
+    pub(super) fn wait_for_daemons(&mut self) {
+        const PATIENCE: Duration = Duration::from_secs(90);
+        let lack = |world: &Self| {
+            world.daemons.hosts.iter().find_map(|host| {
+                let Some((me, program)) = &host.process else {
+                    return Some(format!("{:?} does not run", host.daemon));
+                };
+                let lack = program.lacks(me, &world.invariants.committed().daemon_maps)?;
+                Some(format!("{} {lack}", me.entity))
+            })
+        };
+        if let Some(lack) = self.wait_for(PATIENCE, lack) {
+            self.violate("liveness: daemons", lack);
+        }
+    }
+}
