@@ -38,18 +38,17 @@ pub(crate) struct Creating {
     groups: BTreeMap<PgId, Arc<Group>>,
     /// Pools whose groups have been listed.
     created_pools: BTreeSet<PoolId>,
-    /// Pools whose groups are listed in part; older monitors do that.
+    /// Pools whose groups are listed in part; stock monitors list `mon_osd_max_creating_pgs` at a time.
     queue: BTreeMap<PoolId, Queued>,
 }
 
+/// Groups of a pool that are not listed yet. It has no version header.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
-#[denc(version = 1, compat = 1)]
 struct Queued {
     created: MapEpoch,
     modified: UTime,
     start: u64,
     end: u64,
-    done: BTreeSet<i64>,
 }
 
 /// A group that is to be made.
