@@ -28,6 +28,7 @@ mod pending;
 mod pg_temp;
 mod pool;
 mod prime;
+mod prune;
 mod query;
 mod seal;
 mod share;
@@ -60,6 +61,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::turn_away;
+pub(crate) use self::prune::pinned_epochs;
 pub(crate) use self::query::{all_metadata, counts, hosts, summary, summary_json};
 pub(crate) use self::share::maps_from;
 pub(crate) use self::stretch::osds_elsewhere;

@@ -55,3 +55,26 @@ fn none_goes_while_groups_have_not_told_that_they_are_clean() {
     make_maps(&mut world, 300);
     assert_eq!(first(&world), 1);
 }
+
+#[test]
+fn pruned_maps_are_made_again_and_trimmed_later() {
+    let options = [
+        ("mon_min_osdmap_epochs", "10"),
+        ("mon_osdmap_full_prune_min", "100"),
+        ("mon_allow_pool_delete", "true"),
+    ];
+    let mut world = World::with_options(Release::Reef, &options);
+    let whole = |world: &World, epoch: u64| world.store.read("osdmap", &format!("full_{epoch}")).unwrap();
+    assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
+    make_maps(&mut world, 50);
+    let stored = whole(&world, 17).unwrap();
+    make_maps(&mut world, 250);
+    assert_eq!((1..30).filter(|epoch| whole(&world, *epoch).is_some()).collect::<Vec<_>>(), [1, 11, 21]);
+    assert_eq!(world.run(&json!({"prefix": "osd getmap", "epoch": 17})).output, stored);
+
+    let remove = json!({"prefix": "osd pool rm", "pool": "data", "pool2": "data", "yes_i_really_really_mean_it": true});
+    assert_eq!(world.run(&remove).code, 0);
+    make_maps(&mut world, 1);
+    assert!(first(&world) > 290 && whole(&world, first(&world)).is_some());
+    assert_eq!(world.store.read("osdmap", "osdmap_manifest").unwrap(), None);
+}

@@ -49,6 +49,10 @@ fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     put("osdmap_first_committed", maps.osd.versions.first.0.into());
     put("osdmap_last_committed", maps.osd.versions.last.0.into());
     put("crushmap", maps.osd.map.crush.dump(release));
+    let pinned = osd::pinned_epochs(&read.view)?;
+    if let Some((first, last)) = pinned.first().zip(pinned.last()) {
+        put("osdmap_manifest", json!({"first_pinned": first, "last_pinned": last, "pinned_maps": pinned}));
+    }
     put("servicemap", mgrstat::service_map(&maps.mgrstat.stat.service_map));
     put("mgrstat_first_committed", maps.mgrstat.versions.first.0.into());
     put("mgrstat_last_committed", maps.mgrstat.versions.last.0.into());

@@ -4,7 +4,7 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
 use serde_json::{Value, json};
 
-use super::Osd;
+use super::{Osd, prune};
 use crate::effect::Halt;
 use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
@@ -18,13 +18,11 @@ pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Hal
     let most = versions.last.0.saturating_sub(kept);
     let least = versions.first.0 + AT_ONCE.0;
     // This runs with every value, and there may be thousands of OSDs to ask.
-    if most < least {
-        return Ok(());
-    }
-    let Some(oldest) = oldest_needed(&round.view, round.live) else { return Ok(()) };
-    let until = most.min(oldest.0.into());
-    if until < least || is_pruned(round)? {
-        return Ok(());
+    let oldest = (most >= least).then(|| oldest_needed(&round.view, round.live)).flatten();
+    let until = oldest.map_or(0, |oldest| most.min(oldest.0.into()));
+    if until < least {
+        let has_new_map = round.next.osd.next.is_some();
+        return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
     }
     let until = until.min(versions.first.0 + AT_ONCE.1);
     for epoch in versions.first.0..until {
@@ -32,7 +30,7 @@ pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Hal
         value.erase(Osd::NAME, format!("full_{epoch}"));
     }
     value.put_u64(Osd::NAME, FIRST_COMMITTED, until);
-    Ok(())
+    prune::trimmed(&round.view, until, value)
 }
 
 /// The oldest map that any OSD may still ask for; none while that is not known of all groups.
@@ -61,9 +59,4 @@ pub(crate) fn clean_epochs(read: &Read<'_>) -> Value {
     let epochs: Value = epochs.map(|(id, beacon)| json!({ "id": id.0, "epoch": beacon.epoch.0 })).collect();
     let oldest = oldest_needed(&read.view, read.live).unwrap_or_default();
     json!({ "min_last_epoch_clean": oldest.0, "osd_epochs": epochs })
-}
-
-/// Stock monitors keep only some of many whole maps, and a list of these, which they trim themselves.
-fn is_pruned(round: &Round<'_>) -> Result<bool, Halt> {
-    Ok(round.store.read(Osd::NAME, "osdmap_manifest")?.is_some())
 }

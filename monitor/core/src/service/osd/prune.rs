@@ -1,0 +1,72 @@
+//! While old maps cannot be trimmed, most of their whole forms go: an outage of weeks would otherwise fill the disk.
+//!
+//! `osdmap/osdmap_manifest` lists the pinned epochs, which keep theirs. Stock monitors rely on it: the oldest map is the
+//! first pin, and every epoch after the last pin has its whole map.
+
+use std::collections::BTreeSet;
+
+use mon_types::encode::{Decode, Encode};
+use mon_types::id::Version;
+use mon_types::kv::Transaction;
+
+use super::{Osd, load};
+use crate::effect::Halt;
+use crate::service::versions::stored_optional;
+use crate::service::{Service, View};
+
+const MANIFEST: &str = "osdmap_manifest";
+
+#[derive(Debug, Default, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+struct Manifest {
+    pinned: BTreeSet<u64>,
+}
+
+/// Empty while nothing is pruned.
+pub(crate) fn pinned_epochs(view: &View<'_>) -> Result<BTreeSet<u64>, Halt> {
+    Ok(stored_optional::<Manifest>(view.store, Osd::NAME, MANIFEST)?.unwrap_or_default().pinned)
+}
+
+/// Prunes some more of the maps before an epoch, if there are enough of them.
+pub(super) fn prune(view: &View<'_>, before: u64, value: &mut Transaction) -> Result<(), Halt> {
+    let option = |name| u64::try_from(view.number(name)).unwrap_or_default();
+    let (least, interval) = (option("mon_osdmap_full_prune_min"), option("mon_osdmap_full_prune_interval"));
+    let first = view.maps.osd.versions.first.0;
+    let is_wanted = view.is_on("mon_osdmap_full_prune_enabled") && (2..=least).contains(&interval);
+    if !is_wanted || before.saturating_sub(first) < least {
+        return Ok(());
+    }
+    let mut pinned = pinned_epochs(view)?;
+    let last = pinned.last().copied().unwrap_or(first);
+    let steps =
+        (before.saturating_sub(last) / interval).min(option("mon_osdmap_full_prune_txsize") / (interval - 1));
+    if steps == 0 {
+        return Ok(());
+    }
+    for epoch in last..=last + steps * interval {
+        if (epoch - last).is_multiple_of(interval) {
+            pinned.insert(epoch);
+        } else {
+            value.erase(Osd::NAME, format!("full_{epoch}"));
+        }
+    }
+    value.put(Osd::NAME, MANIFEST, Manifest { pinned }.to_bytes());
+    Ok(())
+}
+
+/// The maps before `first` are trimmed: it becomes the first pin, and gets its whole map back.
+pub(super) fn trimmed(view: &View<'_>, first: u64, value: &mut Transaction) -> Result<(), Halt> {
+    let mut all = pinned_epochs(view)?;
+    let Some(last) = all.last().copied() else { return Ok(()) };
+    let mut pinned = all.split_off(&first);
+    if first < last && pinned.insert(first) {
+        let map = load::full(view.store, Version(first))?;
+        value.put(Osd::NAME, format!("full_{first}"), map.to_bytes_for(map.encode_features()));
+    }
+    if first + 1 < last {
+        value.put(Osd::NAME, MANIFEST, Manifest { pinned }.to_bytes());
+    } else {
+        value.erase(Osd::NAME, MANIFEST);
+    }
+    Ok(())
+}
