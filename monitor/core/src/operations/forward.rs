@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::entity::{EntityInstanceName, EntityType};
-use mon_types::id::GlobalId;
+use mon_types::id::{GlobalId, MapEpoch};
 use mon_types::message::{EmbeddedMessage, Envelope, MForward, MRoute, Message};
 
 use rand_chacha::rand_core::Rng;
@@ -135,6 +135,10 @@ impl Operations {
 
     fn deliver_route(&mut self, cx: &mut Cx<'_>, operation: &Operation, route: MRoute) {
         let envelope = match route.message.map(|message| message.envelope()) {
+            // A stock leader leaves it to the peon to send an OSD the maps that answer it.
+            None if route.send_osdmap_first > 0 => {
+                return self.deliver(cx, operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
+            }
             None => return self.deliver(cx, operation, Answer::Nothing),
             Some(Ok(envelope)) => envelope,
             Some(Err(error)) => {
