@@ -19,6 +19,7 @@ mod metadata_servers;
 mod moving_groups;
 mod old_maps;
 mod one_value;
+mod osd_failures;
 mod osd_numbers;
 mod osd_replay;
 mod placed_by_hand;

@@ -39,7 +39,7 @@ fn message(world: &World, osd: i32) -> MOSDBoot {
     }
 }
 
-fn boot(world: &mut World, osd: i32) {
+pub(super) fn boot(world: &mut World, osd: i32) {
     let session = world.open_session(100 + osd as u64, &format!("osd.{osd}"), "allow profile osd");
     let boot = message(world, osd);
     world.say(session, 1, boot);

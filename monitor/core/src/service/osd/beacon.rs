@@ -40,12 +40,22 @@ pub(super) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
     (is_osd && is_there).then_some(id)
 }
 
+/// Answers a message without a [`sender`]. An OSD that was marked down while it lived may have no peer left to tell it so,
+/// and boots again only when it has seen that map.
+pub(super) fn tell_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
+    let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::READ);
+    Prepared::Unchanged(if is_osd && has < map.epoch { Answer::OsdMaps(has.next()) } else { Answer::Nothing })
+}
+
 pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, message: &MOSDBeacon) -> Prepared {
-    let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
+    let epoch = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
+    let Some(id) = sender(round.osdmap(), requester) else {
+        return tell_if_down(round.osdmap(), requester, epoch);
+    };
     let beacon = Beacon {
         at: round.now.mono,
         interval: Duration::from_secs(u64::try_from(message.interval_secs).unwrap_or_default()),
-        epoch: MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX)),
+        epoch,
         groups: message.pgs.len(),
         clean_since: message.min_last_epoch_clean,
     };

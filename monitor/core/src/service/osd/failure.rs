@@ -12,7 +12,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::osd::FailureFlags;
 use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 
-use super::beacon::{laggy_secs, sender};
+use super::beacon::{laggy_secs, sender, tell_if_down};
 use super::boot::has_flag;
 use super::pending::{announce, changed_for};
 use crate::bug::{self, Bug};
@@ -23,9 +23,14 @@ use crate::service::{Round, log};
 #[derive(Debug, Default)]
 pub(super) struct Reports(BTreeMap<OsdId, Duration>);
 
+/// How long after the grace period a report still counts (`osd_heartbeat_stale`).
+const REPORT_STALE_AFTER: Duration = Duration::from_secs(600);
+
 pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOSDFailure) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
-    let Some(reporter) = sender(round.osdmap(), requester) else { return nothing };
+    let Some(reporter) = sender(round.osdmap(), requester) else {
+        return tell_if_down(round.osdmap(), requester, message.epoch);
+    };
     let (target, map) = (message.target, round.osdmap());
     let maps = Prepared::Unchanged(Answer::OsdMaps(message.epoch.next()));
     // An OSD that was marked down while it lived comes up again at the same address.
@@ -112,6 +117,13 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
 
 /// Looks again at what was reported: time alone may be enough now.
 pub(super) fn upkeep(round: &mut Round<'_>) {
+    // A reporter that has died or started again never takes its report back.
+    let (now, kept) =
+        (round.now.mono, round.seconds("osd_heartbeat_grace").saturating_add(REPORT_STALE_AFTER));
+    round.live.osd.reports.retain(|_, reports| {
+        reports.0.retain(|_, since| now.saturating_sub(*since) < kept);
+        !reports.0.is_empty()
+    });
     let targets: Vec<OsdId> = round.live.osd.reports.keys().copied().collect();
     for target in targets {
         if can_go_down(round, target) {
@@ -130,6 +142,9 @@ pub(super) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
         .fold((0u32, 0u32), |(all, up), (_, osd)| (all + 1, up + u32::from(osd.is_up())));
     let map = round.next_osdmap();
     let Some(osd) = map.osd(id).filter(|osd| osd.is_up()) else { return false };
+    let goes_down =
+        |(id, change): &(&OsdId, &OsdState)| change.contains(OsdState::UP) && map.base.is_up(**id);
+    let up = up - map.next.new_state.iter().filter(goes_down).count() as u32;
     !has_flag(&map, id, &osd, MapFlags::NODOWN, OsdState::NODOWN)
         && f64::from(up) / f64::from(all.max(1)) >= least
 }

@@ -1,0 +1,108 @@
+//! Which reports mark an OSD down, and how OSDs hear of it.
+
+use mon_osdmap::OsdId;
+use mon_types::id::Version;
+use mon_types::message::osd::FailureFlags;
+use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFailure, MRoute, Message, PaxosServiceMessage};
+use serde_json::json;
+
+use super::failover::{become_peon, forwards};
+use super::harness::{World, addrs, fsid};
+use super::stretch::{boot, two_sites};
+use crate::event::SessionId;
+
+const REFUSED: FailureFlags = FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0);
+
+fn session(world: &mut World, osd: u64) -> SessionId {
+    world.open_session(100 + osd, &format!("osd.{osd}"), "allow profile osd")
+}
+
+fn report(world: &World, target: i32, flags: FailureFlags) -> MOSDFailure {
+    let (map, target) = (world.services.osdmap(), OsdId(target));
+    let target_addrs = map.addrs(target).unwrap().client.clone();
+    MOSDFailure {
+        fsid: fsid(),
+        target,
+        target_addrs,
+        epoch: map.epoch,
+        flags,
+        failed_for_secs: 30,
+        ..Default::default()
+    }
+}
+
+fn send_report(world: &mut World, by: u64, target: i32, flags: FailureFlags) {
+    let session = session(world, by);
+    world.say(session, 0, report(world, target, flags));
+}
+
+fn up(world: &World) -> Vec<i32> {
+    (0..4).filter(|osd| world.services.osdmap().is_up(OsdId(*osd))).collect()
+}
+
+fn epochs_heard(world: &mut World, session: SessionId) -> Vec<u32> {
+    let epochs = world.heard(session).into_iter().flat_map(|envelope| match envelope.message {
+        Message::OsdMap(maps) => maps.incremental_maps.into_keys(),
+        other => panic!("unexpected {other:?}"),
+    });
+    epochs.collect()
+}
+
+#[test]
+fn a_report_from_before_the_last_boot_does_not_count() {
+    let mut world = two_sites();
+    let late = report(&world, 3, REFUSED);
+    send_report(&mut world, 0, 3, REFUSED);
+    assert_eq!(up(&world), [0, 1, 2]);
+    boot(&mut world, 3);
+    let reporter = session(&mut world, 1);
+    world.say(reporter, 0, late);
+    assert_eq!(up(&world), [0, 1, 2, 3]);
+}
+
+#[test]
+fn a_report_that_nobody_takes_back_is_forgotten() {
+    let mut world = two_sites();
+    world.pass(60);
+    send_report(&mut world, 0, 3, FailureFlags::FAILED);
+    world.pass(700);
+    send_report(&mut world, 1, 3, FailureFlags::FAILED);
+    assert_eq!(up(&world), [0, 1, 2, 3]);
+    send_report(&mut world, 2, 3, FailureFlags::FAILED);
+    assert_eq!(up(&world), [0, 1, 2]);
+}
+
+/// All are overdue in the same round where it is the monitors that are cut off.
+#[test]
+fn one_round_marks_no_more_down_than_the_ratio_allows() {
+    let mut world = two_sites();
+    world.pass(1_000);
+    assert_eq!(up(&world), [3]);
+}
+
+#[test]
+fn an_osd_that_speaks_while_it_is_down_is_sent_that_map() {
+    let mut world = two_sites();
+    let (has, report) = (world.services.osdmap().epoch.0, report(&world, 0, REFUSED));
+    let beacon = MOSDBeacon { paxos: PaxosServiceMessage::at(Version(has.into())), ..Default::default() };
+    assert_eq!(world.run(&json!({"prefix": "osd down", "ids": ["3"]})).code, 0);
+    let osd = session(&mut world, 3);
+    world.heard(osd);
+    for message in [Message::from(beacon), report.into()] {
+        world.say(osd, 0, message);
+        assert_eq!(epochs_heard(&mut world, osd), [has + 1]);
+    }
+    assert_eq!(up(&world), [0, 1, 2]);
+}
+
+#[test]
+fn a_peon_sends_the_maps_that_a_stock_leader_names() {
+    let mut world = two_sites();
+    become_peon(&mut world);
+    let (osd, last) = (session(&mut world, 0), world.services.osdmap().epoch.0);
+    world.say(osd, 0, MOSDAlive::default());
+    let [forward] = forwards(&mut world).try_into().unwrap();
+    let route = MRoute { session_mon_tid: forward.tid, send_osdmap_first: last - 1, ..Default::default() };
+    world.peer_says(&addrs(3301), route);
+    assert_eq!(epochs_heard(&mut world, osd), [last - 1, last]);
+}
