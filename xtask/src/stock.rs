@@ -72,6 +72,7 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
         if let Err(error) = add_lacking(&root) {
             report.note(format!("stock Ceph {release}: {error:#}"));
         }
+        let_modules_load(&root)?;
         return version(&root);
     }
     native::stock(report);
@@ -94,6 +95,7 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     })?;
     clear(&root)?;
     fs::rename(&built[chosen].0, &root)?;
+    let_modules_load(&root)?;
     for suite in suites {
         clear(&folder().join(format!("{release}.{suite}")))?;
     }
@@ -133,6 +135,19 @@ fn add_lacking(root: &Path) -> Result<()> {
     let package = format!("ceph-mds={}", String::from_utf8_lossy(&asked.stdout));
     inside(root, &["apt-get", "update"])?;
     inside(root, &["apt-get", "install", "-y", "--no-install-recommends", &package])
+}
+
+/// Debian 13's manager loads no module at all: each imports bcrypt, which refuses Python's subinterpreters. Only passwords of
+/// the dashboard need it, so the import goes.
+fn let_modules_load(root: &Path) -> Result<()> {
+    const IMPORT: &str = "\nimport bcrypt\n";
+    let path = root.join("usr/share/ceph/mgr/mgr_util.py");
+    let source = fs::read_to_string(&path).unwrap_or_default();
+    if source.contains(IMPORT) {
+        fs::write(&path, source.replace(IMPORT, "\n"))
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    Ok(())
 }
 
 /// Runs a program that builds a root. What it says goes into the log beside the root.
