@@ -5,6 +5,7 @@ mod cli;
 mod filesystems;
 mod hostile;
 mod leader;
+mod maps;
 mod migration;
 mod mixed;
 mod modes;
@@ -31,7 +32,7 @@ const EACH: &[u8] = &[16, 18, 20];
 const ONE: &[u8] = &[18];
 
 /// All of them, those that wait the longest first.
-pub(crate) const ALL: [Case; 38] = [
+pub(crate) const ALL: &[Case] = &[
     case("cli::exit_codes", EACH, cli::exit_codes),
     always("leader::changes_membership", EACH, leader::changes_membership),
     always("leader::dies_and_returns", EACH, leader::dies_and_returns),
@@ -44,6 +45,10 @@ pub(crate) const ALL: [Case; 38] = [
     case("pools::change_under_load", EACH, pools::change_under_load),
     case("pools::hold_images", EACH, pools::hold_images),
     case("filesystems::keep_files", EACH, filesystems::keep_files),
+    case("filesystems::come_from_stock", EACH, filesystems::come_from_stock),
+    case("osds::on_bluestore", EACH, osds::on_bluestore),
+    case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),
+    case("maps::pruned_and_trimmed", EACH, maps::pruned_and_trimmed),
     case("peon::survives_the_leader", EACH, peon::survives_the_leader),
     case("peon::catches_up", EACH, peon::catches_up),
     case("peon::votes_and_forwards", EACH, peon::votes_and_forwards),

@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::said::Said;
 
 /// They share a machine with everything else that is tested.
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// OSDs that keep their data in memory, speak on loopback alone, and do not spare a disk while they recover.
 pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\
@@ -152,4 +152,12 @@ pub(crate) fn is_clean(status: &Value) -> bool {
 /// Whether so many OSDs are up.
 pub(crate) fn up(count: u64) -> impl Fn(&Value) -> bool {
     move |status| status["osdmap"]["num_up_osds"] == count
+}
+
+/// The names of the active metadata servers, by rank.
+pub(crate) fn active_ranks(status: &Value) -> Vec<&str> {
+    let ranks = status["fsmap"]["by_rank"].as_array().into_iter().flatten();
+    let mut active: Vec<_> = ranks.filter(|rank| rank["status"] == "up:active").collect();
+    active.sort_by_key(|rank| rank["rank"].as_u64());
+    active.into_iter().filter_map(|rank| rank["name"].as_str()).collect()
 }

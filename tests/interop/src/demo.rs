@@ -9,7 +9,8 @@ use rustix::process::Signal;
 
 use crate::case;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, SETTINGS, is_clean, rados, wait_for};
+use crate::daemons::{Daemons, SETTINGS, active_ranks, is_clean, rados, wait_for};
+use crate::mount::Mount;
 use crate::stock::Stock;
 use crate::writer::{Writer, Writes};
 
@@ -53,7 +54,8 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
     cluster.start(&leader)?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
 
-    let daemons = data(&mut cluster)?;
+    let mut daemons = data(&mut cluster)?;
+    files(&cluster, &mut daemons)?;
 
     say("A fourth monitor is added");
     join(&mut cluster, "d", &["mon", "add"], &[])?;
@@ -135,6 +137,25 @@ fn data(cluster: &mut Cluster) -> Result<Daemons> {
     wait_for(cluster, "clean groups", is_clean)?;
     show(cluster, &["-s"])?;
     Ok(daemons)
+}
+
+/// A stock metadata server serves CephFS.
+fn files(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
+    const TEXT: &str = "hello from CephFS";
+    say("An unmodified metadata server starts, and a file system is made");
+    daemons.new_metadata_server(cluster, "m")?;
+    show(cluster, &["fs", "volume", "create", "files"])?;
+    wait_for(cluster, "an active metadata server", |status| !active_ranks(status).is_empty())?;
+    show(cluster, &["mds", "stat"])?;
+
+    say("One client mounts it and writes a file, another reads it back");
+    let (mut writer, mut reader) = (Mount::new(cluster)?, Mount::new(cluster)?);
+    writer.run(&format!("put /greeting {TEXT}"))?;
+    writer.unmount()?;
+    let read = reader.run("get /greeting")?;
+    println!("    /greeting: {read}");
+    ensure!(read == TEXT, "the file is not as it was written");
+    reader.unmount()
 }
 
 fn say(text: &str) {

@@ -4,6 +4,7 @@ mod case;
 mod cluster;
 mod daemons;
 mod demo;
+mod mount;
 mod port;
 mod runner;
 mod said;
@@ -68,7 +69,7 @@ fn main() -> ExitCode {
                 rotation,
                 filter: &filter,
             };
-            runner::run(&case::ALL, &run)
+            runner::run(case::ALL, &run)
         }
         Command::Demo { places, release } => match demo::demo(&places.mon, &places.stock, release) {
             Ok(()) => true,

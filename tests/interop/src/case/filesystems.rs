@@ -1,123 +1,163 @@
 //! Stock metadata servers and a stock client of CephFS with our monitors.
 
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, ChildStdout, Stdio};
-
 use anyhow::{Context, Result, bail, ensure};
+use moncluster_wait as wait;
 use rustix::process::Signal;
-use serde_json::Value;
 
-use crate::case::{OURS, plan};
-use crate::cluster::{Cluster, Plan};
-use crate::daemons::{Daemons, SETTINGS, wait_for};
-use crate::runner::{Skip, World};
+use crate::case::{OURS, STOCK, plan};
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::{Daemons, PATIENCE, SETTINGS, active_ranks, wait_for};
+use crate::mount::{Filled, Mount};
+use crate::runner::{Skip, World, note};
 
+const ALL: [&str; 3] = ["a", "b", "c"];
 /// Those that stand by follow at once, and silence is noticed soon: a test is not about patience.
-const TIMES: &str = "mds beacon grace = 8\nmds beacon interval = 1\nmds beacon mon down grace = 12\n";
+const TIMES: &str = "mds beacon grace = 8\nmds beacon interval = 1\nmds beacon mon down grace = 12\n\
+    mds tick interval = 1\nosd pool default pg num = 8\n";
 
-/// Files are written while the server of the metadata dies, and then the leader among the monitors: all are there afterwards.
+/// The life of a file system: it is made, outlives its metadata server and our leader, gets a snapshot and a second rank,
+/// gives the rank back, and is removed.
 pub(crate) fn keep_files(world: &World) -> Result<()> {
-    if !world.stock.has("ceph-mds") {
-        bail!(Skip("no metadata server in the stock root: build it anew (cargo xtask stock)".into()));
+    let mut volume = Volume::create(world, OURS)?;
+    let mut mount = Mount::new(&volume.cluster)?;
+    let mut filled = volume.outlive_deaths(&mut mount)?;
+
+    for order in ["mkdir /book", "put /book/page first", "mkdir /book/.snap/draft", "put /book/page second"] {
+        mount.run(order)?;
     }
-    let settings = format!("{SETTINGS}{TIMES}");
-    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    {
+    filled.push(mount.fill_while("/growing", || volume.set_ranks(2))?);
+    mount.run("pin /growing 1")?;
+    volume.wait_until_second_rank_has("/growing")?;
+    filled.push(mount.fill_while("/growing/shrinking", || volume.set_ranks(1))?);
+    mount.unmount()?;
+
+    let mut other = Mount::new(&volume.cluster)?;
+    filled.iter().try_for_each(|files| other.check(files))?;
+    let pages = [other.run("get /book/.snap/draft/page")?, other.run("get /book/page")?];
+    ensure!(pages == ["first", "second"], "the snapshot and the file have {pages:?}");
+    other.unmount()?;
+    volume.remove()
+}
+
+/// The same deaths on stock monitors, to compare the gaps. Then ours take the mounted file system over: first as a peon, then
+/// as the leader of a stock one.
+pub(crate) fn come_from_stock(world: &World) -> Result<()> {
+    let mut volume = Volume::create(world, STOCK)?;
+    let mut mount = Mount::new(&volume.cluster)?;
+    let mut filled = volume.outlive_deaths(&mut mount)?;
+    filled.push(mount.fill_while("/takeover", || {
+        for name in ["c", "a"] {
+            volume.cluster.stop(name, Signal::TERM)?;
+            volume.cluster.change(name, Kind::Ours)?;
+            volume.cluster.start(name)?;
+            volume.cluster.wait_until_in_quorum(name)?;
+        }
+        volume.kill_metadata_server()
+    })?);
+    mount.unmount()?;
+    let mut other = Mount::new(&volume.cluster)?;
+    filled.iter().try_for_each(|files| other.check(files))?;
+    other.unmount()?;
+    volume.cluster.wait_for_quorum(&ALL).map(drop)
+}
+
+/// A cluster that serves the file system `vol`.
+struct Volume {
+    // Dropped first: they use the cluster's folder.
+    daemons: Daemons,
+    cluster: Cluster,
+}
+
+impl Volume {
+    fn create(world: &World, mons: &[(&str, Kind)]) -> Result<Self> {
+        if !world.stock.has("ceph-mds") {
+            bail!(Skip("no metadata server in the stock root: build it anew (cargo xtask stock)".into()));
+        }
+        let settings = format!("{SETTINGS}{TIMES}");
+        let plan = Plan { settings: &settings, ..plan(mons, &world.stock) };
+        let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
         let mut daemons = Daemons::begin(&cluster)?;
         ["m", "n"].iter().try_for_each(|id| daemons.new_metadata_server(&cluster, id))?;
         wait_for(&cluster, "a manager that serves its commands", |status| {
             status["mgrmap"]["available"] == true
         })?;
-        make_volume(&cluster)?;
-        wait_for(&cluster, "a file system that is served", |status| active(status).is_some())?;
+        cluster.ceph(&["fs", "volume", "create", "vol"])?.ok()?;
+        let volume = Self { daemons, cluster };
+        volume.holder(0)?;
+        Ok(volume)
+    }
 
-        let mut client = Client::mount(&cluster)?;
-        client.write(0..40)?;
-        let status = cluster.ceph(&["status", "-f", "json"])?.json()?;
-        let first = active(&status).context("nobody serves the file system")?;
-        daemons.kill(&format!("mds.{first}"))?;
-        client.write(40..80)?;
-        wait_for(&cluster, "another to serve it", |status| active(status).is_some_and(|name| name != first))?;
-        let map = cluster.ceph(&["fs", "get", "vol", "-f", "json"])?.json()?;
+    /// Waits until a rank is active, and names its daemon.
+    fn holder(&self, rank: usize) -> Result<String> {
+        wait::until(&format!("rank {rank} to be active"), PATIENCE, || {
+            let status = self.cluster.ceph(&["status", "-f", "json"])?.json()?;
+            Ok(active_ranks(&status).get(rank).map(|name| (*name).to_owned()))
+        })
+    }
+
+    fn outlive_deaths(&mut self, mount: &mut Mount) -> Result<Vec<Filled>> {
+        let mds = mount.fill_while("/mds", || self.kill_metadata_server())?;
+        let leader = mount.fill_while("/leader", || self.kill_leader())?;
+        let (kind, mds_ms, leader_ms) = (self.cluster.mon("a")?.kind, mds.gap_ms, leader.gap_ms);
+        note(format!(
+            "{kind:?} monitors, longest gap: {mds_ms} ms for a dead mds, {leader_ms} ms for a dead leader"
+        ));
+        Ok(vec![mds, leader])
+    }
+
+    /// It is started again once the other serves.
+    fn kill_metadata_server(&mut self) -> Result<()> {
+        let first = self.holder(0)?;
+        self.daemons.kill(&format!("mds.{first}"))?;
+        wait_for(&self.cluster, "another to serve", |status| {
+            active_ranks(status).iter().any(|name| *name != first)
+        })?;
+        let map = self.cluster.ceph(&["fs", "get", "vol", "-f", "json"])?.json()?;
         let turned_away = map["mdsmap"]["last_failure_osd_epoch"].as_u64().unwrap_or_default();
         ensure!(turned_away > 0, "its successor did not wait until the OSDs turned it away: {map}");
-
-        let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
-        cluster.signal(&leader, Signal::KILL)?;
-        client.write(80..120)?;
-        cluster.reap(&leader)?;
-        client.unmount()?;
-        let mut other = Client::mount(&cluster)?;
-        other.check(120)?;
-        other.unmount()?;
-    }
-    Ok(())
-}
-
-/// As people do, through the manager; by hand where Debian's cannot load what that needs.
-fn make_volume(cluster: &Cluster) -> Result<()> {
-    if cluster.stock.release != 18 {
-        return cluster.ceph(&["fs", "volume", "create", "vol"])?.ok().map(drop);
-    }
-    for pool in ["cephfs.vol.meta", "cephfs.vol.data"] {
-        cluster.ceph(&["osd", "pool", "create", pool, "8"])?.ok()?;
-    }
-    cluster.ceph(&["fs", "new", "vol", "cephfs.vol.meta", "cephfs.vol.data"])?.ok().map(drop)
-}
-
-/// The name of the daemon that serves the only file system.
-fn active(status: &Value) -> Option<String> {
-    let ranks = status["fsmap"]["by_rank"].as_array()?;
-    let active = ranks.iter().find(|rank| rank["status"] == "up:active")?;
-    Some(active["name"].as_str()?.to_owned())
-}
-
-/// A process that has mounted the file system.
-struct Client {
-    process: Child,
-    orders: ChildStdin,
-    answers: BufReader<ChildStdout>,
-}
-
-impl Client {
-    fn mount(cluster: &Cluster) -> Result<Self> {
-        std::fs::write(cluster.path("files.py"), include_str!("../files.py"))?;
-        let mut python = cluster.stock.tool_within(300, "python3");
-        python.arg(cluster.inside("files.py")).arg(cluster.inside("ceph.conf"));
-        let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let orders = process.stdin.take().context("no input")?;
-        let answers = BufReader::new(process.stdout.take().context("no output")?);
-        let mut client = Self { process, orders, answers };
-        client.hear("mounted")?;
-        Ok(client)
+        self.daemons.start(&self.cluster, "ceph-mds", &format!("mds.{first}"))
     }
 
-    fn hear(&mut self, wanted: &str) -> Result<()> {
-        let mut line = String::new();
-        self.answers.read_line(&mut line)?;
-        if line.trim_end() != wanted {
-            bail!("the client of the file system said '{}' instead of '{wanted}'", line.trim_end());
-        }
-        Ok(())
+    /// It is started again once another leads.
+    fn kill_leader(&mut self) -> Result<()> {
+        let leader = self.cluster.wait_for_quorum(&ALL)?;
+        self.cluster.stop(&leader, Signal::KILL)?;
+        self.cluster.wait_for_quorum(&ALL.into_iter().filter(|name| *name != leader).collect::<Vec<_>>())?;
+        self.cluster.start(&leader)?;
+        self.cluster.wait_for_quorum(&ALL).map(drop)
     }
 
-    /// Writes files of these numbers, each safe on the OSDs before the next.
-    fn write(&mut self, numbers: std::ops::Range<u32>) -> Result<()> {
-        writeln!(self.orders, "write {} {}", numbers.start, numbers.end)?;
-        self.hear("written")
+    /// Waits until the manager shows so many ranks, all active.
+    fn set_ranks(&self, count: usize) -> Result<()> {
+        self.cluster.ceph(&["fs", "set", "vol", "max_mds", &count.to_string()])?.ok()?;
+        wait_for(&self.cluster, "the ranks", |status| {
+            status["fsmap"]["in"] == count && active_ranks(status).len() == count
+        })?;
+        wait::until("the manager to show them", PATIENCE, || {
+            // It fails until it has asked for the metadata of a new daemon.
+            let Ok(status) = self.cluster.ceph(&["fs", "status", "-f", "json"])?.json() else {
+                return Ok(None);
+            };
+            let daemons = status["mdsmap"].as_array().context("no daemons in fs status")?;
+            Ok((daemons.iter().filter(|daemon| daemon["state"] == "active").count() == count).then_some(()))
+        })
     }
 
-    /// Reads so many files, and compares them with what was written.
-    fn check(&mut self, count: u32) -> Result<()> {
-        writeln!(self.orders, "check 0 {count}")?;
-        self.hear("same")
+    fn wait_until_second_rank_has(&self, folder: &str) -> Result<()> {
+        wait::until("the second rank to serve a folder", PATIENCE, || {
+            let socket = self.cluster.inside(&format!("mds.{}/asok", self.holder(1)?)).display().to_string();
+            let subtrees = self.cluster.ceph(&["daemon", &socket, "get", "subtrees"])?.json()?;
+            let mut subtrees = subtrees.as_array().into_iter().flatten();
+            Ok(subtrees.any(|tree| tree["dir"]["path"] == folder && tree["is_auth"] == true).then_some(()))
+        })
     }
 
-    fn unmount(mut self) -> Result<()> {
-        drop(self.orders);
-        let end = self.process.wait()?;
-        ensure!(end.success(), "the client of the file system ended with {end}");
+    fn remove(&self) -> Result<()> {
+        self.cluster.ceph(&["config", "set", "mon", "mon_allow_pool_delete", "true"])?.ok()?;
+        self.cluster.ceph(&["fs", "volume", "rm", "vol", "--yes-i-really-mean-it"])?.ok()?;
+        self.cluster.ceph(&["fs", "ls"])?.says("No filesystems enabled")?;
+        let pools = self.cluster.ceph(&["osd", "pool", "ls"])?.ok()?;
+        ensure!(!pools.contains("cephfs.vol"), "its pools are left: {pools}");
         Ok(())
     }
 }

@@ -37,3 +37,21 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
     }
     cluster.reap("a").map(drop)
 }
+
+/// An OSD on the store that people use, here in a file, has its data again after it was killed.
+pub(crate) fn on_bluestore(world: &World) -> Result<()> {
+    let settings = SETTINGS.replace("= memstore", "= bluestore")
+        + "bluestore block size = 2147483648\nosd pool default size = 1\nosd mclock skip benchmark = true\n";
+    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
+    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let mut daemons = Daemons::default();
+    daemons.new_osd(&cluster, 0)?;
+    wait_for(&cluster, "the OSD", up(1))?;
+    cluster.ceph(&["osd", "metadata", "0"])?.says(r#""osd_objectstore": "bluestore""#)?;
+    cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
+    rados(&cluster, &["put", "greeting", "-"], "hello")?;
+    daemons.kill("osd.0")?;
+    daemons.start(&cluster, "ceph-osd", "osd.0")?;
+    ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
+    Ok(())
+}

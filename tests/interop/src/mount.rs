@@ -1,0 +1,70 @@
+//! A stock client that has mounted CephFS: libcephfs, driven by `files.py`.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::cluster::Cluster;
+
+pub(crate) struct Mount {
+    process: Child,
+    orders: ChildStdin,
+    answers: BufReader<ChildStdout>,
+}
+
+/// A folder of files that were acknowledged.
+#[derive(Debug)]
+pub(crate) struct Filled {
+    folder: &'static str,
+    count: u32,
+    /// The longest that one of them took.
+    pub(crate) gap_ms: u32,
+}
+
+impl Mount {
+    pub(crate) fn new(cluster: &Cluster) -> Result<Self> {
+        std::fs::write(cluster.path("files.py"), include_str!("files.py"))?;
+        let mut python = cluster.stock.tool_within(600, "python3");
+        python.arg(cluster.inside("files.py")).arg(cluster.inside("ceph.conf"));
+        let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let orders = process.stdin.take().context("no input")?;
+        let answers = BufReader::new(process.stdout.take().context("no output")?);
+        Ok(Self { process, orders, answers })
+    }
+
+    /// Runs `put PATH TEXT`, `get PATH`, `mkdir PATH` or `pin FOLDER RANK`.
+    pub(crate) fn run(&mut self, order: &str) -> Result<String> {
+        writeln!(self.orders, "{order}")?;
+        let mut line = String::new();
+        ensure!(self.answers.read_line(&mut line)? > 0, "the client of the file system ended at '{order}'");
+        Ok(line.trim_end().to_owned())
+    }
+
+    /// Writes files into a new folder before, while and after something happens.
+    pub(crate) fn fill_while(
+        &mut self,
+        folder: &'static str,
+        happens: impl FnOnce() -> Result<()>,
+    ) -> Result<Filled> {
+        self.run(&format!("mkdir {folder}"))?;
+        self.run(&format!("fill {folder}"))?;
+        happens()?;
+        let answer = self.run("enough")?;
+        let (count, gap_ms) = answer.split_once(' ').context("no count of files")?;
+        Ok(Filled { folder, count: count.parse()?, gap_ms: gap_ms.parse()? })
+    }
+
+    pub(crate) fn check(&mut self, Filled { folder, count, .. }: &Filled) -> Result<()> {
+        let differing = self.run(&format!("differing {folder} {count}"))?;
+        ensure!(differing.is_empty(), "files in {folder} are not as they were written: {differing}");
+        Ok(())
+    }
+
+    pub(crate) fn unmount(mut self) -> Result<()> {
+        drop(self.orders);
+        let end = self.process.wait()?;
+        ensure!(end.success(), "the client of the file system ended with {end}");
+        Ok(())
+    }
+}
