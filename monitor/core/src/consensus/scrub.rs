@@ -172,7 +172,8 @@ impl Consensus {
             return Ok(());
         }
         let keys_max = usize::try_from(asked.num_keys).ok().filter(|keys| *keys > 0).unwrap_or(usize::MAX);
-        if let Some(part) = part_at(cx.store, asked.version, !view.all_ours, &asked.key, keys_max)? {
+        let from = if starts_over(&asked.key) { &Default::default() } else { &asked.key };
+        if let Some(part) = part_at(cx.store, asked.version, !view.all_ours, from, keys_max)? {
             let num_keys = i32::try_from(part.keys).unwrap_or(i32::MAX);
             let result =
                 MMonScrub { op: ScrubOp::Result, result: part.result, num_keys, key: part.last, ..asked };
@@ -189,12 +190,16 @@ impl Consensus {
             return Ok(());
         }
         running.due = cx.now.mono + PAUSE;
-        let (version, keys_max) = (self.paxos.last_committed(), self.config.scrub_keys_max.max(1));
+        let (version, mut keys_max) = (self.paxos.last_committed(), self.config.scrub_keys_max.max(1));
         if !free {
             return Ok(());
         }
-        let Some(own) = part_at(cx.store, version, !view.all_ours, &running.from, keys_max as usize)? else {
-            return Ok(());
+        let own = loop {
+            match part_at(cx.store, version, !view.all_ours, &running.from, keys_max as usize)? {
+                Some(own) if starts_over(&own.last) && !own.is_end => keys_max += 1,
+                Some(own) => break own,
+                None => return Ok(()),
+            }
         };
         let ask = MMonScrub {
             op: ScrubOp::Scrub,
@@ -248,6 +253,12 @@ impl Step {
     fn has_told(&self, rank: Rank) -> bool {
         self.told.contains_key(&rank)
     }
+}
+
+/// Stock monitors take an empty key, as `mgr_command_descs` has one, for the beginning of the store. So our leaders end no
+/// stretch there, and our peons start over where a stock leader does.
+fn starts_over((_, key): &(String, String)) -> bool {
+    key.is_empty()
 }
 
 /// The version that the store view shows.
