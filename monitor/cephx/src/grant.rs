@@ -15,7 +15,7 @@ use crate::rotating::{SERVICES, generate_key};
 use crate::server::AuthView;
 use crate::ticket::{AuthTicket, Ticket, TicketBlob, TicketCaps, TicketInfo, encode_reply};
 
-/// Who gets a ticket, and when.
+/// The receiver of a ticket, and its time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Owner<'a> {
     pub(crate) entity: &'a EntityName,

@@ -37,7 +37,7 @@ pub enum Usage {
     TicketInfo = 0x30,
 }
 
-/// Why something cannot be sealed or opened. Who receives it cannot tell a wrong key from damage, and
+/// Why something cannot be sealed or opened. The receiver cannot tell a wrong key from damage, and
 /// must not tell the peer which it was.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {

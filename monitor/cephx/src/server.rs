@@ -144,7 +144,7 @@ enum State {
     Over,
 }
 
-/// Who logs in.
+/// The entity that logs in.
 #[derive(Debug)]
 struct Login {
     entity: EntityName,
@@ -178,7 +178,7 @@ impl ServerHandshake {
         if view.allow_none { &[METHOD_CEPHX, METHOD_NONE] } else { &[METHOD_CEPHX] }
     }
 
-    /// Who the peer says that it is, proven or not. The id is as the peer sent it.
+    /// The name that the peer claims, proven or not. The id is as the peer sent it.
     #[must_use]
     pub fn claimant(&self) -> Option<&EntityName> {
         self.claimant.as_ref()
@@ -361,7 +361,7 @@ pub(crate) fn reclaim(
 fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Result<Step, Refusal> {
     let Context { view, wall, rng, secure, .. } = context;
     let caps = view.entity(&proven.entity).and_then(|auth| auth.caps_for(EntityType::Mon));
-    // Who has the key of all monitors can do everything anyway; its keyring need not say so.
+    // A peer with the key of all monitors can do everything anyway; its keyring need not say so.
     let own = (proven.entity == EntityName::mon()).then(|| "allow *".to_owned());
     let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Refusal::NoCaps)?;
     let connection_secret = connection_secret(*secure, *rng);

@@ -23,7 +23,7 @@ use crate::refusal::Refusal;
 use crate::seal::{Usage, seal_prefixed};
 use crate::server::{AuthView, reclaim};
 
-/// Whose session it is, as the handshake established.
+/// The session's entity, as the handshake established.
 #[derive(Debug, Clone, Copy)]
 pub struct Principal<'a> {
     pub entity: &'a EntityName,

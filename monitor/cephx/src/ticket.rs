@@ -54,13 +54,13 @@ pub const SECRET_ID_MON: u64 = u64::MAX;
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct TicketInfo {
-    /// Who it was handed to.
+    /// Its holder.
     pub ticket: AuthTicket,
     /// What owner and service share.
     pub session_key: CryptoKey,
 }
 
-/// Who holds a ticket, for how long and with which caps.
+/// A ticket's holder, lifetime and caps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthTicket {
     /// The owner.

@@ -21,7 +21,7 @@ pub struct Target {
     pub monitors: Vec<SocketAddr>,
     /// The cluster; none: whichever answers.
     pub fsid: Option<Fsid>,
-    /// Who we are.
+    /// Our name.
     pub entity: EntityName,
     /// The key that proves it.
     pub key: CryptoKey,
@@ -69,7 +69,7 @@ pub enum TargetError {
     /// No keyring holds the name.
     #[error("no key for {entity} in {paths}; name a keyring that has one")]
     NoKey {
-        /// Whose key.
+        /// The key's owner.
         entity: EntityName,
         /// Where it was looked for.
         paths: String,

@@ -96,7 +96,7 @@ pub struct Consensus {
     pub(crate) foreign_monitors: BTreeSet<(AddrVec, Fsid)>,
     /// An election that we want to start as soon as the pause after the last one allows.
     pub(crate) election_wanted: bool,
-    /// Who acknowledged us when we stood no longer, and was not told yet.
+    /// Peers that voted for us after we withdrew; not yet notified.
     pub(crate) late_acks: BTreeSet<AddrVec>,
     pub(crate) stepping: Option<Stepping>,
     /// The map holds us no more.
@@ -358,7 +358,7 @@ impl Consensus {
         self.timecheck.report()
     }
 
-    /// Who follows without a vote, by the store.
+    /// Monitors that follow without a vote, by the store.
     #[must_use]
     pub fn learners(&self) -> &BTreeMap<String, AddrVec> {
         &self.learners

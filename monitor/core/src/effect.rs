@@ -87,7 +87,7 @@ pub enum Effect {
     Halt(Halt),
 }
 
-/// Who waits for the answer to a [`Effect::ProcessCommand`].
+/// The receiver of the answer to a [`Effect::ProcessCommand`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asker {
     /// The admin socket or the HTTP endpoint.

@@ -92,7 +92,7 @@ struct Subject {
     keeper: Keeper,
 }
 
-/// Who starts a monitor again that was killed.
+/// The program that starts a monitor again that was killed.
 enum Keeper {
     /// `mon dev`, if the file is of a cluster of its.
     Conf(PathBuf),

@@ -56,7 +56,7 @@ pub(crate) fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Resul
     })
 }
 
-/// Who the settings say, or who we are where that path does not belong to both.
+/// The user in the settings, or the present one where that path does not belong to both.
 fn wanted(process: &ProcessSettings, current: Account) -> Result<Account, Failed> {
     let failed = |why: String| Failed::new(Exit::Configuration, why);
     let mut wanted = current;

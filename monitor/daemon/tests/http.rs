@@ -173,7 +173,7 @@ fn keys_are_swapped_only_as_they_were_seen() {
     let revision = seen.revision.expect("a revision");
     let tag = format!("\"{revision}\"");
     assert_eq!(put(&c, ("if-match", &tag), "two").status, 200);
-    // Who saw the first value is too late.
+    // A client that saw the first value is too late.
     assert_eq!(put(&a, ("if-match", &tag), "three").status, 412);
     let now = read(&a);
     assert_eq!(now.text, "two");

@@ -86,7 +86,7 @@ pub fn rm(options: &Options, who: &str, name: &str) -> Result<String, Refused> {
     Ok(Target::parse(who, options.release())?.key(&option_name(name)))
 }
 
-/// Whom `config get WHO` asks about: an entity, or a type for one without an id.
+/// The subject of `config get WHO`: an entity, or a type for one without an id.
 ///
 /// # Errors
 /// When the text is neither.

@@ -70,7 +70,7 @@ pub struct OptionSpec<'a> {
     pub allowed: Vec<&'a str>,
     /// What may be done with it.
     pub flags: OptionFlags,
-    /// Who reads it.
+    /// The daemons that read it.
     pub services: Vec<&'a str>,
     /// Related options.
     pub see_also: Vec<&'a str>,

@@ -1,4 +1,4 @@
-//! Whom a setting is for: a section, and masks that narrow it down. `osd/host:h1/class:ssd`.
+//! The target of a setting: a section, and masks that narrow it down. `osd/host:h1/class:ssd`.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ pub const GLOBAL: &str = "global";
 /// shown.
 pub(crate) const TYPES: [&str; 6] = ["mon", "mgr", "osd", "mds", "client", "auth"];
 
-/// Whom a setting is for.
+/// The daemons and clients that a setting is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     /// `global`, a type such as `osd`, or a type and an id such as `osd.3`.

@@ -86,7 +86,7 @@ impl OsdMap {
                 loads.entry(osd).or_default().leads_now += 1;
             }
         }
-        // Who stands in for others does not count.
+        // An OSD that stands in for others does not count.
         loads.retain(|_, load| load.members > 0);
         let (count, affinities) = (loads.len() as f32, self.affinities(pool)?);
         if affinities.weighted < 1.0 / f32::from(pool.size.max(1)) {

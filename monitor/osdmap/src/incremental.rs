@@ -50,9 +50,9 @@ pub struct Incremental {
     pub new_state: BTreeMap<OsdId, OsdState>,
     /// Weights. One that is not zero makes the OSD exist, and no longer new or marked out by a monitor.
     pub new_weight: BTreeMap<OsdId, Share>,
-    /// Who serves groups for the time being; nobody ends it.
+    /// Temporary OSDs of groups; an empty list removes the entry.
     pub new_pg_temp: BTreeMap<PgId, Vec<OsdId>>,
-    /// Who leads groups for the time being; -1 ends it.
+    /// Temporary primaries of groups; -1 removes the entry.
     pub new_primary_temp: BTreeMap<PgId, OsdId>,
     /// How readily OSDs become primaries.
     pub new_primary_affinity: BTreeMap<OsdId, Share>,

@@ -54,9 +54,9 @@ pub struct OsdMap {
     pub osds: SharedList<Osd>,
     /// Whether any OSD ever had an affinity of its own: then the map lists them all.
     pub has_primary_affinity: bool,
-    /// Who serves a group until those who should have its data.
+    /// The OSDs that serve a group until its own have its data.
     pub pg_temp: SharedMap<PgId, Arc<[OsdId]>>,
-    /// Who leads a group until then.
+    /// The primary of a group until then.
     pub primary_temp: SharedMap<PgId, OsdId>,
     /// Where data is placed.
     pub crush: Arc<CrushMap>,

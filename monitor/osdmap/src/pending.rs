@@ -207,7 +207,7 @@ impl<'a> Pending<'a> {
         CrushMap::from_bytes(&self.next.crush).map(Arc::new)
     }
 
-    /// Who will serve a group for the time being.
+    /// The OSDs that will serve a group for the time being.
     #[must_use]
     pub fn pg_temp(&self, pg: PgId) -> &[OsdId] {
         let now = || self.base.pg_temp.get(&pg).map_or(&[][..], |osds| &osds[..]);

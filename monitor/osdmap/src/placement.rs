@@ -73,7 +73,7 @@ pub struct Placed {
     pub up: Vec<i32>,
     /// The primary among those.
     pub up_primary: Option<i32>,
-    /// Who serves it now.
+    /// The OSDs that serve it now.
     pub acting: Vec<i32>,
     /// The primary among those.
     pub acting_primary: Option<i32>,

@@ -126,7 +126,7 @@ fn merges(pool: &Pool, seed: u32) -> bool {
         .any(|source| source == seed || PoolShape::fold(source, pool.pg_num_pending) == seed)
 }
 
-/// Whose placement a change may alter. To look at each group costs microseconds, and there may be a great many.
+/// Groups whose placement a change may alter. To look at each group costs microseconds, and there may be a great many.
 struct Touched {
     all: bool,
 }

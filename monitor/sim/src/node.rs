@@ -218,7 +218,7 @@ pub fn fsid() -> Fsid {
     Fsid(uuid::Uuid::from_u128(0x5eed_0000_0000_4000_8000_0000_0000_0001))
 }
 
-/// Who the monitor of a machine is.
+/// The identity of a machine's monitor.
 #[must_use]
 pub fn identity(index: usize) -> Identity {
     Identity {

@@ -93,7 +93,7 @@ pub struct Network(pub String);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not a capability for {service}: it makes no sense from '{rest}' on")]
 pub struct BadCap {
-    /// Whose capability it should be.
+    /// The kind of daemon that the capability is for.
     pub service: &'static str,
     pub text: String,
     /// From where on it cannot be read.
@@ -103,7 +103,7 @@ pub struct BadCap {
 /// A request to be judged.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
-    /// Who asks.
+    /// The requester.
     pub entity: &'a EntityName,
     /// The service that the operation belongs to.
     pub service: &'a str,

@@ -15,7 +15,7 @@ use crate::encode::{Decode, Encode};
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ConnectionTracker {
-    /// Whose view; -1 before it has a rank.
+    /// The monitor whose view this is; -1 before it has a rank.
     pub rank: i32,
     /// The election epoch.
     pub epoch: u32,

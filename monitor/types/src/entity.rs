@@ -1,4 +1,4 @@
-//! Who is who: entity types, `entity_name_t` (a number) and `EntityName` (an id in text).
+//! Names: entity types, `entity_name_t` (a number) and `EntityName` (an id in text).
 
 use std::fmt;
 use std::str::FromStr;

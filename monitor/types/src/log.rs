@@ -25,9 +25,9 @@ use crate::time::UTime;
 /// One line of the cluster log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Who wrote it, by name.
+    /// Its author, by name.
     pub name: EntityName,
-    /// Who wrote it, by number.
+    /// Its author, by number.
     pub rank: EntityInstanceName,
     pub addrs: AddrVec,
     pub stamp: UTime,
@@ -52,7 +52,7 @@ pub struct Priority(pub u16);
 /// What tells entries apart: the log service drops one whose key it has just seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct LogEntryKey {
-    /// Who wrote it.
+    /// Its author.
     pub rank: EntityInstanceName,
     pub stamp: UTime,
     /// The writer's count.

@@ -31,7 +31,7 @@ pub struct MgrMap {
     /// Whether it has started all that it does while active.
     pub available: bool,
     pub active_name: String,
-    /// Who stands by, by global id.
+    /// Managers that stand by, by global id.
     pub standbys: BTreeMap<u64, Standby>,
     /// Modules that were enabled.
     pub modules: BTreeSet<String>,

@@ -56,13 +56,13 @@ pub struct MonMap {
     pub removed_ranks: BTreeSet<Rank>,
     /// How leaders are chosen.
     pub strategy: ElectionStrategy,
-    /// Who may not lead.
+    /// Monitors that may not lead.
     pub disallowed_leaders: BTreeSet<String>,
     /// Whether the cluster is stretched over two sites.
     pub stretch_mode: bool,
     /// The third site's monitor in stretch mode.
     pub tiebreaker: String,
-    /// Who is marked down in stretch mode.
+    /// Monitors that are marked down in stretch mode.
     pub stretch_marked_down: BTreeSet<String>,
     /// The cipher policy of 20.2.4 and newer; none in maps of the older shape.
     pub ciphers: Option<CipherPolicy>,

@@ -80,7 +80,7 @@ pub struct RunArgs {
     /// Namespace of that Lease
     #[arg(long, env = "POD_NAMESPACE", default_value = "default", global = true)]
     pub lease_namespace: String,
-    /// Who this operator is: the name of its pod
+    /// This operator's identity: the name of its pod
     #[arg(long, env = "POD_NAME", default_value = "moncluster-operator", global = true)]
     pub identity: String,
     /// What to log: error, warn, info, debug, trace, or a filter of tracing-subscriber

@@ -119,7 +119,7 @@ pub(crate) enum Command {
         kubectl moncluster export --for rook --to rook-ceph | kubectl apply -f -\n  \
         kubectl moncluster export --for csi")]
     Export {
-        /// Who is to use it.
+        /// The program that is to use it.
         #[arg(long = "for", value_enum)]
         consumer: Consumer,
         /// The namespace of whoever uses it; that of the MonCluster if not given.

@@ -46,7 +46,7 @@ pub(crate) struct Disk {
 /// A monmap that was changed in a store.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Left {
-    /// Who is in it.
+    /// Its members.
     pub(crate) keep: Vec<String>,
     /// New addresses, each with the name.
     pub(crate) moved: Vec<(String, String)>,

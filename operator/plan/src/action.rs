@@ -101,7 +101,7 @@ pub enum Action {
     /// Let a member's next pods change its store instead of running the monitor: all but the survivors leave the
     /// monmap, and those who moved get their new addresses. This can be repeated.
     ShrinkMonmap {
-        /// Whose store.
+        /// The member whose store it is.
         member: MemberName,
         /// The survivors.
         keep: Vec<MemberName>,
@@ -183,9 +183,9 @@ pub enum Verb {
     Remove { name: MemberName },
     /// `POST /v1/members/{voter}/replace`.
     Replace {
-        /// Who goes.
+        /// The member that goes.
         voter: MemberName,
-        /// Who comes.
+        /// The member that comes.
         learner: MemberName,
     },
     /// `POST /v1/leader/step-down`.

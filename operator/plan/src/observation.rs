@@ -79,7 +79,7 @@ pub struct Observation {
 pub struct RecoveryFact {
     pub name: String,
     pub uid: String,
-    /// Who is lost, as people have confirmed.
+    /// The members that are lost, as people have confirmed.
     pub lost: Vec<MemberName>,
     /// Whether the others are to get new addresses.
     #[serde(default)]

@@ -12,7 +12,7 @@ pub(crate) fn renew(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     let seen = p.view.seen;
     let set = seen.stateful_sets.get(name).filter(|set| !set.deleting)?;
     if set.revision != set.revision_wanted || !set.is_whole() {
-        // Who votes has a store, and must never make another.
+        // A voter has a store, and must never make another.
         let role = if p.view.is_voter(name) { Role::Voter } else { set.role };
         return p.stateful_set(name, role);
     }

@@ -13,13 +13,13 @@ use crate::observation::{MonState, PodFact};
 pub(crate) struct View<'a> {
     pub(crate) cluster: &'a ValidatedCluster,
     pub(crate) seen: &'a Observation,
-    /// Who speaks for the quorum: its leader, or a peon where the leader does not answer us.
+    /// The member that speaks for the quorum: its leader, or a peon where the leader does not answer us.
     pub(crate) speaker: Option<(&'a MemberName, &'a Answer)>,
     /// The monmap as the quorum committed it; only when that is certain as of now.
     pub(crate) map: Option<&'a Committed>,
-    /// Who votes, by rank, as far as is known.
+    /// The voters, by rank, as far as is known.
     pub(crate) voters: Vec<MemberName>,
-    /// Who of them is in quorum.
+    /// Those of them in quorum.
     pub(crate) in_quorum: BTreeSet<MemberName>,
     pub(crate) state: QuorumState,
 }
@@ -228,7 +228,7 @@ impl<'a> View<'a> {
     }
 }
 
-/// Who has been out of quorum for longer, though it answers, is kept from it by something.
+/// A voter that has been out of quorum for longer, though it answers, is kept from it by something.
 const ARRIVING_MAX: Duration = Duration::from_secs(10);
 
 /// How many values a voter may lack that is on its way into the quorum: between two answers some are committed.

@@ -31,7 +31,7 @@ const COMMANDS_S: u32 = 300;
 /// Result code, message and output of a command.
 pub(crate) type Answer = (i32, String, String);
 
-/// Whose program a monitor runs.
+/// The program that a monitor runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The one under test.
@@ -55,7 +55,7 @@ pub(crate) struct Plan<'a> {
 #[derive(Debug)]
 pub(crate) struct Mon {
     pub(crate) name: String,
-    /// Whose program.
+    /// Its program.
     pub(crate) kind: Kind,
     /// Its msgr2 port on 127.0.0.1.
     pub(crate) port: u16,

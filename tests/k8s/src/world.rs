@@ -189,7 +189,7 @@ impl World {
         Ok(true)
     }
 
-    /// Who holds the operators' lease; empty when nobody does.
+    /// The pod that holds the operators' lease; empty when nobody does.
     fn lease_holder(&self) -> Result<String> {
         let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{OPERATORS}/leases/moncluster-operator");
         let lease = self.kube.find(&lease)?.unwrap_or_default();

@@ -230,7 +230,7 @@ impl Cluster {
         fs::write(self.folder.join("monmap"), map).context("cannot write the monmap")
     }
 
-    /// Who leads, as the first that knows tells.
+    /// The leader, as the first that knows tells.
     pub(crate) fn leader(&self) -> Option<usize> {
         let statuses = self.members.iter().filter_map(|member| member.status(&self.network).ok());
         let name = statuses.into_iter().find_map(|s| s["quorum"]["leader"].as_str().map(str::to_owned))?;

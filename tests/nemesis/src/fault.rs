@@ -105,7 +105,7 @@ enum State {
     Replaced,
 }
 
-/// Who is gone for less is not replaced as the leader.
+/// A leader that is gone for less is not replaced.
 const SHORT: Duration = Duration::from_secs(1);
 /// By how much a clock may differ from what it was set to.
 const CLOCK_BLUR_S: i64 = 4;

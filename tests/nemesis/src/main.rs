@@ -156,7 +156,7 @@ fn classes(names: &[String]) -> Result<Vec<Class>> {
 
 /// Mounts that nobody else sees and that end with us: names of network namespaces, shared memory of libfaketime.
 fn private_mounts() -> Result<()> {
-    // Who may not look at the first process is in a user namespace, which has a network of its own.
+    // A process that may not look at the first process is in a user namespace, which has a network of its own.
     if let Ok(first) = std::fs::read_link("/proc/1/ns/net") {
         ensure!(
             first != std::fs::read_link("/proc/self/ns/net")?,

@@ -20,7 +20,7 @@ const SIMULATOR: &str = "monitor/sim";
 pub(super) struct Planted {
     /// Their names.
     pub(super) bugs: Vec<String>,
-    /// Whose turn it is; none for all of them.
+    /// The quarter whose turn it is; none for all of them.
     rotation: Option<Rotation>,
     /// Of the simulator's source, as it is now.
     digest: String,

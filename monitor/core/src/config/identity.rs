@@ -1,4 +1,4 @@
-//! Who this monitor is: what does not change while the process lives.
+//! This monitor's identity: what does not change while the process lives.
 
 use std::collections::BTreeMap;
 

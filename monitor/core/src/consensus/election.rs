@@ -167,7 +167,7 @@ pub(crate) struct Elector {
     not_before: Duration,
     elected_at: Option<Duration>,
     abstain_until: Duration,
-    /// Whom a leader that steps down has named: the proposal that peons expect.
+    /// The successor named by a leader that steps down: the proposal that peons expect.
     successor: Option<(Epoch, Rank)>,
     /// The last proposal that was ignored for the leader's sake.
     ignored_proposal: Option<IgnoredProposal>,
@@ -178,9 +178,9 @@ pub(crate) struct Elector {
 #[derive(Debug, Clone)]
 struct Candidacy {
     voters: BTreeMap<Rank, Voter>,
-    /// Who must sync first, and does not vote.
+    /// Members that must sync first, and do not vote.
     behind: BTreeSet<Rank>,
-    /// Whose proposal we have answered by our own.
+    /// Members whose proposal we have answered by our own.
     reminded: BTreeSet<Rank>,
     until: Duration,
 }

@@ -35,7 +35,7 @@ const COMPARED: u64 = 4;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Histories {
     asked: BTreeMap<AddrVec, Question>,
-    /// Whose committed values were others than ours when they were last compared.
+    /// Peers whose committed values differed from ours when they were last compared.
     parted: BTreeSet<AddrVec>,
     /// We led a quorum when somebody came who has far more: its members came back from a backup that is too old to compare.
     overtaken: bool,

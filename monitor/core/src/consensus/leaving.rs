@@ -31,7 +31,7 @@ use crate::effect::{Halt, Level, WriteId};
 #[derive(Debug, Clone)]
 pub(crate) struct Leaving {
     until: Duration,
-    /// Who of the map that lacks us has it.
+    /// Members of the new map that have received it.
     informed: BTreeSet<Rank>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Leaving {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MapHandover {
     write: Option<WriteId>,
-    /// Who has asked since that write began. It need not hold what is new since then.
+    /// Peers that have asked since that write began. It need not hold what is new since then.
     asked_since: BTreeSet<AddrVec>,
 }
 
@@ -53,7 +53,7 @@ impl Consensus {
     /// The map holds us no more, or another one does not either.
     pub(super) fn begin_to_leave(&mut self, cx: &mut Cx<'_>, source: &str) {
         if let Some(leaving) = &mut self.leaving {
-            // Who had the map before this one need not have this one.
+            // A member that had the map before this one need not have this one.
             leaving.informed.clear();
             return;
         }

@@ -8,7 +8,7 @@ use mon_types::monmap::{MonInfo, MonMap};
 
 use crate::config::Identity;
 
-/// Who the members are, as far as we know.
+/// The members, as far as we know.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Members {
     monmap: MonMap,

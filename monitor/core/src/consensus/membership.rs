@@ -178,7 +178,7 @@ impl Consensus {
         }
     }
 
-    /// Who votes, and how, decides elections: a change of that ends the term. Anything else in the map does not,
+    /// Voters and strategy decide elections: a change of them ends the term. Anything else in the map does not,
     /// unless a stock monitor is with us, which starts over at any change.
     fn react_to_map(&mut self, cx: &mut Cx<'_>, before: &Members) -> Result<(), Halt> {
         let (old, new) = (before.monmap(), self.members.monmap());

@@ -1,4 +1,4 @@
-//! Who may still read what a quorum with a stock monitor gave it to read.
+//! Members that may still read under a lease of an earlier quorum with a stock monitor.
 //!
 //! A member that an election leaves out goes on answering under its lease, and a stock leader renews its own until it
 //! misses acknowledgements. So a new leader commits nothing until such leases have ended, see [`crate::consensus::paxos::hold`].
@@ -42,7 +42,7 @@ impl OldLeases {
 }
 
 impl Consensus {
-    /// Whom a new leader must wait for; `may_be_held` if a voter knows of leases.
+    /// The members that a new leader must wait for; `may_be_held` if a voter knows of leases.
     pub(crate) fn lease_holders(&self, term: &Term, may_be_held: bool) -> BTreeSet<AddrVec> {
         // Under the first map nobody has read anything.
         if !may_be_held || self.members.monmap().epoch == MapEpoch(0) {

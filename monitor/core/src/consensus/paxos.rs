@@ -397,7 +397,7 @@ impl Paxos {
     }
 
     fn persist(&mut self, cx: &mut Cx<'_>, write: Transaction, what: Write) -> WriteId {
-        // Who is removed by a map stops soon, and cannot tell those who stay of it a second time.
+        // A removed member stops soon, and cannot tell those who stay of it a second time.
         let shown = changes_monmap(&write) && !bug::is_on(Bug::MonmapNotSynced);
         let sync = !matches!(what, Write::Commit(_)) || shown;
         let id = cx.out.persist(write, sync);

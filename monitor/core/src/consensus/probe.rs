@@ -22,7 +22,7 @@ use crate::effect::{Halt, Level};
 pub(crate) struct Probe {
     /// Members without a quorum that answered, with what they have.
     found: BTreeMap<Rank, (Version, Version)>,
-    /// Whom we asked back since we last asked everybody: two that probe must not keep each other busy.
+    /// Peers that we asked back since we last asked everybody: two that probe must not keep each other busy.
     asked: BTreeSet<AddrVec>,
     /// Everybody who answered and from whom we need not sync first.
     level: BTreeSet<Rank>,
@@ -370,7 +370,7 @@ impl Consensus {
         }
         let is_whole = !self.marks.is_half_filled() && ours > Version(0);
         if self.marks.must_sync() && is_whole && self.members.rank_of(from).is_none() {
-            // Who was removed ends soon, perhaps in the middle of the copy, and no member need have what we had.
+            // A removed member ends soon, perhaps in the middle of the copy, and no member need have what we had.
             return None;
         }
         if self.marks.must_sync() {

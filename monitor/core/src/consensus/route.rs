@@ -223,7 +223,7 @@ impl Consensus {
         self.role = Role::Probing;
         self.adopt(cx, map)?;
         self.bootstrap(cx, "the monmap changed")?;
-        // Who was in the quorum a moment ago is not behind, and can take part at once.
+        // A member that was in the quorum a moment ago is not behind, and can take part at once.
         Ok(!at_ease)
     }
 }

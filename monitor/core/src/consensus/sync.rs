@@ -106,7 +106,7 @@ impl Consensus {
         }
     }
 
-    /// Who leaves never fills its store anew, whatever it was told, and may have what nobody else has.
+    /// A leaving member never fills its store anew, whatever it was told, and may have what nobody else has.
     fn may_provide(&self) -> bool {
         let order_is_void = self.leaving.is_some() && !self.marks.is_half_filled();
         self.role != Role::Synchronizing && (!self.marks.must_sync() || order_is_void)
@@ -286,7 +286,7 @@ impl Consensus {
     }
 }
 
-/// Sees that everything that we have outlives a power cut. Who fills its store from ours may throw away its own for it,
+/// Sees that everything that we have outlives a power cut. A peer that syncs from us may throw away its own for it,
 /// and what is committed here may be on no other disk then; but we may have learned of it by commits, which are not
 /// synced. Writes are in order, so one that is synced and changes nothing does it.
 pub(crate) fn make_durable(cx: &mut Cx<'_>) -> Option<WriteId> {

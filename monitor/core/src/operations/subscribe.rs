@@ -108,7 +108,7 @@ impl Operations {
         if self.state.quorum.is_none() {
             return Ok(());
         }
-        // Who lacks more than the last step asks for the rest.
+        // An OSD that lacks more than the last step asks for the rest.
         if let Some(maps) = osd::maps_from(&read.view, &session.requester, MapEpoch(last.0 as u32))? {
             cx.out.reply(*id, maps.with_tid(0), None);
         }

@@ -16,7 +16,7 @@ use crate::command::arguments::Arguments;
 use crate::effect::{CommandReply, Halt};
 use crate::event::{ClientInfo, IdOrigin};
 
-/// Who has sent a request.
+/// The sender of a request.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Requester {
     pub(crate) entity: EntityName,

@@ -129,7 +129,7 @@ fn the_leader_can_be_removed() {
     }
 }
 
-/// Who was asked for its own removal went before the leader's answer came through; its client asked another, and heard
+/// A monitor asked for its own removal went before the leader's answer came through; its client asked another, and heard
 /// that there was no such monitor.
 #[test]
 fn who_is_removed_goes_after_the_answers_that_it_owes() {

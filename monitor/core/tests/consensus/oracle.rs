@@ -10,7 +10,7 @@ use mon_types::kv::KvRead;
 pub(crate) struct Oracle {
     /// The one value of each version, whoever committed it.
     chosen: BTreeMap<u64, Bytes>,
-    /// Who led in each epoch.
+    /// The leader of each epoch.
     leaders: BTreeMap<u32, usize>,
     /// Serials that were acknowledged to a client.
     acked: BTreeSet<u64>,

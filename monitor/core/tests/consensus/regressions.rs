@@ -114,7 +114,7 @@ fn a_removed_leader_stays_until_the_others_have_the_map() {
     }
 }
 
-/// Who stays showed the map and the values that it had yet to write, and the removed member went when a power cut could
+/// A remaining member showed the map and the values that it had yet to write, and the removed member went when a power cut could
 /// still take them from all (seed 274).
 #[test]
 fn a_removed_member_is_shown_what_outlives_a_power_cut() {
@@ -137,7 +137,7 @@ fn a_removed_member_is_shown_what_outlives_a_power_cut() {
 /// The same, when the others had the new map a moment earlier than the one that it removed.
 #[test]
 fn who_accepts_its_removal_pings_no_stock_monitor() {
-    // Who keeps to the stock rule does not show that it is ours.
+    // A monitor that keeps to the stock rule does not show that it is ours.
     let config = Config { stock_rule: true, ..Config::default() };
     let mut c = Cluster::new(3, 3, 3, &config);
     (0..3).for_each(|node| c.start(node));

@@ -121,7 +121,7 @@ pub(super) async fn measure(
             }
             collect(&mut acks, &mut log, Instant::now() + ASK_EVERY, progress).await;
             let asked = tokio::time::timeout(ASK_EVERY, Quorum::ask(&observer)).await;
-            // Who is asked may be in an election: then it is not complete.
+            // The monitor may be in an election: then it is not complete.
             if !matches!(asked, Ok(Ok(quorum)) if quorum.is_complete()) {
                 complete_since = None;
             } else {

@@ -1,4 +1,4 @@
-//! Who may log in, and how.
+//! Settings of authentication.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use mon_types::crypto_key::CryptoKind;
 use crate::config::options::{BadValue, Options};
 use crate::config::words::{parse_auth_method, parse_ciphers};
 
-/// Who may log in, and how.
+/// The methods and keys that a monitor accepts.
 #[derive(Debug, Clone)]
 pub(crate) struct AuthSettings {
     /// Whether monitors prove themselves to each other (the alternative is that anybody is one).

@@ -49,7 +49,7 @@ pub(crate) struct BadValue {
     pub(crate) why: String,
 }
 
-/// Who we are, as far as it takes to read options.
+/// Our name, as far as it takes to read options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Who {
     /// The name without `mon.`.

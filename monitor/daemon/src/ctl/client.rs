@@ -49,7 +49,7 @@ pub(crate) enum CtlError {
          monitors' run_dir with --run-dir"
     )]
     NoneHere {
-        /// Whom we looked for.
+        /// The monitor that we looked for.
         who: String,
         /// Where we looked.
         folder: String,
@@ -105,7 +105,7 @@ pub(super) struct Answer {
     response: Response<Body>,
 }
 
-/// Whom to trust when nothing else is said: where Debian and its relatives keep their authorities.
+/// The authorities to trust when nothing else is said: where Debian and its relatives keep their authorities.
 const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Longest answer that is read, except of watches.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub(crate) struct Budget {
     used: AtomicUsize,
     bytes_max: usize,
-    /// Who keeps no more than this is not to blame, whatever the sum is.
+    /// A client that keeps no more than this is not to blame, whatever the sum is.
     blameless_max: usize,
 }
 

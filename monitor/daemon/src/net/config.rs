@@ -18,7 +18,7 @@ pub(crate) struct NetConfig {
     pub(crate) bind: Vec<SocketAddr>,
     /// Where to say no to clients of msgr1, if anywhere.
     pub(crate) legacy: Option<SocketAddr>,
-    /// Who we say we are to other monitors where none of them proves anything; none: they do, with cephx.
+    /// The name that we give to other monitors where none of them proves anything; none: they do, with cephx.
     pub(crate) unproven: Option<EntityName>,
     /// The wire features that we show.
     pub(crate) features: Features,

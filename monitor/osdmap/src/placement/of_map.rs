@@ -79,7 +79,7 @@ impl PoolGroups<'_> {
 }
 
 impl PoolGroups<'_> {
-    /// The OSDs of a group, whether they are up or not: by the rule, and with what was placed by hand. Who is to lead it makes no
+    /// The OSDs of a group, whether they are up or not: by the rule, and with what was placed by hand. Its primary makes no
     /// difference here.
     pub(crate) fn by_rule_and_hand(&mut self, seed: u32) -> (Vec<i32>, Vec<i32>) {
         let pg = PgId::new(self.id, seed);

@@ -21,7 +21,7 @@ impl Invariant for Durability {
             Message::Election(m) if m.epoch > durable.epoch => {
                 Err(format!("says {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch))
             }
-            // Who copies it may throw away its own for that.
+            // A peer that copies it may throw away its own for that.
             Message::Sync(m) if m.op == SyncOp::Cookie && m.last_committed > durable.last => {
                 Err(format!("offers its store up to {}, but has {} on disk", m.last_committed, durable.last))
             }

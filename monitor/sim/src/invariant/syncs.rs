@@ -16,7 +16,7 @@ use crate::node::name;
 /// See the module documentation.
 #[derive(Debug)]
 pub struct Syncs {
-    /// Whose process found the order to sync when it started. While it runs on, the order is for the next.
+    /// Machines whose process found the order to sync when it started. While it runs on, the order is for the next.
     bound: BTreeSet<usize>,
     /// How many values a member may lack without a sync.
     drift: u64,

@@ -14,7 +14,7 @@ pub(super) struct Book {
     leaders: BTreeMap<u32, usize>,
     votes: BTreeMap<(usize, u32), usize>,
     chosen: BTreeMap<u64, Choice>,
-    /// Who has a vote in what is chosen next.
+    /// The members with a vote in what is chosen next.
     voters: Voters,
 }
 
@@ -24,7 +24,7 @@ type Voters = Arc<BTreeSet<usize>>;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Choice {
     value: u64,
-    /// Whose acceptance it took, and where it changes the map, who has to know of it from then on.
+    /// The members whose acceptance it took, and where it changes the map, who has to know of it from then on.
     voters: Voters,
     after: Option<Voters>,
 }

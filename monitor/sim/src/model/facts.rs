@@ -38,7 +38,7 @@ pub(super) struct Facts {
     pub(super) leads: Option<(u32, usize)>,
     /// The quorum that it is in: epoch and leader.
     pub(super) quorum: Option<(u32, usize)>,
-    /// Who is in the map that it goes by.
+    /// The members of the map that it goes by.
     pub(super) map: Vec<usize>,
     pub(super) seen: Disk,
     pub(super) durable: Disk,

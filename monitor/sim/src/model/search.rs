@@ -153,7 +153,7 @@ impl Search {
         if self.reduction == Reduction::On
             && let Some(ample) = state.ample(catalogue)?
         {
-            // Who waits must not wait for ever: not in a circle.
+            // Members must not wait for ever: not in a circle.
             let is_circle = |next: &Next| on_way.contains(&next.1.fingerprint()) || next.1 == *state;
             if !ample.iter().any(is_circle) {
                 return Ok(ample);

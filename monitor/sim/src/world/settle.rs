@@ -105,7 +105,7 @@ impl<P: Process> World<P> {
     fn is_beyond_help(&self) -> bool {
         let maps = self.nodes.iter().filter_map(|node| stored_map(&node.store).ok().flatten());
         let Some(map) = maps.max_by_key(|map| map.epoch) else { return false };
-        // Who ended though no map on its disk let it go is not excused.
+        // A monitor that ended though no map on its disk let it go is not excused.
         let let_go = |node: &Node<P>| {
             let own = stored_map(&node.store).ok().flatten();
             node.gone && own.is_some_and(|own| own.rank_of(&node.identity.name).is_none())

@@ -344,7 +344,7 @@ impl<P: Process> World<P> {
 
     /// Lets a handshake at one end go on as far as it can.
     fn drive(&mut self, number: u64, node: usize) {
-        // Who is stopped goes on when it wakes.
+        // A paused process goes on when it wakes.
         let stopped = self.nodes[node].paused;
         let Some(wire) = self.wire.as_mut().filter(|_| !stopped) else { return };
         let mode = wire.mode;

@@ -185,7 +185,7 @@ impl MdsInfo {
                 }
             }
             self.laggy_since.encode(out);
-            // Whom it stood by for, before file systems could be joined by name.
+            // The daemon that it stood by for, before file systems could be joined by name.
             MdsRank::NONE.encode(out);
             "".encode(out);
             self.export_targets.encode(out);

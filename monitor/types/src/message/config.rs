@@ -15,7 +15,7 @@ pub struct MConfig {
 /// Asks which options apply to an entity.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MGetConfig {
-    /// Whose options.
+    /// The entity whose options are wanted.
     pub name: EntityName,
     /// The host it runs on.
     pub host: String,

@@ -22,7 +22,7 @@ use crate::entity::EntityInstanceName;
 pub struct EmbeddedMessage {
     /// Its number in the session that it came from.
     pub seq: u64,
-    /// Who sent it.
+    /// Its sender.
     pub source: EntityInstanceName,
     /// The message.
     pub raw: RawMessage,

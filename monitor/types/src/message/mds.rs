@@ -51,7 +51,7 @@ impl Encode for MMDSBeacon {
         self.state.encode(out);
         self.seq.encode(out);
         self.name.encode(out);
-        // Whom a daemon stood by for, before file systems could be joined by name.
+        // The rank that a daemon stood by for, before file systems could be joined by name.
         MdsRank::NONE.encode(out);
         "".encode(out);
         self.compat.encode(out);

@@ -40,7 +40,7 @@ pub struct ReadIndex {
 pub struct StepDown {
     /// The election epoch that ends.
     pub epoch: Epoch,
-    /// Who is to propose itself at once; the others wait for it.
+    /// The member that is to propose itself at once; the others wait for it.
     pub successor: Rank,
 }
 
@@ -68,7 +68,7 @@ pub struct Heartbeat {
     pub leader: Rank,
     /// The proposal number that the leader's peons promised it.
     pub pn: Pn,
-    /// Who is in the quorum now; a leader goes on without peons that died.
+    /// The members of the quorum now; a leader goes on without peons that died.
     pub quorum: BTreeSet<Rank>,
     /// The oldest version that the leader keeps.
     pub first_committed: Version,

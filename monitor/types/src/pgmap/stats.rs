@@ -174,7 +174,7 @@ pub struct OsdStats {
     pub snap_trim_queue_len: i32,
     /// Placement groups that trim snapshots.
     pub num_snap_trimming: i32,
-    /// Whom it exchanges heartbeats with.
+    /// The OSDs that it exchanges heartbeats with.
     pub hb_peers: Vec<i32>,
     /// Unused, 0.
     pub hb_peers_out: u32,

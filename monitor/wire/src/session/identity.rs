@@ -1,4 +1,4 @@
-//! Who is at the two ends of a session.
+//! The identities of the two ends of a session.
 
 use std::fmt;
 use std::sync::Arc;
@@ -67,7 +67,7 @@ impl fmt::Debug for SessionKey {
     }
 }
 
-/// Who a session is with.
+/// The other end of a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenedPeer {
     /// The addresses that it shows.

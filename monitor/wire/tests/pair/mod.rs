@@ -40,7 +40,7 @@ enum End {
 }
 
 struct Link {
-    /// Whose call it is.
+    /// The caller.
     connector: usize,
     ends: [End; 2],
     /// Bytes on their way to each node.

@@ -30,7 +30,7 @@ pub struct Answer {
     /// The leader that it knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<MemberName>,
-    /// Who is in quorum, as it knows.
+    /// The members in quorum, as it knows.
     #[serde(default)]
     pub quorum: Vec<MemberName>,
     #[serde(default)]
@@ -114,9 +114,9 @@ pub struct Committed {
     pub epoch: u32,
     /// The cluster's id.
     pub fsid: String,
-    /// Who votes, by rank.
+    /// The voters, by rank.
     pub voters: Vec<Voter>,
-    /// Who follows.
+    /// The learners.
     #[serde(default)]
     pub learners: Vec<Voter>,
 }

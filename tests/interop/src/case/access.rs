@@ -1,4 +1,4 @@
-//! Who may what.
+//! Caps and keys.
 
 use std::fs;
 

@@ -48,7 +48,7 @@ fn under_writes(
     Ok(())
 }
 
-/// Who is killed comes back; who is stopped goes on; who steps down stays.
+/// A leader is killed and comes back, one is stopped and goes on, one steps down.
 fn leaders_go(cluster: &mut Cluster) -> Result<()> {
     let others = |leader: &str| ALL.into_iter().filter(|name| *name != leader).collect::<Vec<_>>();
     let leader = cluster.wait_for_quorum(&ALL)?;

@@ -59,9 +59,9 @@ pub(super) fn change_image(world: &World, cluster: &Cluster) -> Result<String> {
 pub(super) struct Rolled {
     /// The members, in the order in which they were restarted.
     order: Vec<String>,
-    /// Who led, one after the other.
+    /// The leaders, one after the other.
     leaders: Vec<String>,
-    /// Who led when one was left to be restarted.
+    /// The leader when one was left to be restarted.
     led_in_the_end: Option<String>,
 }
 

@@ -86,7 +86,7 @@ pub(super) fn kill_and_wait(world: &World, cluster: &Cluster, leader: &Member) -
     let before = epoch(&cluster.status()?);
     let restarts = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"].as_u64();
     world.kill_container(&pod)?;
-    // Who is elected meanwhile may lead for a moment only, so that no status tells: what tells is the election.
+    // A member elected meanwhile may lead for a moment only, so that no status tells: what tells is the election.
     wait::until("the container to run again", PATIENCE, || {
         let now = cluster.pod(&leader.pod)?.unwrap_or_default();
         Ok((restarts(&now) > restarts(&pod)).then_some(()))

@@ -1,5 +1,5 @@
-//! Who should lead, by rank alone (`classic`), or by rank among those who may (`disallow`). Who led a quorum of our own
-//! until now goes before lower ranks: that a member comes back is no reason to change the leader. Who has just handed
+//! The choice of a leader by rank (`classic`), or by rank among those allowed (`disallow`). One that led a quorum of our own
+//! until now goes before lower ranks: that a member comes back is no reason to change the leader. One that has just handed
 //! over goes after all who may lead.
 
 use mon_types::id::Rank;

@@ -1,4 +1,4 @@
-//! Who should lead, by how well they are connected (`connectivity`): everybody scores the connections that it
+//! The choice of a leader by its connections (`connectivity`): everybody scores the connections that it
 //! has, the scores travel with pings and proposals, and the member that the others reach best leads.
 
 use std::time::Duration;
@@ -170,7 +170,7 @@ impl Scores {
     }
 }
 
-/// Who stands, or might.
+/// A candidate, or a possible one.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Candidate {
     pub(super) rank: Rank,

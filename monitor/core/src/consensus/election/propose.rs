@@ -164,7 +164,7 @@ impl Elector {
         let engaged = self.candidacy.is_some() || self.deferred.is_some();
         let failed = matches!(self.events.last(), Some(ElectionEvent::Failed(_)));
         if entered && !engaged && !failed {
-            self.fail(format!("rank {from} stands, who cannot lead us"));
+            self.fail(format!("rank {from} is a candidate, but cannot lead us"));
         }
     }
 
@@ -194,7 +194,7 @@ impl Elector {
         {
             return true;
         }
-        // A peon that lost the leader alone: the leader and its other peons go on. Who comes back is let in by the
+        // A peon that lost the leader alone: the leader and its other peons go on. A returning member is let in by the
         // leader, which stays what it is; by rank alone nobody needs to be asked for that.
         let by_rank = input.all_ours && m.strategy != ElectionStrategy::Connectivity as u8;
         if peer_info.is_some()

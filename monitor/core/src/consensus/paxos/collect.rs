@@ -21,7 +21,7 @@ use crate::effect::{Halt, WriteId};
 #[derive(Debug, Clone)]
 pub(super) struct Collect {
     pub(super) pn: Pn,
-    /// Who promised, with what they have committed; us once the disk has it.
+    /// Members that promised, with what they have committed; us once the disk has it.
     promised: BTreeMap<Rank, (Version, Version)>,
     /// The value after the last committed one that was accepted under the highest number.
     best: Option<Uncommitted>,
@@ -204,7 +204,7 @@ impl Paxos {
         let promised: BTreeSet<Rank> = collect.promised.keys().copied().collect();
         let enough = match term.rule {
             Rule::Majority => {
-                // What a majority does not know of was never chosen, unless that came back from a backup. Who still has
+                // What a majority does not know of was never chosen, unless that came back from a backup. A member that still has
                 // it is waited for, so that we go on from there.
                 let newest = self.log.last().next();
                 let knows_more = |rank: &Rank| term.lasts.get(rank).is_some_and(|last| *last > newest);

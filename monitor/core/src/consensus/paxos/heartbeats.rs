@@ -12,7 +12,7 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 
-/// Who was heard when.
+/// When each member was last heard.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Heartbeats {
     /// The leader's last heartbeat; never goes back while the process lives.

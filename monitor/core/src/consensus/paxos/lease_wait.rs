@@ -17,7 +17,7 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// Who may have a lease of an earlier quorum.
+/// Members that may have a lease of an earlier quorum.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LeaseHolders {
     who: BTreeSet<AddrVec>,

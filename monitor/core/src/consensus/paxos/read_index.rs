@@ -36,7 +36,7 @@ pub(super) struct Reads {
     confirmed: Vec<(Version, ReadId)>,
 }
 
-/// Who wants to read.
+/// The origin of a read.
 #[derive(Debug, Clone)]
 enum Reader {
     Local(ReadId),

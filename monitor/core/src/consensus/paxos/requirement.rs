@@ -12,7 +12,7 @@ use mon_types::id::Rank;
 use super::term::{Rule, Term};
 use crate::bug::{self, Bug};
 
-/// Who must have accepted.
+/// The members that must have accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Requirement {
     majority: usize,

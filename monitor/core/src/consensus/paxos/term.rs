@@ -22,7 +22,7 @@ pub(crate) struct Term {
     pub(crate) leader: Rank,
     /// None for a learner.
     pub(crate) me: Option<Rank>,
-    /// Who is in, we included. Shrinks under [`Rule::Majority`] when a peon dies.
+    /// The members, we included. Shrinks under [`Rule::Majority`] when a peon dies.
     pub(crate) quorum: BTreeSet<Rank>,
     pub(crate) rule: Rule,
     /// Everybody in the monmap, by rank.

@@ -1,4 +1,4 @@
-//! Who refused to be a source, and the administrator's order to sync: when nobody is there to obey it with.
+//! Peers that refused to be a source, and what becomes of a forced sync when there is none.
 //!
 //! Every member may be told to copy everything from the others at its next start. When all are told at once, or when
 //! the one that is told has more than those who are left, each waits for another and nothing serves. A store under
@@ -18,7 +18,7 @@ use crate::effect::{Level, WriteId};
 /// What came of looking for a source.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ForcedSync {
-    /// Who was of no use, and when last.
+    /// Peers that were of no use, and when last.
     useless: BTreeMap<AddrVec, Duration>,
     /// Since when so many are of no use that we are missing for a quorum.
     needed_since: Option<Duration>,

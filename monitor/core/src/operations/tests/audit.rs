@@ -1,4 +1,4 @@
-//! Who did what, in the audit log.
+//! Commands and their senders in the audit log.
 
 use mon_types::id::Rank;
 use mon_types::message::Message;

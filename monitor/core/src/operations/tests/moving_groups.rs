@@ -1,4 +1,4 @@
-//! Who serves groups while their data moves.
+//! The OSDs that serve groups while their data moves.
 
 use mon_osdmap::{PgId, PoolId};
 use mon_types::message::MOSDPGCreated;

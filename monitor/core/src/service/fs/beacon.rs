@@ -17,7 +17,7 @@ use super::ranks;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
-/// Who may speak for metadata servers, and for this one.
+/// Whether a client may speak for metadata servers, and for this one.
 fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> bool {
     let has_port = requester.addrs.0.iter().any(|addr| addr.socket.is_some_and(|socket| socket.port() != 0));
     requester.may("mds", Access::EXECUTE) && beacon.fsid == round.identity.fsid && has_port

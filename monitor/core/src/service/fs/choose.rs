@@ -1,4 +1,4 @@
-//! Who takes over a rank.
+//! The choice of the daemon that takes over a rank.
 
 use mon_types::fsmap::{FsFlags, FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
 

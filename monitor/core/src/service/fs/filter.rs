@@ -1,4 +1,4 @@
-//! Who sees which file systems: caps may name some (`mon 'allow r fsname=a'`).
+//! The file systems that a client sees: caps may name some (`mon 'allow r fsname=a'`).
 
 use std::borrow::Cow;
 

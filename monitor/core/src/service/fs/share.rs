@@ -1,4 +1,4 @@
-//! Who is sent which map: metadata servers and clients that of their file system, managers the whole.
+//! Subscriptions: metadata servers and clients get the map of their file system, managers the whole.
 
 use mon_types::caps::Access;
 use mon_types::encode::Encode;

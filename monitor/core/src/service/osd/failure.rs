@@ -19,7 +19,7 @@ use crate::bug::{self, Bug};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, log};
 
-/// Who says that an OSD does not answer, and since when, by our monotonic clock.
+/// The peers that say that an OSD does not answer, and since when, by our monotonic clock.
 #[derive(Debug, Default)]
 pub(super) struct Reports(BTreeMap<OsdId, Duration>);
 

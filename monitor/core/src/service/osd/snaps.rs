@@ -21,7 +21,7 @@ use crate::service::{Round, View};
 const PREFIX: &str = "osd_snap";
 /// In stock's stores; followed by the epoch.
 const BY_EPOCH: &str = "purged_epoch_";
-/// Who asks goes on behind what it was told.
+/// The OSD goes on behind what it was told.
 const EPOCHS_MAX: usize = 1000;
 
 pub(super) fn purged(view: &View<'_>, asked: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {

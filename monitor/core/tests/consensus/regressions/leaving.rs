@@ -1,4 +1,4 @@
-//! Who was removed, and when it goes.
+//! When a removed member stops.
 
 use mon_core::effect::Halt;
 use mon_core::event::Event;
@@ -59,7 +59,7 @@ fn answer(of: usize, epoch: u32, members: &[usize]) -> Event {
     Event::PeerMessage { peer: addrs(of), message: shown.into() }
 }
 
-/// Who had the map that removed us need not have the next one, which may be on the disk of the one alone that showed it.
+/// A member with the map that removed us need not have the next one, which may be on the disk of the one alone that showed it.
 #[test]
 fn who_had_an_earlier_map_is_asked_again() {
     let mut c = Cluster::new(1, 5, 5, &mon_core::config::Config::default());

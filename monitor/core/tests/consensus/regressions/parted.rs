@@ -230,7 +230,7 @@ fn without_a_majority_that_agrees_the_administrator_decides() {
     assert_eq!(c.quorum_size(), 4);
 }
 
-/// Who follows without a vote has a past, too.
+/// A learner has a past, too.
 #[test]
 fn a_learner_that_has_parted_copies_everything() {
     let mut c = Cluster::new(3, 4, 3, &Config::default());

@@ -1,4 +1,4 @@
-//! Who is refused, and what the log says of it.
+//! Refused peers, and what the log says of them.
 
 use std::mem::discriminant;
 use std::sync::Arc;

@@ -16,7 +16,7 @@ pub struct MOSDPGTemp {
     pub paxos: PaxosServiceMessage,
     /// The map that the sender looked at.
     pub map_epoch: MapEpoch,
-    /// Who is to serve each group; nobody takes the wish back.
+    /// The OSDs that are to serve each group; an empty list takes the wish back.
     pub pg_temp: BTreeMap<PgId, Vec<OsdId>>,
     /// Whether it holds though the map says the same.
     pub forced: bool,

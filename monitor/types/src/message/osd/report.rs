@@ -57,7 +57,7 @@ pub struct MOSDFailure {
     pub paxos: PaxosServiceMessage,
     /// The cluster.
     pub fsid: Fsid,
-    /// Who does not answer.
+    /// The OSD that does not answer.
     pub target: OsdId,
     /// Where it was asked.
     pub target_addrs: AddrVec,

@@ -22,7 +22,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd blacklist clear", "the former name of osd blocklist clear", clear),
 ];
 
-/// Whom a command means: a client (or with port and nonce 0 a whole host), or a network.
+/// The target of a command: a client (or with port and nonce 0 a whole host), or a network.
 struct Whom {
     addr: EntityAddr,
     is_range: bool,

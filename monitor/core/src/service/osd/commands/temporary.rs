@@ -1,4 +1,4 @@
-//! Who serves groups for the time being, and groups that are lost.
+//! Temporary OSDs of groups, and groups that are lost.
 
 use mon_osdmap::OsdId;
 use mon_osdmap::pool::PoolFlags;

@@ -1,4 +1,4 @@
-//! Whom a pool belongs to: `rbd`, `cephfs`, `rgw` or an application's own name.
+//! The application of a pool: `rbd`, `cephfs`, `rgw` or an application's own name.
 
 use std::collections::BTreeMap;
 
