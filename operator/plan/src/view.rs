@@ -175,10 +175,16 @@ impl<'a> View<'a> {
             newcomer == Some(name) || since.is_none_or(|since| self.seen.now.since(since) < ARRIVING_MAX)
         };
         let arrives = |answer: &Answer| {
-            matches!(
-                answer.state,
-                MonState::Probing | MonState::Electing | MonState::Peon | MonState::Learner
-            ) && answer.monmap_epoch + 1 >= speaker.monmap_epoch
+            let takes_part = match answer.state {
+                MonState::Probing | MonState::Electing | MonState::Peon | MonState::Learner => true,
+                // While clients write, it must first fetch the values that it has missed. A full copy begins with none.
+                MonState::Synchronizing => answer.last_committed > 0,
+                // It has answered before the election, and the speaker after it.
+                MonState::Leader => answer.election_epoch < speaker.election_epoch,
+                MonState::Shutdown => false,
+            };
+            takes_part
+                && answer.monmap_epoch + 1 >= speaker.monmap_epoch
                 && answer.last_committed + ARRIVING_LAG_MAX >= speaker.last_committed
         };
         let outside = self.voters.iter().filter(|name| !self.in_quorum.contains(*name) && is_new(name));

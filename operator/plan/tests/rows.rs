@@ -150,11 +150,16 @@ fn healing_follows_what_gave_way() {
 /// An election among four may be won before the fourth vote has come; there is soon another.
 #[test]
 fn who_is_late_for_an_election_counts_for_a_while() {
+    [MonState::Electing, MonState::Synchronizing, MonState::Leader].into_iter().for_each(late_voter_counts);
+}
+
+fn late_voter_counts(state: MonState) {
     let late = base::name(3);
     let mut seen = base::steady(4);
     let mut answer = seen.probes[&late].answer.clone().unwrap();
     base::take_out(&mut seen, std::slice::from_ref(&late));
-    answer.state = MonState::Electing;
+    answer.state = state;
+    answer.election_epoch -= 2;
     answer.ready = false;
     seen.probes.get_mut(&late).unwrap().answer = Some(answer);
     let spec = MonClusterSpec { replicas: 4, allow_even_replicas: true, ..MonClusterSpec::default() };
