@@ -210,6 +210,10 @@ bugs! {
     MdsNotTold,
     /// `service/fs/pending.rs`: the map of file systems leaves an epoch out.
     FsEpochSkipped,
+    /// `paxos/collect.rs`: a number that was promised to one leader is promised to the next, too.
+    PromisedTwice,
+    /// `operations/reply_cache.rs`: results are looked for in the newest segment alone.
+    OlderResultsIgnored,
     /// `wire/session.rs`: after a reconnect the session accepts messages again that it has received already.
     FramesReplayedTwice,
     /// `sim/world/faults.rs`: breaks no line, but a rule for administrators: a machine that lost its disk comes back
@@ -230,6 +234,7 @@ impl Bug {
                 | Self::ForwardedAskedForAgain
                 | Self::MembersChangedTogether
                 | Self::DoneAgain
+                | Self::OlderResultsIgnored
                 | Self::RefusalForgotten
                 | Self::RoutedToAnother
                 | Self::CapsUncheckedOnForward

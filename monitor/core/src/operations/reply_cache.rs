@@ -66,7 +66,8 @@ impl ReplyCache {
         if let Some(reply) = self.new.get(id) {
             return Ok(Some(reply.clone()));
         }
-        for segment in [Some(self.segment), self.segment.checked_sub(1)].into_iter().flatten() {
+        let older = self.segment.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
+        for segment in [Some(self.segment), older].into_iter().flatten() {
             let record: Option<((u32, i32), (String, Bytes))> =
                 stored_optional(store, OWN_PREFIX, &format!("{}{}", segment_key(segment), id.text))?;
             if let Some(((checksum, code), (message, output))) = record

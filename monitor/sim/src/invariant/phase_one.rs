@@ -1,7 +1,8 @@
 //! A value is proposed only after a majority of the monmap has promised its number, on disk; and under one number only
 //! one value is proposed for a version. Confirming a heartbeat refers to the promise under which it was sent.
+//! A member promises a number in one term only.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mon_types::id::{Epoch, Pn, Version};
 use mon_types::message::{Envelope, Message, PaxosOp};
@@ -15,6 +16,9 @@ use crate::node::index_of;
 pub struct PhaseOne {
     offered: BTreeMap<(Version, Pn), u64>,
     beats: BTreeMap<(Epoch, u64), Pn>,
+    asked: BTreeSet<(Epoch, Pn)>,
+    /// The term in which each machine promised a number.
+    promised: BTreeMap<(usize, Pn), Epoch>,
 }
 
 impl Invariant for PhaseOne {
@@ -37,6 +41,16 @@ impl Invariant for PhaseOne {
                 match *self.offered.entry((*version, m.pn)).or_insert(value) == value {
                     true => Ok(()),
                     false => Err(format!("offers a second value for {version} under {}", m.pn)),
+                }
+            }
+            Message::Paxos(m) if m.op == PaxosOp::Collect => {
+                self.asked.insert((m.epoch, m.pn));
+                Ok(())
+            }
+            Message::Paxos(m) if m.op == PaxosOp::Last && self.asked.contains(&(m.epoch, m.pn)) => {
+                match *self.promised.entry((at.node, m.pn)).or_insert(m.epoch) {
+                    first if first == m.epoch => Ok(()),
+                    first => Err(format!("promises {} in epoch {first}, and again in {}", m.pn, m.epoch)),
                 }
             }
             Message::Heartbeat(m) => {

@@ -112,7 +112,10 @@ impl Paxos {
             self.persist(cx, write, Write::Promise(m.pn));
             self.promised_in = Some((epoch, m.pn));
             answered_pn = m.pn;
-        } else if m.pn == answered_pn && self.promised_in != Some((epoch, m.pn)) {
+        } else if m.pn == answered_pn
+            && self.promised_in != Some((epoch, m.pn))
+            && !bug::is_on(Bug::PromisedTwice)
+        {
             // The number was promised to another (a rank can change hands with the monmap): the leader must
             // take a higher one, and a stock leader only does when it hears of one.
             answered_pn = Pn(m.pn.0 + 100);
