@@ -61,6 +61,9 @@ impl Operations {
             cx.out.reply(id, ack, None);
         }
         for name in allowed {
+            if let Some((service, _)) = topic(&name) {
+                self.state.sessions.note_subscriber(service, id);
+            }
             match name.as_str() {
                 digest::SUBSCRIPTION => self.send_digests(cx),
                 name => self.update_subscriber(cx, id, name)?,
@@ -81,7 +84,7 @@ impl Operations {
                     && (topic.versions)(&self.state.maps).is_some_and(|there| wanted.next <= there.last)
             })
         };
-        let sessions = self.state.sessions.iter();
+        let sessions = self.state.sessions.subscribers(&has_changed);
         let all = sessions.flat_map(|(id, session)| session.subscriptions.iter().map(move |sub| (id, sub)));
         let due: Vec<(SessionId, String)> = all
             .filter(|(_, (name, wanted))| is_due(name, wanted))

@@ -1,6 +1,6 @@
 //! Sessions with clients, OSDs, MDSs and mgrs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +37,8 @@ pub(crate) struct Subscription {
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
+    /// For each service, the sessions that have ever subscribed to it: a commit must not look at thousands of others.
+    subscribers: BTreeMap<&'static str, BTreeSet<SessionId>>,
 }
 
 impl Sessions {
@@ -53,6 +55,7 @@ impl Sessions {
     }
 
     pub(crate) fn close(&mut self, id: SessionId) -> Option<Session> {
+        self.subscribers.values_mut().for_each(|sessions| _ = sessions.remove(&id));
         self.by_id.remove(&id)
     }
 
@@ -66,6 +69,20 @@ impl Sessions {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionId, &Session)> {
         self.by_id.iter().map(|(id, session)| (*id, session))
+    }
+
+    pub(crate) fn note_subscriber(&mut self, service: &'static str, id: SessionId) {
+        self.subscribers.entry(service).or_default().insert(id);
+    }
+
+    /// The sessions that may have a subscription to one of these services.
+    pub(crate) fn subscribers(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = (SessionId, &Session)> {
+        let wanted = self.subscribers.iter().filter(|(service, _)| is_wanted(service));
+        let ids: BTreeSet<SessionId> = wanted.flat_map(|(_, ids)| ids).copied().collect();
+        ids.into_iter().filter_map(|id| Some((id, self.find(id)?)))
     }
 
     pub(crate) fn count(&self) -> usize {
