@@ -30,6 +30,7 @@ mod pool;
 mod prime;
 mod prune;
 mod query;
+mod recent;
 mod seal;
 mod share;
 mod snaps;
@@ -37,7 +38,7 @@ mod stretch;
 mod trim;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use mon_osdmap::crush::CrushMap;
@@ -77,6 +78,9 @@ pub(crate) struct Committed {
     pub(crate) map: OsdMap,
     /// Groups that OSDs have still to make.
     creating: Arc<Creating>,
+    /// The same by the OSD that is to make them, once one has asked.
+    creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
+    recent: recent::RecentSteps,
     /// What health has to say of this map.
     found: Arc<health::Found>,
 }

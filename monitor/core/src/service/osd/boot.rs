@@ -66,8 +66,11 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     if osd.exists() && osd.fsid != Default::default() && osd.fsid != block.osd {
         return Some(format!("its number belongs to the OSD {}, and this is {}", osd.fsid, block.osd));
     }
-    let other = map.existing().find(|(id, other)| *id != block.whoami && other.fsid == block.osd);
-    if let Some((other, _)) = other.filter(|_| block.osd != Default::default()) {
+    if osd.fsid != block.osd
+        && block.osd != Default::default()
+        && let Some((other, _)) =
+            map.existing().find(|(id, other)| *id != block.whoami && other.fsid == block.osd)
+    {
         return Some(format!("the OSD {} has the number {other}", block.osd));
     }
     let required = map.require_osd_release;

@@ -9,7 +9,7 @@ mod history;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use mon_osdmap::placement::Placed;
+use mon_osdmap::placement::{Placed, Placement};
 use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::caps::Access;
@@ -38,7 +38,7 @@ pub(crate) struct Creating {
     groups: BTreeMap<PgId, Arc<Group>>,
     /// Pools whose groups have been listed.
     created_pools: BTreeSet<PoolId>,
-    /// Pools whose groups are listed in part; stock monitors list `mon_osd_max_creating_pgs` at a time.
+    /// Pools whose groups are listed in part.
     queue: BTreeMap<PoolId, Queued>,
 }
 
@@ -64,6 +64,10 @@ struct Group {
     history: History,
     past_intervals: PastIntervals,
 }
+
+/// Every listed group is placed and stored again with each epoch: the others wait in the queue.
+const LISTED_MAX: usize = 4_096;
+const LISTED_PER_POOL_MIN: u64 = 32;
 
 pub(super) const TOPIC: Topic = Topic {
     name: "osd_pg_creates",
@@ -105,22 +109,39 @@ impl Creating {
                     list.groups.insert(*pg, Arc::new(Group::new(next.epoch, inc.modified, placed)));
                 }
             }
-            let queued = std::mem::take(&mut list.queue);
-            let queued = queued.into_iter().map(|(id, queued)| (id, queued.start as u32, queued.end as u32));
-            let new = next.pools.iter().filter(|(id, pool)| self.is_new(**id, pool.last_change));
-            let new = new.map(|(id, pool)| (*id, 0, pool.pg_num));
-            for (id, start, end) in queued.chain(new).collect::<Vec<_>>() {
-                list.created_pools.insert(id);
-                let Some(mut groups) = placement.pool(id) else { continue };
-                for seed in start..end {
-                    let group = Group::new(next.epoch, inc.modified, groups.place(seed));
-                    list.groups.insert(PgId::new(id, seed), Arc::new(group));
-                }
+            for (id, pool) in next.pools.iter().filter(|(id, pool)| self.is_new(**id, pool.last_change)) {
+                list.created_pools.insert(*id);
+                let queued =
+                    Queued { created: next.epoch, modified: inc.modified, start: 0, end: pool.pg_num.into() };
+                list.queue.entry(*id).or_insert(queued);
             }
+            list.take_from_queue(placement, next.epoch, inc.modified);
         }
         list.last_scan_epoch = before.epoch;
         list.finish_pools(next, inc);
         list
+    }
+
+    /// Lists more groups where there is room. Each pool has a share, so that one whose groups are stuck holds up no other.
+    fn take_from_queue(&mut self, placement: &Placement<'_>, epoch: MapEpoch, stamp: UTime) {
+        let (pools, groups) = (self.queue.len().max(1), &mut self.groups);
+        let room = (LISTED_MAX.saturating_sub(groups.len()) / pools) as u64;
+        self.queue.retain(|id, queued| {
+            let Some(mut pool) = placement.pool(*id) else { return false };
+            let listed = groups.range(PgId::new(*id, 0)..=PgId::new(*id, u32::MAX)).count() as u64;
+            let end = queued.end.min(queued.start + room.max(LISTED_PER_POOL_MIN.saturating_sub(listed)));
+            for seed in queued.start as u32..end as u32 {
+                groups.insert(PgId::new(*id, seed), Arc::new(Group::new(epoch, stamp, pool.place(seed))));
+            }
+            queued.start = end;
+            end < queued.end
+        });
+    }
+
+    fn by_primary(&self) -> BTreeMap<OsdId, Vec<PgId>> {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        self.groups.iter().for_each(|(pg, group)| all.entry(group.acting_primary).or_default().push(*pg));
+        all
     }
 
     fn has_new_pools(&self, map: &OsdMap) -> bool {
@@ -133,7 +154,8 @@ impl Creating {
 
     /// Takes the mark of pools that are being made off those that are.
     fn finish_pools(&self, next: &OsdMap, inc: &mut Incremental) {
-        let being_made: BTreeSet<PoolId> = self.groups.keys().map(|pg| pg.pool).collect();
+        let being_made: BTreeSet<PoolId> =
+            self.groups.keys().map(|pg| pg.pool).chain(self.queue.keys().copied()).collect();
         for (id, pool) in next.pools.iter() {
             if pool.flags.contains(PoolFlags::CREATING) && !being_made.contains(id) {
                 let pool = inc.new_pools.entry(*id).or_insert_with(|| (**pool).clone());
@@ -145,6 +167,7 @@ impl Creating {
     /// Whether a group is still to be made.
     pub(super) fn has(&self, pg: PgId) -> bool {
         self.groups.contains_key(&pg)
+            || self.queue.get(&pg.pool).is_some_and(|queued| u64::from(pg.seed) >= queued.start)
     }
 
     /// From which map on OSDs need to know how the groups moved that are still to be made.
@@ -207,8 +230,9 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
         return Ok(Vec::new());
     }
     let mut message = MOSDPGCreate2 { epoch: osdmap.map.epoch, ..MOSDPGCreate2::default() };
-    for (pg, group) in &osdmap.creating.groups {
-        if group.acting_primary != osd || Version(group.history.same_interval_since.0.into()) < next {
+    let own = osdmap.creating_by_primary.get_or_init(|| osdmap.creating.by_primary()).get(&osd);
+    for (pg, group) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.groups.get_key_value(pg)) {
+        if Version(group.history.same_interval_since.0.into()) < next {
             continue;
         }
         let is_erasure =
@@ -239,9 +263,32 @@ pub(super) fn created(round: &mut Round<'_>, requester: &Requester, message: &MO
 
 #[cfg(test)]
 mod tests {
-    use mon_types::encode::{Decode, Encode};
+    use mon_osdmap::pool::Pool;
 
-    use super::Creating;
+    use super::*;
+
+    #[test]
+    fn a_large_pool_is_listed_in_parts_and_holds_up_no_other() {
+        let (mut map, mut list) = (OsdMap::default(), Creating::default());
+        // One epoch: the groups that are listed after it, and the pools that are being made.
+        let mut step = |new: Option<(i64, u32)>, created: &[PgId]| {
+            let mut inc = Incremental::after(&map);
+            let pool =
+                |pg_num| Pool { pg_num, pgp_num: pg_num, flags: PoolFlags::CREATING, ..Pool::default() };
+            inc.new_pools.extend(new.map(|(id, pg_num)| (PoolId(id), pool(pg_num))));
+            list = list.advance(&map, &map.apply(&inc).unwrap(), (created, &[]), &mut inc);
+            map = map.apply(&inc).unwrap();
+            let unfinished =
+                map.pools.iter().filter(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)).count();
+            (list.groups.keys().copied().collect::<Vec<_>>(), unfinished)
+        };
+        assert_eq!(step(Some((1, 5_000)), &[]).0.len(), LISTED_MAX);
+        let (first, unfinished) = step(Some((2, 8)), &[]);
+        assert_eq!((first.len(), unfinished), (LISTED_MAX + 8, 2));
+        let (rest, unfinished) = step(None, &first);
+        assert_eq!((rest[0], rest.len(), unfinished), (PgId::new(PoolId(1), 4_096), 904, 1));
+        assert_eq!(step(None, &rest), (Vec::new(), 0));
+    }
 
     #[test]
     fn the_list_is_written_as_stock_monitors_write_it() {

@@ -7,6 +7,7 @@ use mon_types::encode::Decode;
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
+use super::recent::RecentSteps;
 use super::{Committed, Osd};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -19,14 +20,20 @@ pub(super) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool,
     if versions == map.versions {
         return Ok(false);
     }
-    let next = match follow(&map.map, versions, cx.store)? {
+    let (next, recent) = match follow(map, versions, cx.store)? {
         Some(next) => next,
-        None => full(cx.store, versions.last)?,
+        None => (full(cx.store, versions.last)?, RecentSteps::default()),
     };
     let creating = stored_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
     let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
     let creating = creating.filter(|_| !is_lost).unwrap_or_default();
-    *map = Arc::new(Committed { versions, map: next, creating: Arc::new(creating), found: Arc::default() });
+    *map = Arc::new(Committed {
+        versions,
+        map: next,
+        creating: Arc::new(creating),
+        recent,
+        ..Committed::default()
+    });
     if cx.store.read_version(Osd::NAME, FULL_LATEST)? != versions.last {
         // Each stock monitor notes it for itself, and a scrub compares it.
         let mut note = Transaction::new();
@@ -37,23 +44,29 @@ pub(super) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool,
 }
 
 /// The newest map out of the one that we have, if what leads there is at hand.
-fn follow(map: &OsdMap, versions: Versions, store: &dyn KvRead) -> Result<Option<OsdMap>, Halt> {
-    let have = Version(map.epoch.0.into());
+fn follow(
+    from: &Committed,
+    versions: Versions,
+    store: &dyn KvRead,
+) -> Result<Option<(OsdMap, RecentSteps)>, Halt> {
+    let have = Version(from.map.epoch.0.into());
     if have.0 == 0 || have > versions.last || versions.last.0 - have.0 > FOLLOWED_MAX {
         return Ok(None);
     }
-    let mut map = map.clone();
+    let (mut map, mut recent) = (from.map.clone(), from.recent.clone());
     for version in have.0 + 1..=versions.last.0 {
-        let Some(inc) = stored_optional::<Incremental>(store, Osd::NAME, &version.to_string())? else {
-            return Ok(None);
-        };
+        let key = version.to_string();
+        let Some(step) = store.read(Osd::NAME, &key)? else { return Ok(None) };
+        let inc = Incremental::from_bytes(&step)
+            .map_err(|error| StoreError::undecodable(Osd::NAME, &key, &error))?;
+        recent.push(Version(version), step);
         match map.apply(&inc) {
             Ok(next) => map = next,
             // Our map came from another history.
             Err(_) => return Ok(None),
         }
     }
-    Ok(Some(map))
+    Ok(Some((map, recent)))
 }
 
 /// The whole map of an epoch. That of the newest is always stored; of old ones some are pruned, and made again from the

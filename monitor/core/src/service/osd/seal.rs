@@ -110,7 +110,7 @@ fn store(
         versions.first = version;
     }
     versions.last = version;
-    round.next.osd.next = Some(Arc::new(Committed { versions, map, creating, found: Arc::default() }));
+    round.next.osd.next = Some(Arc::new(Committed { versions, map, creating, ..Committed::default() }));
     Ok(())
 }
 

@@ -150,6 +150,9 @@ pub(super) fn full_map(view: &View<'_>, reader: Features, epoch: Version) -> Res
 }
 
 fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+    if let Some(step) = view.maps.osd.recent.find(epoch).filter(|_| reads_all(reader)) {
+        return Ok(step);
+    }
     let key = epoch.to_string();
     let Some(stored) = view.store.read(Osd::NAME, &key)? else {
         let what = format!("{}/{key}", Osd::NAME);

@@ -95,7 +95,8 @@ enum Place {
 fn place(map: &Pending<'_>, uuid: Option<Fsid>, wanted: Option<OsdId>) -> Result<Place, Failure> {
     let all = || (0..map.max_osd() as i32).map(OsdId);
     let is_it = |id: &OsdId| map.osd(*id).is_some_and(|osd| osd.exists() && Some(osd.fsid) == uuid);
-    if let Some(id) = uuid.and_then(|_| all().find(is_it)) {
+    let known = map.base.existing().filter(|(_, osd)| Some(osd.fsid) == uuid).map(|(id, _)| id);
+    if let Some(id) = known.chain(map.next.new_uuid.keys().copied()).find(is_it) {
         if wanted.is_some_and(|wanted| wanted != id) {
             let uuid = uuid.unwrap_or_default();
             let text = format!("uuid {uuid} already in use for different id {id}");
