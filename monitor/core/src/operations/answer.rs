@@ -40,7 +40,9 @@ impl Operations {
             (Answer::Command(reply), Some(call)) => {
                 Answer::Command(xml::reply(&call.arguments, call.xml_root(), reply))
             }
-            (Answer::OsdMaps(from), _) => self.osd_maps(cx, operation, from),
+            (Answer::OsdMaps(from), _) if !matches!(operation.origin, Origin::Peer { .. }) => {
+                self.osd_maps(cx, operation, from)
+            }
             (answer, _) => answer,
         };
         match &operation.origin {
@@ -60,13 +62,15 @@ impl Operations {
                 }
             }
             Origin::Peer { addrs, tid } => {
+                // The peon has the maps, too. Copies for thousands of OSDs would keep heartbeats waiting.
+                let send_osdmap_first = if let Answer::OsdMaps(from) = &answer { from.0.max(1) } else { 0 };
                 let message = to_message(operation, answer).map(|message| message.with_tid(operation.tid));
                 let route = MRoute {
                     session_mon_tid: *tid,
                     dest: EntityInst::default(),
                     message: message
                         .map(|envelope: Envelope| EmbeddedMessage::new(self.instance(), &envelope)),
-                    send_osdmap_first: 0,
+                    send_osdmap_first,
                 };
                 cx.out.send(addrs, route, None);
             }

@@ -130,15 +130,15 @@ impl Operations {
             _ => route.session_mon_tid,
         };
         let Some(operation) = self.forwarded.remove(&number) else { return };
+        if route.message.is_none() && route.send_osdmap_first > 0 {
+            // As a read, because the map that answers it may still be on its way into our store.
+            return self.reads.answered(operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
+        }
         self.deliver_route(cx, &operation, route);
     }
 
     fn deliver_route(&mut self, cx: &mut Cx<'_>, operation: &Operation, route: MRoute) {
         let envelope = match route.message.map(|message| message.envelope()) {
-            // A stock leader leaves it to the peon to send an OSD the maps that answer it.
-            None if route.send_osdmap_first > 0 => {
-                return self.deliver(cx, operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
-            }
             None => return self.deliver(cx, operation, Answer::Nothing),
             Some(Ok(envelope)) => envelope,
             Some(Err(error)) => {
