@@ -10,6 +10,7 @@
 //! An error in one connection affects only its own task.
 
 mod budget;
+mod bulk;
 mod client;
 mod complaints;
 mod config;
@@ -56,6 +57,7 @@ pub(crate) struct Shared {
     identity: ArcSwap<Identity>,
     registry: Registry,
     budget: Budget,
+    bulk_turns: Arc<tokio::sync::Semaphore>,
     complaints: Complaints,
 }
 
@@ -95,6 +97,7 @@ pub(crate) async fn start(
         identity: ArcSwap::from_pointee(identity(&config, None)),
         registry: Registry::new(config.client_limits.unauthenticated_max),
         budget: Budget::new(config.client_bytes_max, config.client_limits.sessions_max),
+        bulk_turns: tokio::sync::Semaphore::new(bulk::TURNS).into(),
         complaints: Complaints::default(),
         global_seq: GlobalSeq::starting_at(wall.as_secs() * 1000 + u64::from(wall.subsec_millis())),
         config,

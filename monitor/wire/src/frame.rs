@@ -18,6 +18,8 @@ use crate::tag::Tag;
 
 /// Most segments of a frame.
 pub const SEGMENTS_MAX: usize = 4;
+/// A larger buffer goes with its frame: thousands of connections must not each keep room for their largest message.
+pub(crate) const BUFFER_KEPT_MAX: usize = 16 << 10;
 
 const PREAMBLE_LEN: usize = 32;
 const PREAMBLE_CRC_AT: usize = 28;
@@ -199,6 +201,9 @@ impl FrameReader {
                 return Ok(None);
             }
             let rest = self.buffer.split_to(rest_len);
+            if rest_len > BUFFER_KEPT_MAX.max(self.buffer.len()) {
+                self.buffer = BytesMut::from(&self.buffer[..]);
+            }
             if let Some(transcript) = transcript.as_deref_mut() {
                 transcript.extend_from_slice(&rest);
             }

@@ -13,6 +13,7 @@ use mon_wire::{Identity, Incoming, Policy, Session, SessionEvent, SessionFrame};
 use tokio::sync::mpsc;
 use tracing::debug;
 
+use super::bulk::Replies;
 use super::complaints::Reason;
 use super::handshake::Established;
 use super::socket::{Socket, Turn};
@@ -72,7 +73,7 @@ pub(super) async fn serve(
     let authenticated = established.authenticated;
     let mut client = Client { shared, id, session, authenticated, remote, opened: false };
     // An error means that the engine has ended; then nobody needs to know more.
-    let _stopping = client.run(&mut socket, replies).await;
+    let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_turns.clone())).await;
     shared.registry.close_client(id);
     if client.opened {
         let _stopping = shared.events.client(Event::ClientClosed { session: id }).await;
@@ -80,12 +81,7 @@ pub(super) async fn serve(
 }
 
 impl Client<'_> {
-    async fn run(
-        &mut self,
-        socket: &mut Socket,
-        mut replies: mpsc::Receiver<Envelope>,
-    ) -> Result<(), Stopping> {
-        let mut batch = Vec::with_capacity(BATCH);
+    async fn run(&mut self, socket: &mut Socket, mut replies: Replies) -> Result<(), Stopping> {
         let mut share = self.shared.budget.share();
         loop {
             let now = self.shared.clock.now().mono;
@@ -102,6 +98,9 @@ impl Client<'_> {
             {
                 socket.write(bytes);
             }
+            if socket.is_written() {
+                replies.written();
+            }
             if !self.session.is_attached() {
                 return Ok(());
             }
@@ -111,13 +110,13 @@ impl Client<'_> {
                     Ok(Turn::Wrote) => {}
                     Err(error) => self.session.handle_lost(now, error.to_string()),
                 },
-                count = replies.recv_many(&mut batch, BATCH) => {
-                    if count == 0 {
+                first = replies.next() => {
+                    if first.is_none() {
                         // The engine closed the session; what it said before still goes out.
                         socket.finish(&mut self.session, now).await;
                         return Ok(());
                     }
-                    for reply in batch.drain(..) {
+                    for reply in first.into_iter().chain(std::iter::from_fn(|| replies.next_now())).take(BATCH) {
                         if let Err(error) = self.session.send(now, reply.to_raw()) {
                             self.complain(Reason::Budget, &error);
                             return Ok(());

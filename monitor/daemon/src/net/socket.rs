@@ -1,11 +1,14 @@
 //! A socket, with bytes that wait to be written.
 
 use std::io;
+use std::mem::MaybeUninit;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use mon_wire::Session;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 
@@ -54,22 +57,20 @@ impl Socket {
     /// The socket failed or the other side closed it.
     pub(crate) async fn turn(&mut self) -> io::Result<Turn> {
         let Self { stream, output } = self;
-        let (reader, mut writer) = stream.split();
-        loop {
-            tokio::select! {
-                biased;
-                written = writer.write_buf(output), if !output.is_empty() => return match written? {
-                    0 => Err(io::ErrorKind::WriteZero.into()),
-                    _ => Ok(Turn::Wrote),
-                },
-                ready = reader.readable() => {
-                    ready?;
-                    match read_now(&reader) {
-                        Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                        received => return received.map(Turn::Received),
+        let (mut reader, mut writer) = stream.split();
+        tokio::select! {
+            biased;
+            written = writer.write_buf(output), if !output.is_empty() => match written? {
+                0 => Err(io::ErrorKind::WriteZero.into()),
+                _ => {
+                    if output.is_empty() {
+                        // Even so it holds on to its memory.
+                        *output = Bytes::new();
                     }
+                    Ok(Turn::Wrote)
                 }
-            }
+            },
+            received = std::future::poll_fn(|cx| poll_read(&mut reader, cx)) => received.map(Turn::Received),
         }
     }
 
@@ -103,10 +104,13 @@ impl Socket {
 const FINISH_MAX: Duration = Duration::from_secs(1);
 
 /// Reads into the stack first: a connection that has nothing to say holds no buffer.
-fn read_now(reader: &ReadHalf<'_>) -> io::Result<Bytes> {
-    let mut buffer = [0; READ_BYTES];
-    match reader.try_read(&mut buffer)? {
-        0 => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by peer")),
-        count => Ok(Bytes::copy_from_slice(&buffer[..count])),
-    }
+/// Unlike `try_read`, tokio's `poll_read` knows after a short read that the socket is empty, and does not ask it again.
+fn poll_read(reader: &mut ReadHalf<'_>, cx: &mut Context<'_>) -> Poll<io::Result<Bytes>> {
+    let mut space = [MaybeUninit::uninit(); READ_BYTES];
+    let mut buffer = ReadBuf::uninit(&mut space);
+    ready!(Pin::new(reader).poll_read(cx, &mut buffer))?;
+    Poll::Ready(match buffer.filled() {
+        [] => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by peer")),
+        received => Ok(Bytes::copy_from_slice(received)),
+    })
 }

@@ -94,6 +94,8 @@ async fn live(client: Client, mut epoch: MapEpoch) {
     let mut messages = client.subscribe(&[("osd_pg_creates", Version(0))]);
     let every = |time: Duration| interval_at(Instant::now() + time.mul_f64(rand::random()), time);
     let (mut maps, mut beacons) = (every(MAP_INTERVAL), every(BEACON_INTERVAL));
+    // Its boot asks for maps, too. Like a stock OSD it does not ask for the same ones twice.
+    let mut asked_after = epoch;
     loop {
         tokio::select! {
             message = messages.recv() => match message {
@@ -112,6 +114,9 @@ async fn live(client: Client, mut epoch: MapEpoch) {
                 None => return,
             },
             _ = maps.tick() => {
+                if std::mem::replace(&mut asked_after, epoch) == epoch {
+                    continue;
+                }
                 let once = SubscribeItem { start: Version(epoch.next().0.into()), flags: SubscribeItem::ONETIME };
                 client.send(MMonSubscribe { what: [("osdmap".into(), once)].into(), hostname: String::new() });
             }
