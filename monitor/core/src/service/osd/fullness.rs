@@ -1,5 +1,7 @@
 //! Pools that take no more: their quota is reached, or a device that they use is full.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
@@ -23,6 +25,7 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
         .filter(|(_, osd)| DEGREES.iter().any(|(state, _)| osd.state.contains(*state)))
         .map(|(id, osd)| (id, osd.state))
         .collect();
+    let mut devices_by_rule: BTreeMap<u8, BTreeSet<i32>> = BTreeMap::new();
     for (id, pool) in next.pools.iter() {
         // What a quota says goes before.
         if pool.flags.contains(PoolFlags::FULL_QUOTA)
@@ -31,8 +34,9 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
             continue;
         }
         let taken = next.crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.taken());
-        let devices: std::collections::BTreeSet<i32> =
-            taken.flat_map(|item| next.crush.devices_under(item)).collect();
+        let devices = devices_by_rule
+            .entry(pool.crush_rule)
+            .or_insert_with(|| taken.flat_map(|item| next.crush.devices_under(item)).collect());
         let is_so = |state: OsdState| {
             filling.iter().any(|(osd, has)| has.contains(state) && devices.contains(&osd.0))
         };

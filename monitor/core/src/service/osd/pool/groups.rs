@@ -1,5 +1,7 @@
 //! How many placement groups a pool may have.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{OsdId, PoolId};
 use mon_types::release::Release;
@@ -29,7 +31,7 @@ pub(super) fn check_density(
     let most = round.number("mon_max_pg_per_osd").max(1) as u64;
     let release = round.identity.release;
     let crush = round.next_crush().clone();
-    let devices = |rule: u8| -> std::collections::BTreeSet<i32> {
+    let devices = |rule: u8| -> BTreeSet<i32> {
         let taken = crush.rule(rule.into()).into_iter().flat_map(|rule| rule.taken());
         taken.flat_map(|item| crush.devices_under(item)).collect()
     };
@@ -53,7 +55,11 @@ pub(super) fn check_density(
         return Err(refused(Errno::ERANGE, text));
     }
     let inside = ours.iter().filter(|id| map.is_in(OsdId(**id))).count() as u64;
-    let sharing = others.filter(|(_, pool)| !devices(pool.crush_rule).is_disjoint(&ours));
+    // Once for each rule: there may be hundreds of pools on thousands of devices.
+    let mut shares = BTreeMap::new();
+    let sharing = others.filter(|(_, pool)| {
+        *shares.entry(pool.crush_rule).or_insert_with(|| !devices(pool.crush_rule).is_disjoint(&ours))
+    });
     let total = new + sharing.map(|(_, pool)| copies(pool)).sum::<u64>();
     let each = total / inside.max(OSDS_ASSUMED);
     if each <= most {
