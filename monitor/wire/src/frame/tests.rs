@@ -34,6 +34,14 @@ fn an_ack_in_crc_mode_byte_by_byte() {
 }
 
 #[test]
+fn the_reader_keeps_no_room_for_a_large_frame_that_is_gone() {
+    let (mut writer, mut reader) = codecs(true);
+    reader.push(&written(&mut writer, Tag::Message, &[vec![1], vec![2; MAX / 2], vec![], vec![]]));
+    assert!(reader.next(MAX, None).unwrap().is_some());
+    assert!(!reader.pending().try_reclaim(BUFFER_KEPT_MAX));
+}
+
+#[test]
 fn checksums_are_ceph_s() {
     // The usual check value of CRC-32C is e3069283 with both inversions; Ceph leaves out the last.
     assert_eq!(crc32c(u32::MAX, b"123456789"), !0xe306_9283);

@@ -76,6 +76,8 @@ fn a_report_that_nobody_takes_back_is_forgotten() {
 #[test]
 fn one_round_marks_no_more_down_than_the_ratio_allows() {
     let mut world = two_sites();
+    // The leader begins to wait for beacons at its next tick.
+    world.pass(5);
     world.pass(1_000);
     assert_eq!(up(&world), [3]);
 }
