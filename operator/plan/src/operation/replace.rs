@@ -9,7 +9,7 @@
 
 use std::ops::ControlFlow::Break;
 
-use moncluster_api::{MemberName, Operation, OperationResult, Step};
+use moncluster_api::{CauseOfOutage, MemberName, Operation, OperationResult, Step};
 
 use super::{leaver, newcomer, yield_to_healing};
 use crate::action::{Action, Role, Verb};
@@ -59,8 +59,10 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
     if operation.reason == EXPOSE && view.is_exposed_as_wanted(old) {
         return Some("it is no longer wanted".into());
     }
+    let is_unreachable =
+        operation.reason == CauseOfOutage::AddressLost.to_string() && !p.has_its_address(old);
     match view.in_quorum.contains(old) {
-        true if is_voluntary(operation) => {
+        true if is_voluntary(operation) || is_unreachable => {
             yield_to_healing::waiting(p, operation).as_ref().map(yield_to_healing::first)
         }
         true => Some(format!("mon.{old} is back in quorum")),

@@ -1,8 +1,9 @@
-//! `Row::Readdress`: a Service has another address than the monmap has for its member.
+//! `Row::Readdress`: a Service has another address than the monmap has for its member. A member that cannot get its
+//! address back is replaced.
 
 use std::time::Duration;
 
-use moncluster_api::{MemberName, OperationKind};
+use moncluster_api::{CauseOfOutage, MemberName, OperationKind, QuorumState};
 
 use crate::decision::{Reason, Row};
 use crate::planner::{Choice, Planner, Start};
@@ -10,6 +11,14 @@ use crate::view::ip_of;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
+    // It stays in quorum by calling the others, but no client reaches it.
+    let is_lost =
+        |name: &&MemberName| p.view.seen.addresses_refused.contains(name) && !p.has_its_address(name);
+    if p.view.state == QuorumState::Full
+        && let Some(name) = p.view.voters.iter().find(is_lost).cloned()
+    {
+        return super::replace::begin(p, name, CauseOfOutage::AddressLost);
+    }
     let name = drifted(p)?;
     if !p.view.others_in_quorum(&name) || p.view.seen.addresses_refused.contains(&name) || !p.can_begin() {
         return None;
@@ -24,6 +33,18 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         pod_uid: None,
     };
     Some(p.begin(Row::Readdress, start))
+}
+
+impl Planner<'_> {
+    /// Whether a member's Service has the address by which the member is known.
+    pub(crate) fn has_its_address(&self, name: &MemberName) -> bool {
+        let recorded = self.address(name).as_deref().and_then(ip_of);
+        self.view
+            .seen
+            .services
+            .get(name)
+            .is_some_and(|service| service.ip.is_some() && service.ip == recorded)
+    }
 }
 
 fn drifted(p: &Planner<'_>) -> Option<MemberName> {

@@ -14,7 +14,7 @@ use crate::observation::RecoveryFact;
 use crate::operation::recover;
 use crate::planner::{Choice, Planner, Start};
 use crate::report::candidates;
-use crate::view::{LEADERLESS_MAX, ip_of};
+use crate::view::LEADERLESS_MAX;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let asked = newest(p).cloned();
@@ -122,10 +122,7 @@ fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, N
     }
     if asked.new_addresses {
         let refused = &view.seen.addresses_refused;
-        let has_its_own = |name: &MemberName| {
-            let recorded = p.address(name).as_deref().and_then(ip_of);
-            view.seen.services.get(name).is_some_and(|service| service.ip.is_some() && service.ip == recorded)
-        };
+        let has_its_own = |name: &MemberName| p.has_its_address(name);
         if left.iter().all(has_its_own) {
             return Err(Not::Ever("all members have their addresses: none needs a new one".into()));
         }

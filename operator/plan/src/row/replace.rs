@@ -14,6 +14,11 @@ use crate::planner::{Choice, Planner, Start};
 pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
     let (name, cause) = most_dead(p)?;
+    begin(p, name, cause)
+}
+
+/// Begins a replacement, or reports what keeps it from beginning.
+pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage) -> Option<Choice> {
     if let Some(why) = backoff::why_not(p) {
         let text = format!("mon.{name} is due for replacement ({cause}), and {why}");
         p.block(Reason::CircuitOpen, Some(&name), text);
