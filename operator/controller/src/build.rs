@@ -242,7 +242,7 @@ mod tests {
         in_scene(|scene| {
             let budget = |left: &[&str]| {
                 let left = left.iter().map(|name| name.parse().unwrap()).collect();
-                disruption_budget(scene, &left).unwrap()
+                disruption_budget(scene, &left, 0).unwrap()
             };
             let (all, some) = (budget(&[]), budget(&["b"]));
             let selectors = [&all, &some].map(|budget| &budget["spec"]["selector"]);

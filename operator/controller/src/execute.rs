@@ -145,10 +145,12 @@ impl Worker {
             }
             SupportKind::MonConfig => self.apply(&watches.config_maps, &build::mon_config(scene)).await,
             SupportKind::NetworkPolicy => self.apply(&watches.policies, &build::network_policy(scene)).await,
-            SupportKind::DisruptionBudget => match build::disruption_budget(scene, &self.leftovers(scene)) {
-                Some(budget) => self.apply(&watches.budgets, &budget).await,
-                None => Ok(()),
-            },
+            SupportKind::DisruptionBudget => {
+                match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {
+                    Some(budget) => self.apply(&watches.budgets, &budget).await,
+                    None => Ok(()),
+                }
+            }
             SupportKind::ClientService => self.apply(&watches.services, &build::client_service(scene)).await,
             SupportKind::ClientConfig => match build::client_config(scene) {
                 Some(config) => self.apply(&watches.config_maps, &config).await,

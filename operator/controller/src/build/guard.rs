@@ -7,14 +7,19 @@ use serde_json::{Value, json};
 
 use super::{Scene, labels};
 
-/// The disruption budget; none where the spec wants none. It is static between changes of the map, so it holds
-/// without us.
+/// The disruption budget; none where the spec wants none. It holds without us.
+///
+/// `dead_but_ready` pods are taken off it: Kubernetes counts them as available, and would let a second member go.
 ///
 /// `leftovers` are members that are gone but for a pod that hangs on a dead node. Such a pod has no StatefulSet any more,
 /// and Kubernetes allows no disruption at all while a budget selects a pod whose controller it does not find. It is the
 /// selector that leaves them out, and not a label that is taken off the pod: a pod that no budget selects any more makes
 /// nobody count again.
-pub fn disruption_budget(scene: &Scene<'_>, leftovers: &BTreeSet<MemberName>) -> Option<Value> {
+pub fn disruption_budget(
+    scene: &Scene<'_>,
+    leftovers: &BTreeSet<MemberName>,
+    dead_but_ready: u32,
+) -> Option<Value> {
     let disruption = scene.cluster.disruption();
     if disruption.pdb == PdbMode::Disabled {
         return None;
@@ -33,7 +38,7 @@ pub fn disruption_budget(scene: &Scene<'_>, leftovers: &BTreeSet<MemberName>) ->
         "kind": "PodDisruptionBudget",
         "metadata": labels::head(scene, &scene.cluster.names().budget(), None, true),
         "spec": {
-            "maxUnavailable": budget,
+            "maxUnavailable": budget.saturating_sub(dead_but_ready),
             // A member that is out may go while the others hold the quorum. In a moment without one all are out, and drains that
             // run beside each other must not take them all.
             "unhealthyPodEvictionPolicy": "IfHealthyBudget",

@@ -80,6 +80,24 @@ impl Worker {
         members.filter(is_left).collect()
     }
 
+    /// How many voters are silent and out of quorum while their pods are Ready, as they stay for a minute on a dead node.
+    pub(crate) fn dead_but_ready(&self, scene: &Scene<'_>) -> u32 {
+        use moncluster_api::CauseOfOutage::{
+            Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned,
+        };
+        let pods = self.pods();
+        let members = scene.object.status.iter().flat_map(|status| &status.members);
+        let dead = members.filter(|member| {
+            matches!(
+                member.out_cause,
+                Some(Drained | NodeDeleted | NodeUnreachable | OutOfService | Partitioned)
+            )
+        });
+        dead.filter_map(|member| pods.get(&member.name))
+            .map(|pod| u32::from(pod.ready && !pod.deleting))
+            .sum()
+    }
+
     pub(super) fn services(&self) -> BTreeMap<MemberName, ServiceFact> {
         let found = self.tools.watches.services.filter(|service| self.is_ours(&service.metadata));
         let facts = found.iter().filter_map(|service| {

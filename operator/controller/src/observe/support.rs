@@ -49,7 +49,7 @@ impl Worker {
         put(SupportKind::NetworkPolicy, self.compared(&build::network_policy(scene), policy.as_deref()));
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
-        match build::disruption_budget(scene, &self.leftovers(scene)) {
+        match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {
             Some(wanted) => put(SupportKind::DisruptionBudget, self.compared(&wanted, budget.as_deref())),
             None if budget.as_deref().is_some_and(owned) => {
                 put(SupportKind::DisruptionBudget, SupportState::Unwanted);

@@ -2,7 +2,9 @@
 //! Later they are corrected when nothing else is to be done, so that an object that the API server refuses never keeps
 //! a member from being healed.
 
-use crate::action::Action;
+use moncluster_api::QuorumState;
+
+use crate::action::{Action, SupportKind};
 use crate::decision::{Reason, Row};
 use crate::observation::{SupportFact, SupportState};
 use crate::planner::{Choice, Planner, target};
@@ -13,7 +15,12 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.act(Row::Prepare, Action::AddFinalizer));
     }
     if p.status.bootstrapped {
-        return None;
+        // While a member is out, the budget is what keeps a drain from taking another.
+        let kind = SupportKind::DisruptionBudget;
+        let differs =
+            due(p).any(|fact| fact.kind == kind && fact.state == SupportState::Differs && !fact.refused);
+        let is_urgent = matches!(p.view.state, QuorumState::Degraded | QuorumState::AtRisk);
+        return (differs && is_urgent).then(|| p.act(Row::Prepare, Action::ApplySupport { kind }));
     }
     if let Some(action) = support(p) {
         return Some(p.act(Row::Prepare, action));
