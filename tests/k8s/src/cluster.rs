@@ -91,7 +91,7 @@ impl Cluster {
         let full = wait::until(&format!("{size} members in quorum"), patience, || {
             Ok(self.is_full(size)?.then_some(()))
         });
-        full.with_context(|| self.story())?;
+        full.map_err(|error| self.explained(&error))?;
         Ok(start.elapsed())
     }
 
@@ -102,7 +102,7 @@ impl Cluster {
             let is_idle = self.status()?["operation"].is_null();
             Ok((is_idle && self.is_full(size)?).then_some(()))
         })
-        .with_context(|| self.story())
+        .map_err(|error| self.explained(&error))
     }
 
     /// Waits for a condition of the status.
@@ -112,7 +112,7 @@ impl Cluster {
         patience: Duration,
         mut ask: impl FnMut(&Value) -> Option<T>,
     ) -> Result<T> {
-        wait::until(what, patience, || Ok(ask(&self.status()?))).with_context(|| self.story())
+        wait::until(what, patience, || Ok(ask(&self.status()?))).map_err(|error| self.explained(&error))
     }
 
     /// Members that vote.
@@ -129,6 +129,18 @@ impl Cluster {
                 node: text(&member["nodeName"]),
             })
             .collect())
+    }
+
+    /// The names of these, in order.
+    pub(crate) fn names(&self) -> Result<Vec<String>> {
+        let mut names: Vec<_> = self.members()?.into_iter().map(|member| member.name).collect();
+        names.sort();
+        Ok(names)
+    }
+
+    /// Runs kubectl in the cluster's namespace, which must succeed.
+    pub(crate) fn run(&self, words: &[&str]) -> Result<String> {
+        kube::ok(self.kubectl().args(words))
     }
 
     /// The leader's name.
@@ -209,6 +221,11 @@ impl Cluster {
         let all = ["logs", "--selector=moncluster.io/member", "--prefix", "--since=60s", "--tail=-1"];
         let said = self.kubectl().args(all).output();
         said.map(|said| String::from_utf8_lossy(&said.stdout).into_owned()).unwrap_or_default()
+    }
+
+    /// An error with the story after it: summaries show only the first line.
+    pub(crate) fn explained(&self, error: &anyhow::Error) -> anyhow::Error {
+        anyhow::anyhow!("{error:#}\n{}", self.story())
     }
 
     /// What there is to know when something did not happen.

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
 use crate::Places;
@@ -52,9 +52,11 @@ impl Kube {
 
     /// A read of the API server: the path of a resource.
     pub(crate) fn get(&self, path: &str) -> Result<Value> {
-        let said = self.kubectl().args(["get", "--raw", path]).output()?;
-        ensure!(said.status.success(), "GET {path}: {}", String::from_utf8_lossy(&said.stderr).trim());
-        serde_json::from_slice(&said.stdout).with_context(|| format!("GET {path}: no JSON"))
+        let text = match &self.lab {
+            Some(lab) => lab.get(path)?,
+            None => ok(self.kubectl().args(["get", "--raw", path]))?,
+        };
+        serde_json::from_str(&text).with_context(|| format!("GET {path}: no JSON"))
     }
 
     /// The same, with nothing where there is no such object.

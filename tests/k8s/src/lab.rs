@@ -20,7 +20,9 @@ mod pki;
 mod process;
 
 use std::fs::{self, File};
+use std::io::Write;
 use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -32,6 +34,7 @@ use rustix::process::Pid;
 use rustix::thread::LinkNameSpaceType;
 
 pub(crate) use disk::empty;
+pub(crate) use network::is_dual_stack;
 
 /// Where a lab keeps its files, and which programs it runs.
 #[derive(Debug, Clone)]
@@ -187,6 +190,11 @@ impl Lab {
         disk::folder(self, volume)
     }
 
+    /// Makes volumes again that a scenario has deleted.
+    pub(crate) fn restore_disks(&self) -> Result<()> {
+        disk::make(self, self.nodes().context("the lab is down")?)
+    }
+
     /// Makes volumes that were given back available again, empty.
     pub(crate) fn recycle_disks(&self) -> Result<()> {
         disk::recycle(self)
@@ -202,6 +210,17 @@ impl Lab {
         let mut command = self.inside(&self.program("kubectl"));
         command.env("KUBECONFIG", self.kubeconfig());
         command
+    }
+
+    /// Reads from the API server. Scenarios do so five times a second: a kubectl for each would take half a core.
+    pub(crate) fn get(&self, path: &str) -> Result<String> {
+        let mut socket = UnixStream::connect(self.path(control_plane::API_SOCKET))?;
+        socket.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
+        let answer = std::io::read_to_string(socket)?;
+        match answer.split_once("\r\n\r\n") {
+            Some((head, body)) if head.split(' ').nth(1) == Some("200") => Ok(body.to_owned()),
+            _ => bail!("GET {path}: {answer}"),
+        }
     }
 
     /// A program that runs in the namespace of the control plane.

@@ -57,6 +57,9 @@ fn obstacle(world: &World, scenario: &Scenario) -> Option<String> {
     if world.kube.lab().is_none() && scenario.needs_nodes {
         return Some("it needs nodes of our own: unset KUBECONFIG".to_owned());
     }
+    if scenario.needs_dual_stack && !crate::lab::is_dual_stack() {
+        return Some("it needs IPv6: set DUAL_STACK=1".to_owned());
+    }
     let ceph = world.stock.join("usr/bin/ceph");
     (scenario.needs_stock && !ceph.exists()).then(|| "no stock Ceph here (cargo xtask stock 18)".to_owned())
 }

@@ -7,13 +7,16 @@ mod identity;
 mod install;
 mod killed;
 mod lost;
+mod mistakes;
 mod neighbours;
 mod node;
 mod operator;
+mod outage;
 mod outside;
 mod partition;
 mod pod;
 mod scale;
+mod shortage;
 
 pub(crate) use pod::delete_and_wait;
 
@@ -30,12 +33,14 @@ pub(crate) struct Scenario {
     pub(crate) needs_nodes: bool,
     /// Whether it runs the stock command line.
     pub(crate) needs_stock: bool,
+    /// Whether it needs IPv6 beside IPv4.
+    pub(crate) needs_dual_stack: bool,
     /// Whether the gate runs it: the others repeat much of what these do, or what the operator's crash points do.
     pub(crate) gate: bool,
 }
 
 const fn on_nodes(name: &'static str, run: Run) -> Scenario {
-    Scenario { name, run, needs_nodes: true, needs_stock: false, gate: false }
+    Scenario { name, run, needs_nodes: true, needs_stock: false, needs_dual_stack: false, gate: false }
 }
 
 const fn in_gate(name: &'static str, run: Run) -> Scenario {
@@ -59,7 +64,7 @@ impl Part {
 }
 
 /// All of them. The first ones build what the others use, and the last one takes it down.
-pub(crate) const ALL: [Scenario; 35] = [
+pub(crate) const ALL: &[Scenario] = &[
     on_nodes("lab::a_node_dies_and_returns", node::dies_and_returns),
     on_nodes("api::good_and_bad_objects", api::good_and_bad_objects),
     Scenario {
@@ -67,6 +72,7 @@ pub(crate) const ALL: [Scenario; 35] = [
         run: install::chart_sample_and_ceph_s,
         needs_nodes: true,
         needs_stock: true,
+        needs_dual_stack: false,
         gate: true,
     },
     on_nodes("pod::peon_deleted", pod::peon_deleted),
@@ -98,7 +104,21 @@ pub(crate) const ALL: [Scenario; 35] = [
     on_nodes("neighbours::nothing_is_pruned", neighbours::nothing_is_pruned),
     on_nodes("neighbours::services_come_back_elsewhere", neighbours::services_come_back_elsewhere),
     Scenario { needs_stock: true, ..on_nodes("outside::load_balancers", outside::load_balancers) },
+    on_nodes("mistakes::service_deleted", mistakes::service_deleted),
+    on_nodes("mistakes::claims_deleted", mistakes::claims_deleted),
+    on_nodes("mistakes::label_removed", mistakes::label_removed),
+    on_nodes("mistakes::operator_deleted_first", mistakes::operator_deleted_first),
+    on_nodes("outage::everything_returns", outage::everything_returns),
+    on_nodes("outage::every_store_lost", outage::every_store_lost),
+    on_nodes("outage::drain_beside_a_dead_node", outage::drain_beside_a_dead_node),
+    on_nodes("shortage::one_spare_volume", shortage::one_spare_volume),
+    on_nodes("shortage::volumes_on_one_node", shortage::volumes_on_one_node),
+    on_nodes("shortage::quota", shortage::quota),
+    on_nodes("shortage::memory", shortage::memory),
+    on_nodes("scale::beside_kept_claims", scale::beside_kept_claims),
+    Scenario { needs_dual_stack: true, ..on_nodes("outside::both_families", outside::both_families) },
     in_gate("identity::deleted_and_adopted", identity::deleted_and_adopted),
     on_nodes("identity::deleted_for_good", identity::deleted_for_good),
+    on_nodes("install::twice", install::twice),
     on_nodes("install::upgrade_and_uninstall", install::upgrade_and_uninstall),
 ];

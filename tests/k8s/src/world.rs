@@ -61,6 +61,45 @@ impl World {
         Ok(cluster)
     }
 
+    /// Runs a scenario on a new, healthy MonCluster that has the nodes to itself, and removes that afterwards.
+    pub(crate) fn with_own_cluster(
+        &self,
+        spec: Value,
+        run: impl FnOnce(&Cluster) -> Result<()>,
+    ) -> Result<()> {
+        self.mend_nodes()?;
+        self.install()?;
+        let cluster = Cluster::new(&self.kube, MONS, "ceph");
+        self.forget(&cluster)?;
+        let size = usize::try_from(spec["replicas"].as_u64().context("no replicas")?)?;
+        cluster.apply(spec)?;
+        cluster.wait_at_rest(size, PATIENCE)?;
+        let result = run(&cluster);
+        self.mend_nodes()?;
+        self.forget(&cluster)?;
+        result
+    }
+
+    /// Runs something while no operator does.
+    pub(crate) fn without_operator(&self, run: impl FnOnce() -> Result<()>) -> Result<()> {
+        let scale = |count: usize| {
+            let replicas = format!("--replicas={count}");
+            kube::ok(self.kube.kubectl().args([
+                "-n",
+                OPERATORS,
+                "scale",
+                "deployment",
+                "moncluster-operator",
+                &replicas,
+            ]))?;
+            wait::until("the operators to be scaled", PATIENCE, || {
+                Ok((self.operators()?.len() == count).then_some(()))
+            })
+        };
+        let result = scale(0).and_then(|()| run());
+        scale(2).and(result)
+    }
+
     /// Makes the namespaces; both take only pods without any privilege.
     pub(crate) fn namespaces(&self) -> Result<()> {
         for name in [OPERATORS, MONS] {

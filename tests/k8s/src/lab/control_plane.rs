@@ -15,6 +15,9 @@ use crate::kube;
 /// scenarios that wait for it would take that much longer.
 const NODE_GRACE_S: u32 = 16;
 
+/// Where `kubectl proxy` serves the API to root alone.
+pub(super) const API_SOCKET: &str = "api.sock";
+
 /// Starts all, and returns when the API server is ready.
 pub(super) fn start(lab: &Lab) -> Result<()> {
     let mut etcd = Command::new(lab.program("etcd"));
@@ -40,7 +43,7 @@ pub(super) fn start(lab: &Lab) -> Result<()> {
         "--service-account-key-file=pki/tokens.pub",
         "--service-account-signing-key-file=pki/tokens.key",
         "--service-account-issuer=https://kubernetes.default.svc",
-        "--service-cluster-ip-range=10.96.0.0/16",
+        &format!("--service-cluster-ip-range={}", network::families("10.96.0.0/16", "fd96::/112").join(",")),
         "--kubelet-client-certificate=pki/admin.crt",
         "--kubelet-client-key=pki/admin.key",
         "--kubelet-certificate-authority=pki/ca.crt",
@@ -52,6 +55,9 @@ pub(super) fn start(lab: &Lab) -> Result<()> {
         Ok(lab.kubectl().args(["get", "--raw", "/readyz"]).output()?.status.success().then_some(()))
     })?;
 
+    let mut reader = Command::new(lab.program("kubectl"));
+    reader.args(["--kubeconfig=pki/admin.kubeconfig", "proxy", "--unix-socket", API_SOCKET]);
+    process::start(&lab.folder, CONTROL, "api-socket", &mut reader)?;
     let mut manager = Command::new(lab.program("kube-controller-manager"));
     manager.args([
         "--kubeconfig=pki/manager.kubeconfig",
@@ -92,7 +98,7 @@ pub(super) fn proxy(lab: &Lab, name: &str) -> Command {
         "--kubeconfig=pki/proxy.kubeconfig",
         &format!("--hostname-override={name}"),
         "--proxy-mode=iptables",
-        "--cluster-cidr=10.88.0.0/16",
+        &format!("--cluster-cidr={}", network::families("10.88.0.0/16", "fd88::/16").join(",")),
         // Those belong to the whole machine.
         "--conntrack-max-per-core=0",
         "--conntrack-tcp-timeout-established=0",

@@ -15,13 +15,36 @@ pub(super) fn namespace(number: usize) -> String {
 }
 
 /// A node's address.
-pub(super) fn address(number: usize) -> String {
+fn address(number: usize) -> String {
     format!("10.77.0.1{number}")
 }
 
 /// The addresses of a node's pods.
-pub(super) fn pods(number: usize) -> String {
+fn pods(number: usize) -> String {
     format!("10.88.{number}.0/24")
+}
+
+/// Whether there is IPv6 beside IPv4. Not every kernel has what that takes.
+pub(crate) fn is_dual_stack() -> bool {
+    std::env::var_os("DUAL_STACK").is_some()
+}
+
+/// One value for each family that there is.
+pub(super) fn families<T>(v4: T, v6: T) -> Vec<T> {
+    if is_dual_stack() { vec![v4, v6] } else { vec![v4] }
+}
+
+/// All addresses of a node. Every other one has IPv6 first, and so have its pods.
+pub(super) fn addresses(number: usize) -> Vec<String> {
+    let mut all = families(address(number), format!("fd77::1{number}"));
+    if number.is_multiple_of(2) {
+        all.reverse();
+    }
+    all
+}
+
+pub(super) fn pod_ranges(number: usize) -> Vec<String> {
+    families(pods(number), format!("fd88:{number}::/64"))
 }
 
 /// The addresses that load balancers give: nobody has them, and nodes know what to do with them.
@@ -81,6 +104,21 @@ pub(super) fn make(nodes: usize) -> Result<()> {
         for other in (1..=nodes).filter(|other| *other != number) {
             within(&node, &format!("route add {} via {}", pods(other), address(other)))?;
         }
+    }
+    if is_dual_stack() { add_ipv6(nodes) } else { Ok(()) }
+}
+
+fn add_ipv6(nodes: usize) -> Result<()> {
+    within(CONTROL, "addr add fd77::1/64 dev br0 nodad")?;
+    within(CONTROL, "route add fd96::/112 dev br0")?;
+    let route_to = |node| format!("route add fd88:{node}::/64 via fd77::1{node}");
+    for number in 1..=nodes {
+        let node = namespace(number);
+        within(&node, &format!("addr add fd77::1{number}/64 dev eth0 nodad"))?;
+        within(&node, "route add default via fd77::1")?;
+        within(CONTROL, &route_to(number))?;
+        run(enter(&node).args(["sysctl", "-qw", "net.ipv6.conf.all.forwarding=1"]))?;
+        (1..=nodes).filter(|other| *other != number).try_for_each(|other| within(&node, &route_to(other)))?;
     }
     Ok(())
 }

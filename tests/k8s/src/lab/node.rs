@@ -23,13 +23,14 @@ pub(super) fn prepare(lab: &Lab, number: usize) -> Result<()> {
         fs::create_dir_all(folder.join(name))?;
     }
     cgroup::make(number)?;
+    let ranges: Vec<_> = network::pod_ranges(number).iter().map(|range| json!([{"subnet": range}])).collect();
     let cni = json!({
         "cniVersion": "1.0.0", "name": "lab",
         "plugins": [
             {"type": "bridge", "bridge": "cni0", "isGateway": true, "ipMasq": false, "hairpinMode": true, "ipam": {
                 "type": "host-local",
-                "ranges": [[{"subnet": network::pods(number)}]],
-                "routes": [{"dst": "0.0.0.0/0"}],
+                "ranges": ranges,
+                "routes": network::families(json!({"dst": "0.0.0.0/0"}), json!({"dst": "::/0"})),
                 "dataDir": folder.join("ipam"),
             }},
             {"type": "portmap", "capabilities": {"portMappings": true}},
@@ -69,7 +70,7 @@ pub(super) fn join(lab: &Lab, number: usize, images: &[PathBuf]) -> Result<()> {
     kubelet.args([
         &format!("--kubeconfig=pki/{name}.kubeconfig"),
         &format!("--hostname-override={name}"),
-        &format!("--node-ip={}", network::address(number)),
+        &format!("--node-ip={}", network::addresses(number).join(",")),
     ]);
     process::start(&lab.folder, &namespace, &format!("{name}.kubelet"), &mut kubelet)?;
     process::start(&lab.folder, &namespace, &format!("{name}.proxy"), &mut control_plane::proxy(lab, &name))

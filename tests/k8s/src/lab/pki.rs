@@ -11,7 +11,7 @@ use rcgen::{
 };
 use serde_json::json;
 
-use super::network::{SERVER, address};
+use super::network::{SERVER, addresses};
 use super::node_name;
 
 /// Writes `ca.crt`, `NAME.crt`, `NAME.key` and `NAME.kubeconfig` for everybody, and the key that signs the tokens of
@@ -41,7 +41,7 @@ pub(super) fn make(folder: &Path, nodes: usize) -> Result<()> {
             &name,
             &format!("system:node:{name}"),
             Some("system:nodes"),
-            &[&name, &address(number)],
+            &addresses(number).iter().chain([&name]).map(String::as_str).collect::<Vec<_>>(),
         )?;
         kubeconfig(folder, &name)?;
     }

@@ -86,7 +86,7 @@ pub(super) fn wait_rolled(cluster: &Cluster, image: &str) -> Result<Rolled> {
         }
         Ok((order.len() == members.len() && cluster.is_full(members.len())?).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     Ok(Rolled { order, leaders, led_in_the_end })
 }
 

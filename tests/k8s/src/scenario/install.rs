@@ -88,6 +88,19 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     world.finish(load)
 }
 
+/// A second installation for all namespaces is warned of the first, and the first not of itself.
+pub(super) fn twice(world: &World) -> Result<()> {
+    world.install()?;
+    let notes = |release| {
+        let mut helm = world.kube.helm();
+        helm.args(["upgrade", "--install", release, CHART, "-n", OPERATORS, "--dry-run=server"]);
+        kube::ok(helm.args(["--set", "crds.install=false"]))
+    };
+    ensure!(notes("second")?.contains("WARNING: the operator moncluster/moncluster-operator"), "no warning");
+    ensure!(!notes("moncluster")?.contains("WARNING: the operator"), "it is warned of itself");
+    Ok(())
+}
+
 /// The stock command from inside the network of a member's pod.
 pub(super) fn stock_ceph(world: &World, cluster: &Cluster, words: &[&str]) -> Result<String> {
     let member = cluster.peon()?;

@@ -177,7 +177,7 @@ fn wait_phase(world: &World, cluster: &Cluster, name: &str, phase: &str) -> Resu
         ensure!(!ended || status["phase"] == phase, "it ended otherwise: {status}");
         Ok(ended.then_some(()))
     })
-    .with_context(|| cluster.story())
+    .map_err(|error| cluster.explained(&error))
 }
 
 /// The operator at work stays, or nobody could tell.

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, condition};
 use crate::kube;
-use crate::world::{MONS, OPERATORS, PATIENCE, World};
+use crate::world::{MONS, PATIENCE, World};
 
 /// Objects that have the names of ours: a Service and a Secret stay as they are, and a claim is not used.
 pub(super) fn names_are_taken(world: &World) -> Result<()> {
@@ -54,7 +54,7 @@ pub(super) fn nothing_is_pruned(world: &World) -> Result<()> {
         let mut left = found["items"].as_array().into_iter().flatten();
         Ok(left.all(|object| !object["metadata"]["ownerReferences"].is_null()).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     cluster.wait_full(3, PATIENCE).map(drop)
 }
 
@@ -63,21 +63,21 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let members = cluster.members()?;
     let names: Vec<_> = members.iter().map(|member| member.name.clone()).collect();
-    operators(world, 0)?;
-    let moved = members.iter().try_for_each(|member| {
-        let name = format!("{}-mon-{}", cluster.name, member.name);
-        let mut service = get(&cluster, "service", &name)?;
-        for field in ["clusterIP", "clusterIPs"] {
-            service["spec"][field] = Value::Null;
-        }
-        for field in ["resourceVersion", "uid", "managedFields"] {
-            service["metadata"][field] = Value::Null;
-        }
-        kube::ok(cluster.kubectl().args(["delete", "service", &name]))?;
-        kube::feed(cluster.kubectl().args(["create", "-f", "-"]), service.to_string().as_bytes()).map(drop)
-    });
-    operators(world, 2)?;
-    moved?;
+    world.without_operator(|| {
+        members.iter().try_for_each(|member| {
+            let name = format!("{}-mon-{}", cluster.name, member.name);
+            let mut service = get(&cluster, "service", &name)?;
+            for field in ["clusterIP", "clusterIPs"] {
+                service["spec"][field] = Value::Null;
+            }
+            for field in ["resourceVersion", "uid", "managedFields"] {
+                service["metadata"][field] = Value::Null;
+            }
+            kube::ok(cluster.kubectl().args(["delete", "service", &name]))?;
+            kube::feed(cluster.kubectl().args(["create", "-f", "-"]), service.to_string().as_bytes())
+                .map(drop)
+        })
+    })?;
     wait::until("the Services to have their addresses again", PATIENCE, || {
         let hosts = cluster.status()?["endpoints"]["monHost"].as_str().unwrap_or_default().to_owned();
         for member in &names {
@@ -90,7 +90,7 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
         }
         Ok(Some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     cluster.wait_full(3, PATIENCE)?;
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     ensure!(after == names, "members were replaced: {names:?} -> {after:?}");
@@ -99,23 +99,13 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-fn put(cluster: &Cluster, kind: &str, name: &str, mut object: Value) -> Result<()> {
+pub(super) fn put(cluster: &Cluster, kind: &str, name: &str, mut object: Value) -> Result<()> {
     object["apiVersion"] = "v1".into();
     object["kind"] = kind.into();
     object["metadata"] = json!({ "name": name });
     kube::feed(cluster.kubectl().args(["create", "-f", "-"]), object.to_string().as_bytes()).map(drop)
 }
 
-fn get(cluster: &Cluster, kind: &str, name: &str) -> Result<Value> {
+pub(super) fn get(cluster: &Cluster, kind: &str, name: &str) -> Result<Value> {
     Ok(serde_json::from_str(&kube::ok(cluster.kubectl().args(["get", kind, name, "-o", "json"]))?)?)
-}
-
-/// Scales the operator, and waits until as many run.
-fn operators(world: &World, count: usize) -> Result<()> {
-    let replicas = format!("--replicas={count}");
-    let scale = ["-n", OPERATORS, "scale", "deployment", "moncluster-operator", &replicas];
-    kube::ok(world.kube.kubectl().args(scale))?;
-    wait::until("the operators to be scaled", PATIENCE, || {
-        Ok((world.operators()?.len() == count).then_some(()))
-    })
 }

@@ -1,5 +1,6 @@
 //! Nodes and disks that die.
 
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -95,14 +96,15 @@ pub(super) fn disk_wiped(world: &World) -> Result<()> {
 /// Wipes a member's disk under it, and kills its container.
 pub(super) fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<()> {
     let pod = cluster.pod(&victim.pod)?.context("the member has no pod")?;
-    let claim = world
-        .kube
-        .get(&format!("/api/v1/namespaces/{}/persistentvolumeclaims/{}", cluster.namespace, victim.claim))?;
-    let volume = claim["spec"]["volumeName"].as_str().context("the claim has no volume")?;
-    lab::empty(&world.lab()?.disk(volume)?)?;
+    lab::empty(&disk_of(world, cluster, victim)?)?;
     // A write that fails ends the monitor by itself: there may be nobody to kill any more.
     let _ = world.kill_container(&pod);
     Ok(())
+}
+
+/// The folder behind a member's volume.
+pub(super) fn disk_of(world: &World, cluster: &Cluster, member: &Member) -> Result<PathBuf> {
+    world.lab()?.disk(&cluster.run(&["get", "pvc", &member.claim, "-o", "jsonpath={.spec.volumeName}"])?)
 }
 
 /// Waits until the cluster is full without the victim, and checks that this was done by a replacement in one step.
@@ -111,7 +113,7 @@ pub(super) fn wait_replaced(cluster: &Cluster, victim: &Member, patience: Durati
         let gone = cluster.members()?.iter().all(|member| member.name != victim.name);
         Ok((gone && cluster.is_full(3)?).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     // The operation goes on for a moment after that: what belonged to the old member is put away.
     cluster.wait_status("the replacement in the history", patience, |status| {
         let replaced = |finished: &Value| finished["type"] == "Replace" && finished["result"] == "Succeeded";

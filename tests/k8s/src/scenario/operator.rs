@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 
-use crate::kube;
-use crate::world::{OPERATORS, PATIENCE, World};
+use crate::world::{PATIENCE, World};
 
 /// Memory and time that the operator at work takes when nothing happens, and the programs that it starts.
 pub(super) fn footprint(world: &World) -> Result<()> {
@@ -50,42 +49,24 @@ pub(super) fn down_for_a_healing(world: &World) -> Result<()> {
     let load = world.load(&cluster)?;
     let peon = cluster.peon()?;
     let before = cluster.pod(&peon.pod)?.context("the peon has no pod")?["metadata"]["uid"].clone();
-    let replicas = |count: usize| {
-        let count = format!("--replicas={count}");
-        kube::ok(world.kube.kubectl().args([
-            "-n",
-            OPERATORS,
-            "scale",
-            "deployment",
-            "moncluster-operator",
-            &count,
-        ]))
-    };
-    replicas(0)?;
-    let healed =
-        wait::until("no operator to run", PATIENCE, || Ok(world.operators()?.is_empty().then_some(())))
-            .and_then(|()| {
-                let (mark, start) = (load.now(), Instant::now());
-                cluster.delete_pod(&peon.pod)?;
-                wait::until("the pod to be in quorum again", PATIENCE, || {
-                    let Some(pod) = cluster.pod(&peon.pod)? else { return Ok(None) };
-                    let conditions = pod["status"]["conditions"].as_array();
-                    let ready = conditions
-                        .into_iter()
-                        .flatten()
-                        .any(|c| c["type"] == "Ready" && c["status"] == "True");
-                    Ok((ready && pod["metadata"]["uid"] != before).then_some(()))
-                })?;
-                world.timings.time(
-                    "peon pod deleted, no operator -> in quorum",
-                    start.elapsed(),
-                    Duration::from_secs(10),
-                );
-                ensure!(load.longest_gap(mark) < Duration::from_secs(5), "writes stopped");
-                Ok(())
-            });
-    replicas(2)?;
-    healed?;
+    world.without_operator(|| {
+        let (mark, start) = (load.now(), Instant::now());
+        cluster.delete_pod(&peon.pod)?;
+        wait::until("the pod to be in quorum again", PATIENCE, || {
+            let Some(pod) = cluster.pod(&peon.pod)? else { return Ok(None) };
+            let conditions = pod["status"]["conditions"].as_array();
+            let ready =
+                conditions.into_iter().flatten().any(|c| c["type"] == "Ready" && c["status"] == "True");
+            Ok((ready && pod["metadata"]["uid"] != before).then_some(()))
+        })?;
+        world.timings.time(
+            "peon pod deleted, no operator -> in quorum",
+            start.elapsed(),
+            Duration::from_secs(10),
+        );
+        ensure!(load.longest_gap(mark) < Duration::from_secs(5), "writes stopped");
+        Ok(())
+    })?;
     cluster.wait_full(3, PATIENCE)?;
     world.finish(load)
 }

@@ -28,7 +28,7 @@ pub(super) fn load_balancers(world: &World) -> Result<()> {
             status["endpoints"]["monHost"].as_str().unwrap_or_default().matches("v2:10.99.0.").count();
         Ok((hosts == 3 && status["operation"].is_null() && cluster.is_full(3)?).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     world.finish(load)?;
 
     let said = stock_ceph_from(world, &cluster, &outside, &["-s"])?;
@@ -62,4 +62,20 @@ fn balance(cluster: &Cluster) -> Result<()> {
         kube::ok(cluster.kubectl().args(patch))?;
     }
     Ok(())
+}
+
+/// Services of either family, on nodes whose pods have either family first.
+pub(super) fn both_families(world: &World) -> Result<()> {
+    ["IPv4", "IPv6"].into_iter().try_for_each(|family| {
+        world.with_own_cluster(json!({"replicas": 5, "network": {"ipFamily": family}}), |cluster| {
+            let pods = cluster.run(&["get", "pods", "-o", "jsonpath={.items[*].status.podIP}"])?;
+            ensure!(pods.contains(':') && pods.contains('.'), "the pods have one family first: {pods}");
+            let monitors = cluster.target()?.monitors;
+            ensure!(
+                monitors.iter().all(|addr| addr.is_ipv6() == (family == "IPv6")),
+                "{family}: {monitors:?}"
+            );
+            world.finish_short(world.load(cluster)?)
+        })
+    })
 }

@@ -70,7 +70,7 @@ pub(crate) fn delete_and_wait(cluster: &Cluster, member: &Member) -> Result<()> 
         let ready = conditions.into_iter().flatten().any(|c| c["type"] == "Ready" && c["status"] == "True");
         Ok((ready && uid(Some(pod)) != before).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     let ready = start.elapsed().as_secs_f64();
     cluster.wait_full(3, PATIENCE)?;
     if start.elapsed() > SLOW {
@@ -91,7 +91,7 @@ pub(super) fn kill_and_wait(world: &World, cluster: &Cluster, leader: &Member) -
         let now = cluster.pod(&leader.pod)?.unwrap_or_default();
         Ok((restarts(&now) > restarts(&pod)).then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     cluster.wait_status("another election", PATIENCE, |status| (epoch(status) > before).then_some(()))?;
     cluster.wait_full(3, PATIENCE).map(drop)
 }

@@ -46,6 +46,21 @@ pub(super) fn from_one(world: &World) -> Result<()> {
     world.forget(&cluster)
 }
 
+/// 5 -> 3 -> 5 where claims are kept: the newcomers get new names, and none of the old stores.
+pub(super) fn beside_kept_claims(world: &World) -> Result<()> {
+    let spec = json!({"replicas": 5, "storage": {"retention": {"whenScaledDown": "Retain"}}});
+    world.with_own_cluster(spec, |cluster| {
+        let load = world.load(cluster)?;
+        for size in [3, 5] {
+            cluster.scale(size)?;
+            cluster.wait_full(size, PATIENCE)?;
+        }
+        let (names, claims) = (cluster.names()?, cluster.run(&["get", "pvc", "-o", "name"])?);
+        ensure!(names[3..] == ["f", "g"] && claims.lines().count() == 7, "{names:?} on {claims}");
+        world.finish(load)
+    })
+}
+
 /// Waits for the new size; a quorum that could lose nobody on the way is an error.
 fn never_at_risk(cluster: &Cluster, size: usize) -> Result<Duration> {
     let start = std::time::Instant::now();
@@ -59,6 +74,6 @@ fn never_at_risk(cluster: &Cluster, size: usize) -> Result<Duration> {
         );
         Ok(cluster.is_full(size)?.then_some(()))
     })
-    .with_context(|| cluster.story())?;
+    .map_err(|error| cluster.explained(&error))?;
     Ok(start.elapsed())
 }

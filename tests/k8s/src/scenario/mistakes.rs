@@ -1,0 +1,99 @@
+//! People delete what the cluster needs.
+
+use anyhow::{Context, Result, ensure};
+use moncluster_wait as wait;
+use serde_json::json;
+
+use super::neighbours::{get, put};
+use super::node::wait_replaced;
+use crate::cluster::Cluster;
+use crate::world::{PATIENCE, World};
+
+/// A member's Service comes back with its address. If another has taken that meanwhile, the member is replaced.
+pub(super) fn service_deleted(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let (load, member) = (world.load(cluster)?, cluster.member("b")?);
+        let address =
+            || get(cluster, "service", "ceph-mon-b").unwrap_or_default()["spec"]["clusterIP"].clone();
+        let before = address();
+        cluster.run(&["delete", "service", "ceph-mon-b"])?;
+        wait::until("the address to be back", PATIENCE, || Ok((address() == before).then_some(())))?;
+        cluster.wait_at_rest(3, PATIENCE)?;
+        ensure!(cluster.names()? == ["a", "b", "c"], "a member was replaced for a Service");
+        world.without_operator(|| {
+            cluster.run(&["delete", "service", "ceph-mon-b"])?;
+            put(
+                cluster,
+                "Service",
+                "squatter",
+                json!({"spec": {"clusterIP": before, "ports": [{"port": 80}]}}),
+            )
+        })?;
+        let replaced = wait_replaced(cluster, &member, PATIENCE);
+        cluster.run(&["delete", "service", "squatter"])?;
+        replaced.and_then(|()| world.finish(load))
+    })
+}
+
+/// Claim and pod of each member in turn. None starts empty under its name, and clients are given the new addresses, also
+/// where somebody has added a key to their ConfigMap.
+pub(super) fn claims_deleted(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let load = world.load(cluster)?;
+        cluster.run(&["patch", "configmap", "ceph-client", "-p", r#"{"data": {"theirs": "yes"}}"#])?;
+        for member in cluster.members()? {
+            cluster.run(&["delete", "pvc", &member.claim, "--wait=false"])?;
+            cluster.delete_pod(&member.pod)?;
+            wait_replaced(cluster, &member, PATIENCE)?;
+            cluster.wait_at_rest(3, PATIENCE)?;
+        }
+        ensure!(cluster.names()? == ["d", "e", "f"], "members {:?}", cluster.names());
+        wait::until("the new addresses for clients", PATIENCE, || {
+            let data = get(cluster, "configmap", "ceph-client")?["data"].take();
+            ensure!(data["theirs"] == "yes", "their key is gone");
+            let members = data["data"].as_str().context("no endpoints")?.split(',');
+            let is_new = members.filter_map(|member| member.split('=').next()).eq(["d", "e", "f"]);
+            Ok((is_new && data["mon_host"] == cluster.status()?["endpoints"]["monHost"]).then_some(()))
+        })?;
+        world.finish(load)
+    })
+}
+
+/// A claim that has lost the cluster's label is somebody else's: the others are adopted, and it stays as it is.
+pub(super) fn label_removed(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let (fsid, member) = (cluster.status()?["fsid"].clone(), cluster.member("b")?);
+        cluster.run(&["delete", "moncluster", &cluster.name, "--cascade=foreground", "--timeout=120s"])?;
+        cluster.run(&["label", "pvc", &member.claim, "moncluster.io/cluster-"])?;
+        let before = get(cluster, "pvc", &member.claim)?;
+        cluster.apply(json!({"replicas": 3}))?;
+        let healed = cluster.wait_at_rest(3, PATIENCE);
+        let after = get(cluster, "pvc", &member.claim)?;
+        cluster.run(&["delete", "pvc", &member.claim, "--wait=false"])?;
+        healed?;
+        ensure!(cluster.status()?["fsid"] == fsid, "another cluster was made in its place");
+        ensure!(before == after, "the claim was changed: {after}");
+        Ok(())
+    })
+}
+
+/// A namespace that is deleted after the operator goes once its MonCluster is released.
+pub(super) fn operator_deleted_first(world: &World) -> Result<()> {
+    world.mend_nodes()?;
+    world.install()?;
+    let cluster = Cluster::new(&world.kube, "brief", "ceph");
+    cluster.run(&["create", "namespace", "brief"])?;
+    cluster.apply(json!({"replicas": 1}))?;
+    cluster.wait_at_rest(1, PATIENCE)?;
+    world.without_operator(|| {
+        cluster.run(&["delete", "namespace", "brief", "--wait=false"])?;
+        wait::until("the MonCluster to wait for an operator", PATIENCE, || {
+            let object = cluster.object()?.context("it went without one")?;
+            Ok(object["metadata"]["deletionTimestamp"].is_string().then_some(()))
+        })?;
+        crate::kube::ok(world.kube.kubectl().args(["moncluster", "release", "-n", "brief"]))?;
+        wait::until("the namespace to go", PATIENCE, || {
+            Ok(world.kube.find("/api/v1/namespaces/brief")?.is_none().then_some(()))
+        })
+    })
+}

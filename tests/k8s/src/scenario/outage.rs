@@ -1,0 +1,84 @@
+//! Most or all members are away at once, or one goes while another is.
+
+use anyhow::{Context, Result, ensure};
+use moncluster_wait as wait;
+use serde_json::json;
+
+use super::node::{wait_replaced, wipe};
+use crate::cluster::condition;
+use crate::lab;
+use crate::world::{PATIENCE, World};
+
+/// Two pods are deleted, then all three, then all nodes lose power. The same members come back, and need no operator.
+pub(super) fn everything_returns(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let (load, lab, members) = (world.load(cluster)?, world.lab()?, cluster.members()?);
+        let writes_again = || {
+            let since = load.now();
+            wait::until("writes again", PATIENCE, || Ok(load.writes_after(since).map(drop)))
+        };
+        world.without_operator(|| {
+            for count in [2, 3] {
+                let pods = members[..count].iter().map(|member| member.pod.as_str());
+                cluster.run(
+                    &["delete", "pod", "--ignore-not-found"].into_iter().chain(pods).collect::<Vec<_>>(),
+                )?;
+                writes_again()?;
+            }
+            (1..=lab.nodes().context("the lab is down")?).try_for_each(|node| lab.kill_node(node))?;
+            world.mend_nodes()?;
+            writes_again()
+        })?;
+        cluster.wait_at_rest(3, PATIENCE)?;
+        ensure!(cluster.names()? == ["a", "b", "c"], "members were replaced: {:?}", cluster.names());
+        world.finish(load)
+    })
+}
+
+/// No empty cluster takes the place of one whose stores are all gone.
+pub(super) fn every_store_lost(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let fsid = cluster.status()?["fsid"].clone();
+        world.without_operator(|| {
+            cluster.members()?.iter().try_for_each(|member| wipe(world, cluster, member))
+        })?;
+        let status = cluster.wait_status("the loss to be told", PATIENCE, |status| {
+            (condition(status, "Available")["reason"] == "QuorumLost").then(|| status.clone())
+        })?;
+        println!("    {}", status["recovery"]["advice"]);
+        ensure!(status["fsid"] == fsid && status["operation"].is_null(), "something was begun: {status}");
+        ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
+        Ok(())
+    })
+}
+
+/// While a dead member has no successor, which takes a spare node, it stays in the map and no other may be drained.
+pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
+    world.with_own_cluster(json!({"replicas": 3}), |cluster| {
+        let (load, dead, other) = (world.load(cluster)?, cluster.peon()?, cluster.leading_member()?);
+        let spare = super::shortage::spare_nodes(world, cluster)?;
+        spare.iter().try_for_each(|node| cluster.run(&["cordon", node]).map(drop))?;
+        world.lab()?.kill_node(lab::node_number(&dead.node)?)?;
+        cluster.run(&["delete", "node", &dead.node])?;
+        cluster.wait_status("the lack of a node to be told", PATIENCE, |status| {
+            (condition(status, "Healing")["reason"] == "NoSpareNode").then_some(())
+        })?;
+        ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
+        // Kubernetes still takes the dead pod for ready.
+        cluster.run(&["wait", "pdb", "--all", "--for=jsonpath={.spec.maxUnavailable}=0", "--timeout=60s"])?;
+        let only = "--pod-selector=moncluster.io/member";
+        let drain = |timeout| cluster.run(&["drain", &other.node, only, "--delete-emptydir-data", timeout]);
+        let refusal = drain("--timeout=8s").err().context("the second member of three was drained")?;
+        ensure!(format!("{refusal:#}").contains("disruption budget"), "{refusal:#}");
+
+        cluster.run(&["uncordon", &spare[0]])?;
+        drain("--timeout=180s")?;
+        let since = load.now();
+        wait::until("writes without the drained member", PATIENCE, || {
+            Ok(load.writes_after(since).map(drop))
+        })?;
+        cluster.run(&["uncordon", &other.node])?;
+        wait_replaced(cluster, &dead, PATIENCE)?;
+        world.finish(load)
+    })
+}
