@@ -95,7 +95,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = visible(&read.view, &call.requester);
     let (id, fs) = named(&map, call)?;
     let release = read.identity.release;
-    let text = || render::filesystem(id, fs, release) + "\n";
+    let text = || render::filesystem(id, fs, release);
     let value = || render::filesystem_json(id, fs, release);
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, value)))
 }
