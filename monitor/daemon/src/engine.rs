@@ -16,6 +16,7 @@ use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvChange, Level};
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
+use mon_rocksdb::Snapshot;
 use mon_store::{KvStore, Writer};
 use mon_types::log::LogEntry;
 use mon_types::message::{MCommandReply, Message};
@@ -36,6 +37,11 @@ pub(crate) struct Engine {
     pub(crate) monitor: Monitor,
     pub(crate) store: Arc<dyn KvStore>,
     pub(crate) writer: Writer,
+    /// What the core reads: the store as of the last write that it was told of. The writer may be trimming, at this moment,
+    /// versions that the core still takes for present.
+    pub(crate) view: Snapshot,
+    /// One for each `Event::Persisted`, sent before it.
+    pub(crate) later_views: std::sync::mpsc::Receiver<Snapshot>,
     pub(crate) net: NetHandle,
     pub(crate) requests: Requests,
     pub(crate) clock: Clock,
@@ -66,12 +72,18 @@ impl Engine {
         let mut event = Event::Started;
         loop {
             if let Event::Persisted(id) = event {
+                match self.later_views.try_recv() {
+                    Ok(view) => self.view = view,
+                    Err(_) => {
+                        return Halt::Invariant(format!("write {} came without a view of the store", id.0));
+                    }
+                }
                 for effect in durability.persisted(id) {
                     self.deliver(effect);
                 }
             }
             self.latencies.heard(&event);
-            self.monitor.handle(self.clock.now(), &*self.store, event);
+            self.monitor.handle(self.clock.now(), &self.view, event);
             let consensus = self.monitor.consensus();
             self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
             let effects: Vec<Effect> = self.monitor.effects().collect();

@@ -18,6 +18,7 @@ use mon_core::effect::{Halt, WriteId};
 use mon_core::event::{DiskUse, Event};
 use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
+use mon_rocksdb::{RocksStore, Snapshot};
 use mon_store::{DiskSpace, KvStore, Writer};
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
@@ -116,7 +117,8 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
     let config = net_config(settings, &prepared, &identity);
     let monitor = Monitor::new(identity, core, rand::random(), &*store).map_err(|halt| failed_by(&halt))?;
     let metrics = Arc::new(Metrics::default());
-    let writer = start_writer(store.clone(), events.clone(), metrics.clone())?;
+    let (view, (views, later_views)) = (Snapshot::of(prepared.store.clone()), std::sync::mpsc::channel());
+    let writer = start_writer(prepared.store.clone(), views, events.clone(), metrics.clone())?;
     let net = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
         .await
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
@@ -146,8 +148,19 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
     );
     let process = Process::new(options, logs.clone());
     let outlets = Outlets { auth, status, kv, log, logs };
-    let engine =
-        Engine { monitor, store, writer, net: net.clone(), requests, clock, outlets, latencies, process };
+    let engine = Engine {
+        monitor,
+        store,
+        writer,
+        view,
+        later_views,
+        net: net.clone(),
+        requests,
+        clock,
+        outlets,
+        latencies,
+        process,
+    };
     let halt = engine.run(inbox).await;
     tokio::time::sleep(FLUSH_TIME).await;
     net.stop().await;
@@ -245,12 +258,15 @@ fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> 
 /// A failed write ends the process at once: it is unknown what reached the disk, and nothing that depends on it may be
 /// sent.
 fn start_writer(
-    store: Arc<dyn KvStore>,
+    store: Arc<RocksStore>,
+    views: std::sync::mpsc::Sender<Snapshot>,
     events: EventSender,
     metrics: Arc<Metrics>,
 ) -> Result<Writer, Failed> {
+    let written = store.clone();
     let report = move |round: Result<mon_store::Round, mon_store::WriteFailed>| match round {
         Ok(round) => {
+            let _stopping = views.send(Snapshot::of(written.clone()));
             if round.synced {
                 metrics.observe_fsync(round.took);
             }

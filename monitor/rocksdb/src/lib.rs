@@ -10,6 +10,7 @@
 //!
 //! Other files of the data directory (`keyring`, `min_mon_release` ...) belong to the daemon.
 
+mod snapshot;
 mod store;
 
 mod compaction;
@@ -26,4 +27,5 @@ pub use mark::SYNCED_FILE;
 pub use open::{ReadOnlyStore, create, is_made, open, peek};
 pub use open_error::OpenError;
 pub use options::TableFormat;
+pub use snapshot::Snapshot;
 pub use store::RocksStore;

@@ -111,11 +111,11 @@ fn check_history(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
 
 impl KvRead for ReadOnlyStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        store::read(&self.db, prefix, key)
+        store::read(&self.db, &Default::default(), prefix, key)
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-        store::scan(&self.db, prefix, start, limit)
+        store::scan(&self.db, Default::default(), prefix, start, limit)
     }
 }
 

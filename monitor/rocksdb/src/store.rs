@@ -17,7 +17,7 @@ use crate::mark::{SYNCED_FILE, SyncedMark};
 pub struct RocksStore {
     // Before `db`, because its thread holds on to the database until it is dropped.
     compactor: Compactor,
-    db: Arc<DB>,
+    pub(crate) db: Arc<DB>,
     /// Held while writing, so that it never names a write that is not synced.
     mark: Mutex<SyncedMark>,
     path: PathBuf,
@@ -67,11 +67,11 @@ impl std::fmt::Debug for RocksStore {
 
 impl KvRead for RocksStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        read(&self.db, prefix, key)
+        read(&self.db, &ReadOptions::default(), prefix, key)
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-        scan(&self.db, prefix, start, limit)
+        scan(&self.db, ReadOptions::default(), prefix, start, limit)
     }
 }
 
@@ -129,8 +129,13 @@ impl KvStore for RocksStore {
     }
 }
 
-pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-    match db.get_pinned(raw_key(prefix, key)) {
+pub(crate) fn read(
+    db: &DB,
+    options: &ReadOptions,
+    prefix: &str,
+    key: &str,
+) -> Result<Option<Bytes>, StoreError> {
+    match db.get_pinned_opt(raw_key(prefix, key), options) {
         Ok(value) => Ok(value.map(|bytes| Bytes::copy_from_slice(&bytes))),
         Err(error) => Err(failed(&format!("{prefix}/{key}"), &error)),
     }
@@ -138,12 +143,12 @@ pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, St
 
 pub(crate) fn scan(
     db: &DB,
+    mut options: ReadOptions,
     prefix: &str,
     start: &str,
     limit: usize,
 ) -> Result<Vec<(String, Bytes)>, StoreError> {
     let first = raw_key(prefix, start);
-    let mut options = ReadOptions::default();
     options.set_iterate_upper_bound(after_prefix(prefix));
     let mut cursor = db.raw_iterator_opt(options);
     let mut found = Vec::new();
