@@ -119,8 +119,13 @@ fn mark_silent_down(round: &mut Round<'_>) {
     let mut silent = Vec::new();
     for id in up {
         // Nobody has spoken to a new leader yet.
-        let fresh =
-            Beacon { at: now, interval: timeout, epoch: MapEpoch(0), groups: 0, clean_since: MapEpoch(0) };
+        let fresh = Beacon {
+            at: now,
+            interval: Duration::ZERO,
+            epoch: MapEpoch(0),
+            groups: 0,
+            clean_since: MapEpoch(0),
+        };
         let beacon = round.live.osd.beacons.entry(id).or_insert(fresh);
         if now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2) {
             silent.push(id);
