@@ -116,7 +116,8 @@ fn data(cluster: &mut Cluster) -> Result<Daemons> {
     show(cluster, &["osd", "tree"])?;
 
     say("The leader is killed in the middle of `rados bench`");
-    let bench = ["bench", "10", "write", "-b", "65536", "-t", "8"];
+    // The OSDs are small, and a full one makes writers wait: however fast the machine, this stays under half of their room.
+    let bench = ["bench", "10", "write", "-b", "4096", "-t", "8", "--max-objects", "50000"];
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
     let said = std::thread::scope(|scope| {
         let bench = scope.spawn(|| rados(cluster, &bench, ""));
