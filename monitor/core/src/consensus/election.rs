@@ -46,6 +46,7 @@ use crate::effect::WriteId;
 
 use classic::Claim;
 use connectivity::Scores;
+use peer_info::Received;
 pub(crate) use peer_info::{PeerInfo, Standing};
 
 /// Where the epoch and the scores are stored.

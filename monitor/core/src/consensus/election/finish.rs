@@ -8,7 +8,7 @@ use mon_types::features::Features;
 use mon_types::id::{Rank, Version};
 use mon_types::message::{ElectionOp, MMonElection};
 
-use super::{Elected, ElectionEvent, ElectionInput, Elector, PeerInfo, Voter, send};
+use super::{Elected, ElectionEvent, ElectionInput, Elector, PeerInfo, Received, Voter, send};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Level;
@@ -21,26 +21,21 @@ impl Elector {
         input: &mut ElectionInput<'_>,
         from: Rank,
         addrs: &AddrVec,
-        m: MMonElection,
-    ) {
-        match m.op {
-            ElectionOp::Propose => self.handle_propose(cx, input, from, addrs, m),
-            ElectionOp::Ack => self.handle_ack(cx, input, from, addrs, m),
-            ElectionOp::Victory => self.handle_victory(cx, input, from, addrs, m),
-            ElectionOp::Nak => self.events.push(ElectionEvent::Refused),
-        }
-    }
-
-    fn handle_ack(
-        &mut self,
-        cx: &mut Cx<'_>,
-        input: &mut ElectionInput<'_>,
-        from: Rank,
-        addrs: &AddrVec,
         mut m: MMonElection,
     ) {
+        let handle = match m.op {
+            ElectionOp::Propose => Self::handle_propose,
+            ElectionOp::Ack => Self::handle_ack,
+            ElectionOp::Victory => Self::handle_victory,
+            ElectionOp::Nak => return self.events.push(ElectionEvent::Refused),
+        };
         let peer_info = PeerInfo::take(&mut m.metadata);
         input.liveness.note_ours(addrs, peer_info.is_some());
+        handle(self, cx, input, Received { from, addrs, peer_info, m });
+    }
+
+    fn handle_ack(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, received: Received<'_>) {
+        let Received { from, addrs, peer_info, m } = received;
         if m.epoch > self.epoch {
             self.enter(cx, if m.epoch.is_electing() { m.epoch } else { m.epoch.next() });
             self.fail(format!("rank {from} is in epoch {} already", m.epoch));
@@ -151,16 +146,8 @@ impl Elector {
         }));
     }
 
-    fn handle_victory(
-        &mut self,
-        cx: &mut Cx<'_>,
-        input: &mut ElectionInput<'_>,
-        from: Rank,
-        addrs: &AddrVec,
-        mut m: MMonElection,
-    ) {
-        let peer_info = PeerInfo::take(&mut m.metadata);
-        input.liveness.note_ours(addrs, peer_info.is_some());
+    fn handle_victory(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, received: Received<'_>) {
+        let Received { from, addrs, peer_info, m } = received;
         if m.epoch <= self.epoch || m.epoch.is_electing() {
             return;
         }

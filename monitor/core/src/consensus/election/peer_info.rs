@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::id::Version;
+use mon_types::addr::AddrVec;
+use mon_types::id::{Rank, Version};
+use mon_types::message::MMonElection;
 
 /// The metadata key.
 const KEY: &str = "moncluster";
@@ -30,6 +32,15 @@ pub(crate) struct Standing {
     pub(crate) led: bool,
     /// It has handed over, and leaves its place to others for now.
     pub(crate) abstains: bool,
+}
+
+/// An election message, with what is known of its sender.
+pub(super) struct Received<'a> {
+    pub(super) from: Rank,
+    pub(super) addrs: &'a AddrVec,
+    /// None from a stock monitor.
+    pub(super) peer_info: Option<PeerInfo>,
+    pub(super) m: MMonElection,
 }
 
 impl PeerInfo {

@@ -12,8 +12,8 @@ use mon_types::monmap::ElectionStrategy;
 
 use super::connectivity::{Candidate, Compare, claim};
 use super::{
-    Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction, classic,
-    may_lead, send,
+    Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction,
+    Received, classic, may_lead, send,
 };
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -93,12 +93,9 @@ impl Elector {
         &mut self,
         cx: &mut Cx<'_>,
         input: &mut ElectionInput<'_>,
-        from: Rank,
-        addrs: &AddrVec,
-        mut m: MMonElection,
+        received: Received<'_>,
     ) {
-        let peer_info = PeerInfo::take(&mut m.metadata);
-        input.liveness.note_ours(addrs, peer_info.is_some());
+        let Received { from, addrs, peer_info, m } = received;
         if let Some(view) = decode_view(&m.scoring) {
             self.scores.merge(view);
         }
