@@ -43,7 +43,7 @@ impl Operations {
         if self.state.upkeep_due {
             self.state.upkeep(cx)?;
         }
-        cache.close(&mut value);
+        cache.close(cx.store, &mut value)?;
         self.state.encode(cx, &mut value)?;
         if value.is_empty() {
             return Ok(None);
@@ -76,9 +76,7 @@ impl Operations {
                 continue;
             }
             let id = self.id_of(&operation);
-            if let Some(id) = &id
-                && let Some(reply) = cache.find(cx.store, id)?
-            {
+            if let Some(reply) = cache.find(cx.store, &id)? {
                 match waiters.is_empty() {
                     true => self.deliver(cx, &operation, Answer::Command(reply)),
                     // The result may belong to an operation of this round.

@@ -4,121 +4,98 @@
 //! numbers. The first copy may have been carried out already. Or it may arrive late, from a monitor that was only slow,
 //! and would then undo what others have written since. Monitors, too, forward writes again after an election.
 //!
-//! ```text
-//! moncluster/done/<%08x segment>/<id>    u32 crc32c of the command | i32 code | string message | bytes output
-//! moncluster/done_volume                 u64 number of the segment | u64 bytes in it
-//!
-//! id     <entity>/<global id>/<tid>      what a client asked for, by the client's own number
-//!        <address>/<number>              what a monitor forwarded for itself (its admin socket, its HTTP endpoint)
-//! ```
-//! Results are written into a segment until it is full. Then the next one begins, and the one before the full one is
-//! deleted. So the latest `Settings::results_kept_bytes` of results are always there.
-//!
-//! Refusals are kept as well, because the same write might succeed when a late copy arrives. Only refusals for lack of
-//! disk space are not kept.
+//! A command is known again by its sender's number for it, or by a name: any command whose signature has an
+//! `operation_id` gets one. Names outlive the client, so their results lie apart, where a flood of writes does not
+//! push them out.
+
+mod named;
+mod numbered;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use mon_types::encode::Encode;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::Message;
 
+use self::named::Name;
+use self::numbered::{Number, Segment};
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
 use crate::service::request::{Answer, Errno, Prepared};
-use crate::service::versions::{OWN_PREFIX, stored_optional};
-
-const SEGMENT_KEY: &str = "done_volume";
 
 /// Identifies a write when it arrives again.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 pub(super) struct CommandId {
-    text: String,
-    /// Checksum of the command: a client that uses a number for another command must not get an old result.
-    checksum: u32,
+    number: Option<Number>,
+    name: Option<Name>,
 }
 
 /// The results of the present round, with access to those in the store.
 #[derive(Debug)]
 pub(super) struct ReplyCache {
-    segment: u64,
-    /// Size of the segment, keys included.
-    segment_bytes: u64,
-    segment_bytes_max: u64,
-    new: BTreeMap<CommandId, CommandReply>,
+    segment: Segment,
+    numbered: BTreeMap<Number, CommandReply>,
+    named: Vec<(Name, CommandReply)>,
 }
 
 impl ReplyCache {
-    /// Those that the store has.
     pub(super) fn open(store: &dyn KvRead, segment_bytes_max: u64) -> Result<Self, Halt> {
-        let (segment, segment_bytes) = stored_optional(store, OWN_PREFIX, SEGMENT_KEY)?.unwrap_or_default();
-        Ok(Self { segment, segment_bytes, segment_bytes_max, new: BTreeMap::new() })
+        Ok(Self {
+            segment: Segment::open(store, segment_bytes_max)?,
+            numbered: BTreeMap::new(),
+            named: Vec::new(),
+        })
     }
 
     /// The answer that a write got, or gets when this round is committed.
     pub(super) fn find(&self, store: &dyn KvRead, id: &CommandId) -> Result<Option<CommandReply>, Halt> {
-        if bug::is_on(Bug::DoneAgain) {
+        if let Some(number) = id.number.as_ref().filter(|_| !bug::is_on(Bug::DoneAgain))
+            && let Some(reply) =
+                self.segment.read(store, number)?.or_else(|| self.numbered.get(number).cloned())
+        {
+            return Ok(Some(reply));
+        }
+        let Some(name) = id.name.as_ref().filter(|_| !bug::is_on(Bug::SameOperationTwice)) else {
             return Ok(None);
-        }
-        if let Some(reply) = self.new.get(id) {
-            return Ok(Some(reply.clone()));
-        }
-        let older = self.segment.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
-        for segment in [Some(self.segment), older].into_iter().flatten() {
-            let record: Option<((u32, i32), (String, Bytes))> =
-                stored_optional(store, OWN_PREFIX, &format!("{}{}", segment_key(segment), id.text))?;
-            if let Some(((checksum, code), (message, output))) = record
-                && checksum == id.checksum
-            {
-                return Ok(Some(CommandReply { code, message, output }));
-            }
-        }
-        Ok(None)
+        };
+        let of_round = || self.named.iter().find(|(first, _)| first.id == name.id).cloned();
+        Ok(named::read(store, name)?.or_else(of_round).map(|first| name.answer(first)))
     }
 
     /// Keeps the result of a write if that is necessary, and returns whether it was.
-    pub(super) fn keep(&mut self, id: Option<CommandId>, prepared: &Prepared) -> bool {
-        let (answer, changed) = match prepared {
-            Prepared::Changed(answer) => (answer, true),
-            Prepared::Unchanged(answer) => (answer, false),
-            Prepared::NextRound => return false,
-        };
-        let (Some(id), Answer::Command(reply)) = (id, answer) else { return false };
-        if reply.code == Errno::ENOSPC.code() || !changed && bug::is_on(Bug::RefusalForgotten) {
+    pub(super) fn keep(&mut self, id: CommandId, prepared: &Prepared) -> bool {
+        let (Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply))) =
+            prepared
+        else {
             return false;
-        }
-        self.new.insert(id, reply.clone());
-        true
+        };
+        // A late copy of a refused write might succeed, so refusals are kept too, unless the disk has no room for them.
+        let is_forgotten = matches!(prepared, Prepared::Unchanged(_)) && bug::is_on(Bug::RefusalForgotten);
+        let number = id.number.filter(|_| reply.code != Errno::ENOSPC.code() && !is_forgotten);
+        // A refused command may be tried again under the same name. "Nothing to do" is kept: a late retry might find
+        // something to do.
+        let name = id.name.filter(|_| reply.code == 0);
+        let is_kept = number.is_some() || name.is_some();
+        self.numbered.extend(number.map(|number| (number, reply.clone())));
+        self.named.extend(name.map(|name| (name, reply.clone())));
+        is_kept
     }
 
     /// Adds the results of this round to its value.
-    pub(super) fn close(self, value: &mut Transaction) {
-        if self.new.is_empty() {
-            return;
-        }
-        let mut bytes = self.segment_bytes;
-        for (id, CommandReply { code, message, output }) in self.new {
-            let key = format!("{}{}", segment_key(self.segment), id.text);
-            let record = ((id.checksum, code), (message, output)).to_bytes();
-            bytes += (key.len() + record.len()) as u64;
-            value.put(OWN_PREFIX, key, record);
-        }
-        let is_full = bytes >= self.segment_bytes_max;
-        if is_full {
-            value.erase_range(OWN_PREFIX, segment_key(0), segment_key(self.segment));
-        }
-        let next = if is_full { (self.segment + 1, 0) } else { (self.segment, bytes) };
-        value.put(OWN_PREFIX, SEGMENT_KEY, next.to_bytes());
+    pub(super) fn close(self, store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
+        self.segment.write(self.numbered, value);
+        Ok(named::write(store, &self.named, value)?)
     }
 }
 
 impl Operations {
-    /// Identifies a command when it arrives again. None while a stock monitor is in the quorum: as a leader it would
-    /// keep no results.
-    pub(super) fn id_of(&self, operation: &Operation) -> Option<CommandId> {
+    pub(super) fn id_of(&self, operation: &Operation) -> CommandId {
+        CommandId { number: self.number_of(operation), name: operation.call.as_ref().and_then(Name::of) }
+    }
+
+    /// None while a stock monitor is in the quorum: as a leader it would keep no results.
+    fn number_of(&self, operation: &Operation) -> Option<Number> {
         let Message::MonCommand(command) = &operation.message else { return None };
         if !self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_ours) {
             return None;
@@ -137,11 +114,6 @@ impl Operations {
         };
         let words = command.cmd.iter().map(|word| word.as_bytes()).chain([&command.input[..]]);
         let checksum = words.fold(0, crc32c::crc32c_append);
-        Some(CommandId { text, checksum })
+        Some(Number { text, checksum })
     }
-}
-
-/// Prefix of a segment's keys.
-fn segment_key(segment: u64) -> String {
-    format!("done/{segment:08x}/")
 }

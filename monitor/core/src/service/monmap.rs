@@ -3,7 +3,6 @@
 //! ```text
 //! monmap/N                  the whole map of epoch N
 //! moncluster/learners       map<string name, addrvec>: who follows without a vote
-//! moncluster/op*            results of membership operations, for retries: see `results`
 //! monitor_store/last_metadata   what the members told of themselves when the quorum was last formed
 //! ```
 //!
@@ -20,7 +19,6 @@ pub(crate) mod metadata;
 mod ok_to;
 mod query;
 pub(crate) mod render;
-mod results;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -61,7 +59,6 @@ pub(crate) struct Committed {
 pub(crate) struct Changes {
     map: Option<MonMap>,
     learners: Option<BTreeMap<String, AddrVec>>,
-    results: results::Results,
 }
 
 /// What only this process remembers of the members.
@@ -189,7 +186,7 @@ impl Service for Monmap {
         if let Some(learners) = changes.learners {
             value.put(OWN_PREFIX, KEY_LEARNERS, learners.to_bytes());
         }
-        Ok(changes.results.encode(round.store, value)?)
+        Ok(())
     }
 }
 

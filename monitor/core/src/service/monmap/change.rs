@@ -1,7 +1,7 @@
 //! Helpers of the commands that change the monmap.
 //!
 //! Commands that change the members may have `expected_epoch` (refused if the map has changed since) and `operation_id`
-//! (a retry gets the first result and changes nothing, see [`super::results`]).
+//! (a retry gets the first result and changes nothing, see `operations/reply_cache.rs`).
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::{current, edit, guard};
 use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
 use crate::service::Round;
-use crate::service::request::{Answer, Call, Errno, Failure, Prepared};
+use crate::service::request::{Call, Errno, Failure, Prepared};
 
 /// Whether a command has changed the map, with a line for people.
 pub(super) enum Change {
@@ -29,30 +29,7 @@ pub(super) fn members(
     if has_other_members(round) {
         return Ok(Prepared::NextRound);
     }
-    once(round, call, change)
-}
-
-/// Runs a command once for each operation id.
-pub(super) fn once(
-    round: &mut Round<'_>,
-    call: &Call,
-    change: fn(&mut Round<'_>, &Call) -> Result<Change, Failure>,
-) -> Result<Prepared, Failure> {
-    let Some(id) = call.arguments.text("operation_id") else { return plain(round, call, change) };
-    let known = round.next.monmap.results.answer(round.view.store, id, call)?;
-    if let Some(reply) = known.filter(|_| !bug::is_on(Bug::SameOperationTwice)) {
-        return Ok(Prepared::unchanged(reply));
-    }
-    let prepared = plain(round, call, change)?;
-    // A refused command may be tried again under the same id. But "nothing to do" is remembered: a late retry might
-    // find something to do.
-    Ok(match prepared {
-        Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply)) => {
-            round.next.monmap.results.remember(id, call, &reply);
-            Prepared::changed(reply)
-        }
-        other => other,
-    })
+    plain(round, call, change)
 }
 
 /// Runs a command completely or not at all.

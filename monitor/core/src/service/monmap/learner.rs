@@ -6,7 +6,7 @@ use mon_types::addr::AddrVec;
 use mon_types::monmap::MonInfo;
 use serde_json::json;
 
-use super::change::{Change, known, members, once, refused};
+use super::change::{Change, known, members, plain, refused};
 use super::{address, edit as edit_map, member, render};
 use crate::bug::{self, Bug};
 use crate::command::format;
@@ -22,9 +22,9 @@ pub(super) const COMMANDS: &[Command] = &[
         ls,
     ),
     write("mon learner add", "add a monitor that follows but does not vote", |round, call| {
-        once(round, call, add)
+        plain(round, call, add)
     }),
-    write("mon learner rm", "remove a learner", |round, call| once(round, call, remove)),
+    write("mon learner rm", "remove a learner", |round, call| plain(round, call, remove)),
     write("mon replace", "swap a voter for a synced learner in one step", |round, call| {
         members(round, call, replace)
     }),

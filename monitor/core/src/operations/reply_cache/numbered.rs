@@ -1,0 +1,83 @@
+//! How results are stored under the numbers that their senders gave the commands.
+//!
+//! ```text
+//! moncluster/done/<%08x segment>/<id>    u32 crc32c of the command | i32 code | string message | bytes output
+//! moncluster/done_volume                 u64 number of the segment | u64 bytes in it
+//!
+//! id     <entity>/<global id>/<tid>      what a client asked for, by the client's own number
+//!        <address>/<number>              what a monitor forwarded for itself (its admin socket, its HTTP endpoint)
+//! ```
+//! Results are written into a segment until it is full. Then the next one begins, and the one before the full one is
+//! deleted. So the latest `Settings::results_kept_bytes` of results are always there.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use mon_types::encode::Encode;
+use mon_types::kv::{KvRead, Transaction};
+
+use crate::bug::{self, Bug};
+use crate::effect::{CommandReply, Halt};
+use crate::service::versions::{OWN_PREFIX, stored_optional};
+
+const SEGMENT_KEY: &str = "done_volume";
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Number {
+    pub(super) text: String,
+    /// Checksum of the command: a client that uses a number for another command must not get an old result.
+    pub(super) checksum: u32,
+}
+
+/// The segment that is being filled.
+#[derive(Debug)]
+pub(super) struct Segment {
+    index: u64,
+    /// Keys included.
+    bytes: u64,
+    bytes_max: u64,
+}
+
+impl Segment {
+    pub(super) fn open(store: &dyn KvRead, bytes_max: u64) -> Result<Self, Halt> {
+        let (index, bytes) = stored_optional(store, OWN_PREFIX, SEGMENT_KEY)?.unwrap_or_default();
+        Ok(Self { index, bytes, bytes_max })
+    }
+
+    pub(super) fn read(&self, store: &dyn KvRead, id: &Number) -> Result<Option<CommandReply>, Halt> {
+        let older = self.index.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
+        for segment in [Some(self.index), older].into_iter().flatten() {
+            let record: Option<((u32, i32), (String, Bytes))> =
+                stored_optional(store, OWN_PREFIX, &key(segment, &id.text))?;
+            if let Some(((checksum, code), (message, output))) = record
+                && checksum == id.checksum
+            {
+                return Ok(Some(CommandReply { code, message, output }));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn write(self, new: BTreeMap<Number, CommandReply>, value: &mut Transaction) {
+        if new.is_empty() {
+            return;
+        }
+        let mut bytes = self.bytes;
+        for (id, CommandReply { code, message, output }) in new {
+            let (key, record) =
+                (key(self.index, &id.text), ((id.checksum, code), (message, output)).to_bytes());
+            bytes += (key.len() + record.len()) as u64;
+            value.put(OWN_PREFIX, key, record);
+        }
+        let is_full = bytes >= self.bytes_max;
+        if is_full {
+            value.erase_range(OWN_PREFIX, key(0, ""), key(self.index, ""));
+        }
+        let next = if is_full { (self.index + 1, 0) } else { (self.index, bytes) };
+        value.put(OWN_PREFIX, SEGMENT_KEY, next.to_bytes());
+    }
+}
+
+fn key(segment: u64, id: &str) -> String {
+    format!("done/{segment:08x}/{id}")
+}
