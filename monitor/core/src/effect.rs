@@ -1,7 +1,7 @@
 //! What a monitor does, as data: the outputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
 //!
 //! The daemon carries them out in order, and writes reach the store in the order of their ids, synced or not. A message
-//! with `after: Some(id)` must not leave the process before write `id` was reported persisted; [`crate::durability`] holds it
+//! with `after: Some(id)` must not leave the process before write `id` was reported persisted; [`crate::driver`] holds it
 //! back.
 
 use std::collections::BTreeMap;

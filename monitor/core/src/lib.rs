@@ -18,6 +18,6 @@ pub mod status;
 
 pub mod bug;
 pub mod cx;
-pub mod durability;
+pub mod driver;
 pub mod mkfs;
 pub mod now;

@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvChange, Level};
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;
@@ -48,6 +48,8 @@ pub(crate) struct Engine {
     pub(crate) outlets: Outlets,
     pub(crate) latencies: Latencies,
     pub(crate) process: Process,
+    pub(crate) durability: DurabilityQueue,
+    pub(crate) halt: Option<Halt>,
 }
 
 /// Snapshots and streams that the core publishes for the rest of the process.
@@ -68,48 +70,51 @@ impl Engine {
     }
 
     async fn run_until_halt(&mut self, events: &mut EventReceiver) -> Halt {
-        let mut durability = DurabilityQueue::default();
-        let mut event = Event::Started;
+        self.feed(Event::Started);
         loop {
-            if let Event::Persisted(id) = event {
-                match self.later_views.try_recv() {
-                    Ok(view) => self.view = view,
-                    Err(_) => {
-                        return Halt::Invariant(format!("write {} came without a view of the store", id.0));
-                    }
-                }
-                for effect in durability.persisted(id) {
-                    self.deliver(effect);
-                }
-            }
-            self.latencies.heard(&event);
-            self.monitor.handle(self.clock.now(), &self.view, event);
-            let consensus = self.monitor.consensus();
-            self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
-            let effects: Vec<Effect> = self.monitor.effects().collect();
-            for effect in effects {
-                if let Effect::Halt(halt) = effect {
-                    return halt;
-                }
-                if matches!(effect, Effect::KeepCopy) {
-                    match self.store.keep_copy() {
-                        Ok(path) => {
-                            warn!("the store as it was is kept as {path}; remove it when nobody needs it")
-                        }
-                        Err(error) => return Halt::StoreDamaged(error),
-                    }
-                    continue;
-                }
-                if let Some(effect) = durability.admit(effect) {
-                    self.deliver(effect);
-                }
+            if let Some(halt) = self.halt.take() {
+                return halt;
             }
             let deadline = self.monitor.next_deadline().map(|at| self.clock.instant(at));
-            event = events.next(deadline).await.unwrap_or(Event::Deadline);
+            self.feed(events.next(deadline).await.unwrap_or(Event::Deadline));
         }
     }
 
-    fn deliver(&mut self, effect: Effect) {
+    /// Compacts the store in the background, and answers at the end.
+    fn compact(&self, asker: Asker) {
+        let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
+        info!("compacting the store, as asked");
+        self.store.compact(Box::new(move || {
+            let took = start.elapsed();
+            info!(?took, "compacted the store");
+            // As in Ceph: programs look for the number.
+            let output = format!("compacted rocksdb in {:.3} seconds", took.as_secs_f64()).into();
+            answer(&requests, &net, asker, CommandReply { output, ..CommandReply::default() });
+        }));
+    }
+}
+
+impl Driver for Engine {
+    fn durability(&mut self) -> Option<&mut DurabilityQueue> {
+        self.halt.is_none().then_some(&mut self.durability)
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<Effect> {
+        if let Event::Persisted(id) = event {
+            let Ok(view) = self.later_views.try_recv() else {
+                let broken = format!("write {} came without a view of the store", id.0);
+                return vec![Effect::Halt(Halt::Invariant(broken))];
+            };
+            self.view = view;
+        }
+        self.latencies.heard(&event);
+        self.monitor.handle(self.clock.now(), &self.view, event);
+        let consensus = self.monitor.consensus();
+        self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
+        self.monitor.effects().collect()
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => self.writer.submit(id.0, transaction, sync),
             Effect::Send { to, message, .. } => self.net.send(&to, *message),
@@ -142,22 +147,12 @@ impl Engine {
             Effect::Log(Level::Info, text) => info!("{text}"),
             Effect::Log(Level::Warn, text) => warn!("{text}"),
             Effect::Log(Level::Error, text) => error!("{text}"),
-            // `run_until_halt` has handled these.
-            Effect::Halt(_) | Effect::KeepCopy => {}
+            Effect::KeepCopy => match self.store.keep_copy() {
+                Ok(path) => warn!("the store as it was is kept as {path}; remove it when nobody needs it"),
+                Err(error) => self.halt = Some(Halt::StoreDamaged(error)),
+            },
+            Effect::Halt(halt) => self.halt = Some(halt),
         }
-    }
-
-    /// Compacts the store in the background, and answers at the end.
-    fn compact(&self, asker: Asker) {
-        let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
-        info!("compacting the store, as asked");
-        self.store.compact(Box::new(move || {
-            let took = start.elapsed();
-            info!(?took, "compacted the store");
-            // As in Ceph: programs look for the number.
-            let output = format!("compacted rocksdb in {:.3} seconds", took.as_secs_f64()).into();
-            answer(&requests, &net, asker, CommandReply { output, ..CommandReply::default() });
-        }));
     }
 }
 

@@ -14,6 +14,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use mon_cephx::view::{AuthView, TicketTtl};
 use mon_core::config::{Config as CoreConfig, Identity, Settings as ServiceSettings};
+use mon_core::driver::DurabilityQueue;
 use mon_core::effect::{Halt, WriteId};
 use mon_core::event::{DiskUse, Event};
 use mon_core::monitor::{self, Monitor};
@@ -160,6 +161,8 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         outlets,
         latencies,
         process,
+        durability: DurabilityQueue::default(),
+        halt: None,
     };
     let halt = engine.run(inbox).await;
     tokio::time::sleep(FLUSH_TIME).await;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use mon_core::config::Identity;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::DurabilityQueue;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
 use mon_core::now::Now;

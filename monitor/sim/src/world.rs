@@ -9,6 +9,7 @@ mod command_checks;
 mod daemons;
 mod disk;
 mod drill;
+mod driver;
 mod faults;
 mod lease_cut;
 mod muted_leader;
@@ -27,7 +28,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_core::consensus::Role;
-use mon_core::effect::{Effect, Halt, Level};
+use mon_core::driver::Driver;
+use mon_core::effect::Halt;
 use mon_core::event::Event;
 use mon_store::KvStore;
 use mon_types::id::MapEpoch;
@@ -237,90 +239,7 @@ impl<P: Process> World<P> {
             return;
         }
         self.note(node, &event);
-        let machine = &mut self.nodes[node];
-        let Some(process) = &mut machine.process else { return };
-        let released = match &event {
-            Event::Persisted(id) => process.durability.persisted(*id),
-            _ => Vec::new(),
-        };
-        for effect in released {
-            self.carry_out(node, effect);
-        }
-        let now = self.nodes[node].clock.at(self.now);
-        let machine = &mut self.nodes[node];
-        let Some(process) = &mut machine.process else { return };
-        process.core.handle(now, &machine.store, event);
-        self.after_event(node);
-    }
-
-    fn after_event(&mut self, node: usize) {
-        self.events += 1;
-        self.note_storm();
-        let life = self.nodes[node].life;
-        let effects = self.nodes[node].process.as_mut().map(|p| p.core.effects()).unwrap_or_default();
-        for effect in effects {
-            // The process may have ended meanwhile.
-            let machine = &mut self.nodes[node];
-            let Some(process) = machine.process.as_mut().filter(|_| machine.life == life) else { return };
-            if let Some(effect) = process.durability.admit(effect) {
-                self.carry_out(node, effect);
-            }
-        }
-        self.check(|invariants, nodes| invariants.after_event(nodes, node));
-        self.plan_wake(node);
-    }
-
-    fn carry_out(&mut self, node: usize, effect: Effect) {
-        match effect {
-            Effect::Persist { id, transaction, sync } => self.write(node, id, transaction, sync),
-            Effect::Send { to, message, .. } => {
-                // Messages from a process to itself are dropped, as in the daemon.
-                let other = |other: &usize| *other != node && self.nodes[*other].identity.addrs == to;
-                if let Some(to) = (0..self.nodes.len()).find(other) {
-                    self.check(|invariants, nodes| invariants.sent(nodes, (node, to), &message));
-                    self.send(node, to, message);
-                }
-            }
-            Effect::RenewPeer { peer } => {
-                if let Some(peer) = (0..self.nodes.len()).find(|n| self.nodes[*n].identity.addrs == peer) {
-                    self.drop_session(node, peer);
-                    self.keep_session(node, peer);
-                }
-            }
-            Effect::Peers { peers, .. } => {
-                for other in (0..self.nodes.len()).filter(|other| *other != node) {
-                    if !peers.contains(&self.nodes[other].identity.addrs) {
-                        self.drop_session(node, other);
-                    }
-                    if peers.contains(&self.nodes[other].identity.addrs) {
-                        self.keep_session(node, other);
-                    }
-                }
-            }
-            Effect::AdminReply { request, reply } => {
-                self.check(|invariants, nodes| invariants.answered(nodes, node, request.0, reply.code));
-                let at = self.now + self.micros(self.plan.weather.delay);
-                self.plan_for(at, SimEvent::Answered { id: request.0, reply: Box::new(reply) });
-            }
-            Effect::Halt(halt) => self.halted(node, halt),
-            Effect::Log(level, text) => {
-                self.trace.mix_bytes(text.as_bytes());
-                if level != Level::Debug || self.trace.is_readable() {
-                    self.trace.line(self.now, || format!("{} {level:?}: {text}", name(node)));
-                }
-            }
-            Effect::KvChanged(changes) => {
-                self.check(|invariants, nodes| invariants.told_watchers(nodes, node, &changes));
-            }
-            Effect::Reply { .. } | Effect::CloseSession { .. } | Effect::GlobalId { .. } => {
-                self.reply(node, effect);
-            }
-            Effect::ProcessCommand { .. }
-            | Effect::KeepCopy
-            | Effect::PublishAuth(_)
-            | Effect::PublishStatus(_)
-            | Effect::ClusterLog(_) => {}
-        }
+        self.turn(node, |driver| driver.feed(event));
     }
 
     /// A process stops by itself.

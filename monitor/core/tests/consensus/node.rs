@@ -7,7 +7,7 @@ use mon_core::config::Config;
 use mon_core::config::Identity;
 use mon_core::consensus::{Consensus, Outcome};
 use mon_core::cx::Cx;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Effect, Effects, Halt, WriteId};
 use mon_core::event::Event;
 use mon_core::now::Now;
@@ -168,18 +168,9 @@ impl Node {
         if !self.runs() {
             return Vec::new();
         }
-        let mut ready = Vec::new();
-        let persisted = if let Event::Persisted(id) = &event { Some(*id) } else { None };
-        if let Some(id) = persisted {
-            ready.extend(self.durability.persisted(id));
-        }
-        if let Err(halt) = self.run(time, event, oracle) {
-            self.halted = Some(halt);
-            self.consensus = None;
-        }
-        let effects: Vec<Effect> = self.effects.drain().collect();
-        ready.extend(effects.into_iter().filter_map(|effect| self.durability.admit(effect)));
-        ready
+        let mut turn = Turn { node: self, time, oracle, ready: Vec::new() };
+        turn.feed(event);
+        turn.ready
     }
 
     fn now(&self, time: Duration) -> Now {
@@ -349,7 +340,35 @@ impl Node {
         }
         let out: Vec<Effect> = effects.drain().collect();
         self.effects = effects;
-        out.into_iter().filter_map(|effect| self.durability.admit(effect)).collect()
+        let mut turn = Turn { node: self, time, oracle, ready: Vec::new() };
+        turn.dispatch(out);
+        turn.ready
+    }
+}
+
+/// Collects what leaves a node, for the cluster.
+struct Turn<'a> {
+    node: &'a mut Node,
+    time: Duration,
+    oracle: &'a mut Oracle,
+    ready: Vec<Effect>,
+}
+
+impl Driver for Turn<'_> {
+    fn durability(&mut self) -> Option<&mut DurabilityQueue> {
+        Some(&mut self.node.durability)
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<Effect> {
+        if let Err(halt) = self.node.run(self.time, event, self.oracle) {
+            self.node.halted = Some(halt);
+            self.node.consensus = None;
+        }
+        self.node.effects.drain().collect()
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        self.ready.push(effect);
     }
 }
 

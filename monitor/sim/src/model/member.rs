@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use mon_core::config::Config;
 use mon_core::consensus::Consensus;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Effect, Halt, WriteId};
 use mon_core::event::{Event, RequestId};
 use mon_core::now::Now;
@@ -89,19 +89,19 @@ impl Member {
     }
 
     pub(super) fn handle(&mut self, event: Event) -> Done {
-        let now = self.now();
-        if let Some(process) = &mut self.process {
-            process.handle(now, &self.store, event);
-        }
-        self.carry_out()
+        let mut turn = Turn { member: self, done: Done::default() };
+        turn.feed(event);
+        turn.done
     }
 
     pub(super) fn ask(&mut self, id: RequestId, request: Request) -> Done {
         let now = self.now();
-        if let Some(process) = &mut self.process {
-            process.ask(now, &self.store, id, request);
-        }
-        self.carry_out()
+        let Some(process) = &mut self.process else { return Done::default() };
+        process.ask(now, &self.store, id, request);
+        let effects = process.effects();
+        let mut turn = Turn { member: self, done: Done::default() };
+        turn.dispatch(effects);
+        turn.done
     }
 
     /// The disk is done with the oldest write.
@@ -109,14 +109,7 @@ impl Member {
         let Some((id, transaction, sync)) = self.writes.pop_front() else { return Done::default() };
         let _applied = self.store.apply(&[transaction], sync);
         self.persisted = id;
-        let mut done = Done::default();
-        for effect in self.durability.persisted(id) {
-            self.take(effect, &mut done);
-        }
-        let after = self.handle(Event::Persisted(id));
-        done.sends.extend(after.sends);
-        done.broken = done.broken.or(after.broken);
-        done
+        self.handle(Event::Persisted(id))
     }
 
     /// Time passes until the next timer is due.
@@ -186,25 +179,6 @@ impl Member {
         Now { mono: self.clock, wall: UTime { sec: 1_790_000_000, nsec: 0 } }
     }
 
-    fn carry_out(&mut self) -> Done {
-        let mut done = Done::default();
-        for effect in self.process.as_mut().map(Process::effects).unwrap_or_default() {
-            match effect {
-                Effect::Persist { id, transaction, sync } => self.writes.push_back((id, transaction, sync)),
-                Effect::Halt(halt) => {
-                    let stopped = self.stopped(&halt);
-                    done.broken = done.broken.or(stopped.broken);
-                }
-                effect => {
-                    if let Some(effect) = self.durability.admit(effect) {
-                        self.take(effect, &mut done);
-                    }
-                }
-            }
-        }
-        done
-    }
-
     fn take(&self, effect: Effect, done: &mut Done) {
         let Effect::Send { to, message, .. } = effect else { return };
         if said::speaks_of_disk(&message)
@@ -232,6 +206,37 @@ impl Member {
         self.writes.clear();
         let fine = matches!(halt, Halt::Terminated | Halt::Removed);
         Done { broken: (!fine).then(|| format!("member {} stopped: {halt}", self.index)), ..Done::default() }
+    }
+}
+
+struct Turn<'a> {
+    member: &'a mut Member,
+    done: Done,
+}
+
+impl Driver for Turn<'_> {
+    fn durability(&mut self) -> Option<&mut DurabilityQueue> {
+        self.member.process.is_some().then_some(&mut self.member.durability)
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<Effect> {
+        let now = self.member.now();
+        let Some(process) = &mut self.member.process else { return Vec::new() };
+        process.handle(now, &self.member.store, event);
+        process.effects()
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        match effect {
+            Effect::Persist { id, transaction, sync } => {
+                self.member.writes.push_back((id, transaction, sync))
+            }
+            Effect::Halt(halt) => {
+                let stopped = self.member.stopped(&halt);
+                self.done.broken = self.done.broken.take().or(stopped.broken);
+            }
+            effect => self.member.take(effect, &mut self.done),
+        }
     }
 }
 

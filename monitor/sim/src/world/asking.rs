@@ -1,5 +1,6 @@
 //! Requests of clients without sessions, through the admin socket of any process.
 
+use mon_core::driver::Driver;
 use mon_core::event::RequestId;
 
 use super::{SimEvent, World};
@@ -23,7 +24,8 @@ impl<P: Process> World<P> {
         let machine = &mut self.nodes[node];
         let Some(process) = &mut machine.process else { return };
         process.core.ask(now, &machine.store, RequestId(id), request);
-        self.after_event(node);
+        let effects = process.core.effects();
+        self.turn(node, |driver| driver.dispatch(effects));
     }
 
     pub(super) fn answered(&mut self, id: u64, reply: &mon_core::effect::CommandReply) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Effect, Halt};
 use mon_core::event::{Event, RequestId};
 use mon_core::monitor::Monitor;
@@ -200,7 +200,7 @@ impl Cluster {
             (node, false) => {
                 let process = self.machines[node].process.as_mut();
                 if let Some(event) = process.and_then(|process| process.inbox.pop_front()) {
-                    self.feed(node, event);
+                    NodeDriver { cluster: self, node }.feed(event);
                 }
             }
         }
@@ -273,7 +273,8 @@ impl Cluster {
         let now = self.now();
         let Some(process) = &mut self.machines[node].process else { return };
         Process::ask(&mut process.core, now, &process.store, id, request);
-        self.carry_out_all(node);
+        let effects = Process::effects(&mut process.core);
+        NodeDriver { cluster: self, node }.dispatch(effects);
     }
 
     fn until_answered(&mut self) {
@@ -308,35 +309,6 @@ impl Cluster {
     fn now(&self) -> Now {
         let wall = UTime::from_duration(Duration::from_secs(1_800_000_000) + self.time);
         Now { mono: self.time, wall }
-    }
-
-    fn feed(&mut self, node: usize, event: Event) {
-        let now = self.now();
-        let machine = &mut self.machines[node];
-        let Some(process) = &mut machine.process else { return };
-        let released = match &event {
-            Event::Persisted(id) => process.durability.persisted(*id),
-            _ => Vec::new(),
-        };
-        if let Event::PeerMessage { message, .. } = &event {
-            machine.said.heard(message);
-        }
-        for effect in released {
-            self.carry_out(node, effect);
-        }
-        let Some(process) = &mut self.machines[node].process else { return };
-        Process::handle(&mut process.core, now, &process.store, event);
-        self.carry_out_all(node);
-    }
-
-    fn carry_out_all(&mut self, node: usize) {
-        let Some(process) = &mut self.machines[node].process else { return };
-        for effect in Process::effects(&mut process.core) {
-            let Some(process) = &mut self.machines[node].process else { return };
-            if let Some(effect) = process.durability.admit(effect) {
-                self.carry_out(node, effect);
-            }
-        }
     }
 
     fn carry_out(&mut self, node: usize, effect: Effect) {
@@ -408,6 +380,32 @@ impl Cluster {
     /// All that is still open is cut.
     pub(crate) fn finish(mut self) {
         (0..self.machines.len()).for_each(|node| self.end(node, true));
+    }
+}
+
+struct NodeDriver<'a> {
+    cluster: &'a mut Cluster,
+    node: usize,
+}
+
+impl Driver for NodeDriver<'_> {
+    fn durability(&mut self) -> Option<&mut DurabilityQueue> {
+        Some(&mut self.cluster.machines[self.node].process.as_mut()?.durability)
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<Effect> {
+        let now = self.cluster.now();
+        let machine = &mut self.cluster.machines[self.node];
+        if let Event::PeerMessage { message, .. } = &event {
+            machine.said.heard(message);
+        }
+        let process = machine.process.as_mut().unwrap();
+        process.core.handle(now, &process.store, event);
+        process.core.effects().collect()
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        self.cluster.carry_out(self.node, effect);
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::mpsc::SyncSender;
 
 use mon_core::config::Config;
 use mon_core::config::Identity;
-use mon_core::durability::DurabilityQueue;
+use mon_core::driver::DurabilityQueue;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;

@@ -1,12 +1,46 @@
-//! Holds back messages until the write that they depend on is persisted. The daemon and the simulator share it.
-//!
-//! Messages that wait keep their order. Later ones that depend on no write may overtake them, which the core allows
-//! for.
+//! The loop around a core, which the daemon, the simulator and the tests share: an event goes in, effects come out, and a
+//! message that depends on a write is held back until that is persisted.
 
 use std::collections::VecDeque;
 
 use crate::effect::{Effect, WriteId};
+use crate::event::Event;
 
+/// Runs a core, and has its clock, disk and network.
+pub trait Driver {
+    /// None once the process has ended, which any effect may bring about. The remaining effects are dropped then.
+    fn durability(&mut self) -> Option<&mut DurabilityQueue>;
+
+    /// Gives the event to the core, and returns its effects.
+    fn handle(&mut self, event: Event) -> Vec<Effect>;
+
+    /// The effect waits for nothing any more.
+    fn carry_out(&mut self, effect: Effect);
+
+    /// One turn of the loop.
+    fn feed(&mut self, event: Event) {
+        if let Event::Persisted(id) = event {
+            let released = self.durability().map(|queue| queue.persisted(id));
+            self.dispatch(released.unwrap_or_default());
+        }
+        if self.durability().is_some() {
+            let effects = self.handle(event);
+            self.dispatch(effects);
+        }
+    }
+
+    /// Carries out effects in order, except those that wait for a write.
+    fn dispatch(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
+            if let Some(effect) = self.durability().and_then(|queue| queue.admit(effect)) {
+                self.carry_out(effect);
+            }
+        }
+    }
+}
+
+/// Messages that wait keep their order. Later ones that depend on no write may overtake them, which the core allows
+/// for.
 #[derive(Debug, Clone, Default)]
 pub struct DurabilityQueue {
     persisted: WriteId,
@@ -21,7 +55,7 @@ impl DurabilityQueue {
 
     /// Returns the effect if it may be carried out now, and keeps it otherwise.
     #[must_use]
-    pub fn admit(&mut self, effect: Effect) -> Option<Effect> {
+    fn admit(&mut self, effect: Effect) -> Option<Effect> {
         let after = match &effect {
             Effect::Send { after, .. } | Effect::Reply { after, .. } => *after,
             _ => None,
@@ -37,7 +71,7 @@ impl DurabilityQueue {
 
     /// All writes up to `id` are persisted: returns the messages that waited for them, in order.
     #[must_use]
-    pub fn persisted(&mut self, id: WriteId) -> Vec<Effect> {
+    fn persisted(&mut self, id: WriteId) -> Vec<Effect> {
         self.persisted = self.persisted.max(id);
         let (ready, waiting) = std::mem::take(&mut self.waiting)
             .into_iter()

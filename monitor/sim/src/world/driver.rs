@@ -1,0 +1,99 @@
+//! Carries out the effects of a simulated process.
+
+use mon_core::driver::{Driver, DurabilityQueue};
+use mon_core::effect::{Effect, Level};
+use mon_core::event::Event;
+
+use super::{SimEvent, World};
+use crate::node::name;
+use crate::process::Process;
+
+/// The world, as one process has to do with it.
+pub(super) struct NodeDriver<'a, P> {
+    world: &'a mut World<P>,
+    node: usize,
+    life: u64,
+}
+
+impl<P: Process> Driver for NodeDriver<'_, P> {
+    fn durability(&mut self) -> Option<&mut DurabilityQueue> {
+        let machine = &mut self.world.nodes[self.node];
+        Some(&mut machine.process.as_mut().filter(|_| machine.life == self.life)?.durability)
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<Effect> {
+        let machine = &mut self.world.nodes[self.node];
+        let Some(process) = &mut machine.process else { return Vec::new() };
+        process.core.handle(machine.clock.at(self.world.now), &machine.store, event);
+        process.core.effects()
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        self.world.carry_out(self.node, effect);
+    }
+}
+
+impl<P: Process> World<P> {
+    /// Lets a process act, and checks the invariants afterwards.
+    pub(super) fn turn(&mut self, node: usize, act: impl FnOnce(&mut NodeDriver<'_, P>)) {
+        self.events += 1;
+        self.note_storm();
+        let life = self.nodes[node].life;
+        act(&mut NodeDriver { world: self, node, life });
+        self.check(|invariants, nodes| invariants.after_event(nodes, node));
+        self.plan_wake(node);
+    }
+
+    fn carry_out(&mut self, node: usize, effect: Effect) {
+        match effect {
+            Effect::Persist { id, transaction, sync } => self.write(node, id, transaction, sync),
+            Effect::Send { to, message, .. } => {
+                // Messages from a process to itself are dropped, as in the daemon.
+                let other = |other: &usize| *other != node && self.nodes[*other].identity.addrs == to;
+                if let Some(to) = (0..self.nodes.len()).find(other) {
+                    self.check(|invariants, nodes| invariants.sent(nodes, (node, to), &message));
+                    self.send(node, to, message);
+                }
+            }
+            Effect::RenewPeer { peer } => {
+                if let Some(peer) = (0..self.nodes.len()).find(|n| self.nodes[*n].identity.addrs == peer) {
+                    self.drop_session(node, peer);
+                    self.keep_session(node, peer);
+                }
+            }
+            Effect::Peers { peers, .. } => {
+                for other in (0..self.nodes.len()).filter(|other| *other != node) {
+                    if !peers.contains(&self.nodes[other].identity.addrs) {
+                        self.drop_session(node, other);
+                    }
+                    if peers.contains(&self.nodes[other].identity.addrs) {
+                        self.keep_session(node, other);
+                    }
+                }
+            }
+            Effect::AdminReply { request, reply } => {
+                self.check(|invariants, nodes| invariants.answered(nodes, node, request.0, reply.code));
+                let at = self.now + self.micros(self.plan.weather.delay);
+                self.plan_for(at, SimEvent::Answered { id: request.0, reply: Box::new(reply) });
+            }
+            Effect::Halt(halt) => self.halted(node, halt),
+            Effect::Log(level, text) => {
+                self.trace.mix_bytes(text.as_bytes());
+                if level != Level::Debug || self.trace.is_readable() {
+                    self.trace.line(self.now, || format!("{} {level:?}: {text}", name(node)));
+                }
+            }
+            Effect::KvChanged(changes) => {
+                self.check(|invariants, nodes| invariants.told_watchers(nodes, node, &changes));
+            }
+            Effect::Reply { .. } | Effect::CloseSession { .. } | Effect::GlobalId { .. } => {
+                self.reply(node, effect);
+            }
+            Effect::ProcessCommand { .. }
+            | Effect::KeepCopy
+            | Effect::PublishAuth(_)
+            | Effect::PublishStatus(_)
+            | Effect::ClusterLog(_) => {}
+        }
+    }
+}
