@@ -14,6 +14,7 @@ use mon_types::kv::Transaction;
 use mon_types::message::{Envelope, MCommandReply};
 
 use crate::event::{RequestId, SessionId};
+use crate::job::Job;
 use crate::status::Status;
 
 /// Number of a write; it rises with each.
@@ -34,6 +35,8 @@ pub enum Effect {
     /// Keep a copy of the store beside it, as the next write gives up its content. If that fails, the process must stop
     /// instead.
     KeepCopy,
+    /// Run a job outside of the event loop, then report `Event::Computed`.
+    Compute(Job),
     /// Send to another monitor, and connect if necessary. The session sends again what a lost connection took along.
     Send {
         to: AddrVec,

@@ -13,6 +13,7 @@ use mon_types::message::Envelope;
 
 use crate::config::Config;
 use crate::effect::WriteId;
+use crate::job::Computed;
 
 /// Number of a client's session. The daemon gives it, and never twice while the process lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,6 +32,8 @@ pub enum Event {
     Deadline,
     /// This write and all before it are in the store, and on the disk if they asked for a sync.
     Persisted(WriteId),
+    /// The job of an `Effect::Compute` is done.
+    Computed(Computed),
 
     /// A session with another monitor begins. Messages that were sent in an earlier one may be lost.
     PeerConnected {

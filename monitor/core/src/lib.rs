@@ -6,6 +6,7 @@ pub mod monitor;
 
 pub mod effect;
 pub mod event;
+pub mod job;
 pub mod quorum;
 
 pub mod consensus;

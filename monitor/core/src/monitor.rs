@@ -125,6 +125,7 @@ fn route(
             Ok(())
         }
         Event::Persisted(id) => consensus.persisted(cx, id),
+        Event::Computed(result) => operations.computed(cx, result),
         Event::PeerConnected { peer, features } => {
             consensus.peer_connected(cx, &peer, features)?;
             operations.peer_connected(cx, &peer);

@@ -25,6 +25,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::clock::Clock;
 use crate::feed::Feed;
+use crate::jobs::Jobs;
 use crate::latency::Latencies;
 use crate::logging::Logs;
 use crate::net::NetHandle;
@@ -37,6 +38,7 @@ pub(crate) struct Engine {
     pub(crate) monitor: Monitor,
     pub(crate) store: Arc<dyn KvStore>,
     pub(crate) writer: Writer,
+    pub(crate) jobs: Jobs,
     /// What the core reads: the store as of the last write that it was told of. The writer may be trimming, at this moment,
     /// versions that the core still takes for present.
     pub(crate) view: Snapshot,
@@ -108,7 +110,9 @@ impl Driver for Engine {
             self.view = view;
         }
         self.latencies.heard(&event);
+        let begun = Instant::now();
         self.monitor.handle(self.clock.now(), &self.view, event);
+        self.latencies.turn(begun.elapsed());
         let consensus = self.monitor.consensus();
         self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
         self.monitor.effects().collect()
@@ -117,6 +121,7 @@ impl Driver for Engine {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => self.writer.submit(id.0, transaction, sync),
+            Effect::Compute(job) => self.jobs.submit(job),
             Effect::Send { to, message, .. } => self.net.send(&to, *message),
             Effect::Reply { session, message, .. } => {
                 self.latencies.said(session, &message);

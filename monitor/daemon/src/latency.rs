@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use mon_core::event::{Event, SessionId};
 use mon_types::id::Version;
@@ -44,6 +45,11 @@ impl Latencies {
         }
     }
 
+    /// The core took so long for the event.
+    pub(crate) fn turn(&self, took: Duration) {
+        self.metrics.observe_turn(took);
+    }
+
     /// A reply is about to leave.
     pub(crate) fn said(&mut self, session: SessionId, reply: &Envelope) {
         if let Envelope { tid, message: Message::MonCommandAck(_) } = reply
@@ -69,8 +75,6 @@ impl Latencies {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[tokio::test(start_paused = true)]

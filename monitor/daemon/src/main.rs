@@ -37,6 +37,7 @@ mod user;
 mod detach;
 mod endpoints;
 mod engine;
+mod jobs;
 mod option_commands;
 mod process;
 mod run;

@@ -1,7 +1,7 @@
 //! Handling of panics: usually an assumption of the program is wrong.
 //!
 //! A panic in a task of the network or of the HTTP endpoint ends only that task. Without the event loop (the main
-//! thread) or the store's writer, a monitor would look alive and do nothing. So a panic there ends the process, with
+//! thread), the store's writer or a job, a monitor would look alive and do nothing. So a panic there ends the process, with
 //! its own exit code.
 
 use std::panic::PanicHookInfo;
@@ -9,7 +9,7 @@ use std::panic::PanicHookInfo;
 use crate::exit::Exit;
 
 /// Threads that a monitor cannot do without.
-const VITAL: [&str; 2] = ["main", "store-writer"];
+const VITAL: [&str; 3] = ["main", "store-writer", "mon-job"];
 
 /// From now on the process ends silently when the reader of its output has closed it (`mon dev status | head`), where
 /// `println!` would panic.

@@ -3,6 +3,7 @@
 //! ```text
 //!  main thread:     Engine (owns the core)
 //!  store-writer:    writes and syncs
+//!  mon-job:         work on whole maps
 //!  worker threads:  network, HTTP, admin socket, measurements; on few CPUs the main thread does these, too
 //! ```
 
@@ -37,6 +38,7 @@ use crate::exit::{Exit, Failed};
 use crate::feed::Feed;
 use crate::handle::{CoreHandle, Published};
 use crate::http::metrics::Metrics;
+use crate::jobs::Jobs;
 use crate::latency::Latencies;
 use crate::logging::{self, Logs};
 use crate::net::{self, NetConfig};
@@ -153,6 +155,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         monitor,
         store,
         writer,
+        jobs: Jobs::start(events)?,
         view,
         later_views,
         net: net.clone(),

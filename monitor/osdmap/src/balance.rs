@@ -42,21 +42,15 @@ struct Load {
     leads_now: u32,
 }
 
-/// To look at every group takes microseconds each. Beyond so many a dump goes without.
-const GROUPS_MAX: u64 = 1 << 13;
-
 impl OsdMap {
-    /// The scores of all pools that have one, as monitors of a release tell them: from 18 on. None where there are too many
-    /// groups to look at each.
+    /// The scores of all pools that have one, as monitors of a release tell them: from 18 on. This places
+    /// every group.
     #[must_use]
     pub fn read_balances(&self, release: Release) -> BTreeMap<PoolId, ReadBalance> {
         if release < Release::Reef {
             return BTreeMap::new();
         }
         let replicated = self.pools.iter().filter(|(_, pool)| pool.kind == PoolType::Replicated);
-        if replicated.clone().map(|(_, pool)| u64::from(pool.pg_num)).sum::<u64>() > GROUPS_MAX {
-            return BTreeMap::new();
-        }
         let placement = self.placement();
         let mut all: BTreeMap<_, _> = replicated
             .filter_map(|(id, pool)| Some((*id, self.read_balance(&placement, *id, pool)?)))
@@ -73,9 +67,7 @@ impl OsdMap {
 
     fn read_balance(&self, placement: &Placement<'_>, id: PoolId, pool: &Pool) -> Option<ReadBalance> {
         let mut loads: BTreeMap<i32, Load> = BTreeMap::new();
-        let mut groups = placement.pool(id)?;
-        for seed in 0..pool.pg_num {
-            let placed = groups.place(seed);
+        for placed in placement.each(id, pool.pg_num, |groups, seed| groups.place(seed)) {
             for osd in placed.up.iter().filter(|osd| **osd != NONE) {
                 loads.entry(*osd).or_default().members += 1;
             }

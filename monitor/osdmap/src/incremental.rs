@@ -131,6 +131,27 @@ pub struct Incremental {
 }
 
 impl Incremental {
+    /// Whether other OSDs may hold, serve or lead a group after this change. Asking is far cheaper than placing it.
+    #[must_use]
+    pub fn may_move(&self, pg: PgId) -> bool {
+        let spares_osds = self.new_max_osd.is_none()
+            && self.new_up_client.is_empty()
+            && self.new_state.is_empty()
+            && self.new_weight.is_empty()
+            && self.new_primary_affinity.is_empty();
+        !(spares_osds && self.fullmap.is_empty() && self.crush.is_empty())
+            || self.new_pools.contains_key(&pg.pool)
+            || self.old_pools.contains(&pg.pool)
+            || self.new_pg_temp.contains_key(&pg)
+            || self.new_primary_temp.contains_key(&pg)
+            || self.new_pg_upmap.contains_key(&pg)
+            || self.old_pg_upmap.contains(&pg)
+            || self.new_pg_upmap_items.contains_key(&pg)
+            || self.old_pg_upmap_items.contains(&pg)
+            || self.new_pg_upmap_primary.contains_key(&pg)
+            || self.old_pg_upmap_primary.contains(&pg)
+    }
+
     /// A change of nothing that follows a map. It has its time, features and checksum when it is sealed.
     #[must_use]
     pub fn after(map: &OsdMap) -> Self {

@@ -9,10 +9,12 @@
 //! [`NONE`] stands for a missing one.
 
 mod of_map;
+mod whole;
 
 use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 
 pub use self::of_map::{Placement, PoolGroups};
+pub use self::whole::GroupsByOsd;
 
 /// An OSD's state: it exists.
 pub(crate) const EXISTS: u32 = 1;

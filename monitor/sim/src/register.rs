@@ -88,6 +88,7 @@ impl Process for Registers {
                 | Event::ClientClosed { .. }
                 | Event::GlobalIdWanted { .. }
                 | Event::Admin { .. }
+                | Event::Computed(_)
                 | Event::Disk(_)
                 | Event::Settings(_) => {}
             }

@@ -10,27 +10,71 @@ use super::operation::{Operation, Origin};
 use crate::command::xml;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt, Level};
+use crate::job::Computed;
 use crate::service::command::Run;
 use crate::service::osd;
 use crate::service::request::{Answer, answered};
 
 impl Operations {
     /// Answers a read from committed state.
-    pub(super) fn query(&self, cx: &Cx<'_>, operation: &Operation) -> Result<Answer, Halt> {
+    pub(super) fn query(&mut self, cx: &mut Cx<'_>, operation: Operation) -> Result<(), Halt> {
         let Some(call) = &operation.call else {
             let answer = self.state.answer(cx, &operation.requester, &operation.message)?;
-            return Ok(answer.map_or(Answer::Nothing, |message| Answer::Message(Box::new(message))));
+            self.deliver(
+                cx,
+                &operation,
+                answer.map_or(Answer::Nothing, |message| Answer::Message(Box::new(message))),
+            );
+            return Ok(());
         };
         match call.command.run {
             Run::Read(run) | Run::Fixed(run) => {
                 let reply = answered(run(&self.state.read(cx), call), |refusal| refusal)?;
-                Ok(Answer::Command(reply))
+                self.deliver(cx, &operation, Answer::Command(reply));
+                Ok(())
+            }
+            Run::Long(_) if self.reads.computing.is_some() => {
+                self.reads.long.push_back(operation);
+                Ok(())
+            }
+            Run::Long(run) => {
+                match answered(run(&self.state.read(cx), call).map(Ok), Err)? {
+                    Ok(job) => {
+                        cx.out.push(Effect::Compute(job));
+                        self.reads.computing = Some(operation);
+                    }
+                    Err(refusal) => self.deliver(cx, &operation, Answer::Command(refusal)),
+                }
+                Ok(())
             }
             // `submit` puts these into the leader's queue instead.
             Run::Write(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' changes something, but was read", call.name())))
             }
         }
+    }
+
+    /// A job is done.
+    ///
+    /// # Errors
+    /// When the store is damaged.
+    pub fn computed(&mut self, cx: &mut Cx<'_>, result: Computed) -> Result<(), Halt> {
+        match result {
+            Computed::Groups(groups) => osd::take_index(&mut self.state.live, groups),
+            Computed::Reply(reply) => {
+                if let Some(operation) = self.reads.computing.take() {
+                    self.deliver(cx, &operation, Answer::Command(reply));
+                }
+            }
+        }
+        while self.reads.computing.is_none()
+            && let Some(next) = self.reads.long.pop_front()
+        {
+            if self.is_wanted(&next) {
+                self.query(cx, next)?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn deliver(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {

@@ -125,7 +125,7 @@ impl Operations {
         }
         match call.command.run {
             Run::Write(run) => self.state.call(cx, run, call),
-            Run::Read(_) | Run::Fixed(_) | Run::Consensus(..) => {
+            Run::Read(_) | Run::Long(_) | Run::Fixed(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' changes nothing, but was queued", call.name())))
             }
         }

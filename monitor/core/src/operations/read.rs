@@ -1,6 +1,6 @@
 //! Reads: answered from committed state, as soon as that is known to be recent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::Operations;
 use super::operation::Operation;
@@ -15,6 +15,10 @@ use crate::service::request::Answer;
 pub(super) struct Reads {
     fresh: Vec<Waiting>,
     requested: BTreeMap<ReadId, Vec<Waiting>>,
+    /// The read whose answer a job is making. One at a time, as each may take many megabytes.
+    pub(super) computing: Option<Operation>,
+    /// Confirmed reads that wait for it.
+    pub(super) long: VecDeque<Operation>,
 }
 
 #[derive(Debug)]
@@ -41,17 +45,19 @@ impl Reads {
     }
 
     pub(super) fn count(&self) -> usize {
-        self.fresh.len() + self.requested.values().map(Vec::len).sum::<usize>()
+        self.fresh.len() + self.long.len() + self.requested.values().map(Vec::len).sum::<usize>()
     }
 
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
-        self.requested.values().flatten().chain(&self.fresh).filter_map(|waiting| match waiting {
-            Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
-            Waiting::Uncertain => None,
-        })
+        let unconfirmed =
+            self.requested.values().flatten().chain(&self.fresh).filter_map(|waiting| match waiting {
+                Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
+                Waiting::Uncertain => None,
+            });
+        self.computing.iter().chain(&self.long).chain(unconfirmed)
     }
 
-    /// Removes all operations, to be submitted again.
+    /// Removes all operations that have not read the state yet, to be submitted again.
     pub(super) fn take_all(&mut self) -> Vec<Operation> {
         let requested = std::mem::take(&mut self.requested).into_values().flatten();
         requested
@@ -60,6 +66,7 @@ impl Reads {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(*operation),
                 Waiting::Uncertain => None,
             })
+            .chain(self.long.drain(..))
             .collect()
     }
 }
@@ -92,8 +99,7 @@ impl Operations {
             match waiting {
                 Waiting::Query(operation) => {
                     self.audit_read(cx, &operation);
-                    let answer = self.query(cx, &operation)?;
-                    self.deliver(cx, &operation, answer);
+                    self.query(cx, *operation)?;
                 }
                 Waiting::Answered(operation, answer) => self.deliver(cx, &operation, answer),
                 Waiting::Uncertain => self.resolve_uncertain(cx)?,

@@ -43,11 +43,7 @@ impl Operations {
             return;
         };
         match (only_reads(&operation), quorum.we_lead) {
-            (true, _) if bug::is_on(Bug::ReadUnconfirmed) => {
-                if let Ok(answer) = self.query(cx, &operation) {
-                    self.deliver(cx, &operation, answer);
-                }
-            }
+            (true, _) if bug::is_on(Bug::ReadUnconfirmed) => drop(self.query(cx, operation)),
             (true, _) => self.reads.query(operation),
             (false, true) => self.queue.push_back(operation),
             (false, false) => self.forward(cx, operation),

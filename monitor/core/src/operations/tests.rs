@@ -12,6 +12,7 @@ mod groups;
 mod harness;
 mod lockout;
 mod log_and_health;
+mod long_reads;
 mod manager;
 mod manager_replay;
 mod membership;

@@ -12,7 +12,7 @@ use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::command::{Command, Xml, order, read};
+use super::command::{Command, Xml, long, order, read};
 use super::monmap::metadata::{counts, last_metadata};
 use super::request::{Call, Failure, Requester};
 use super::{Read, Service, Treatment, fs, mgr, mgrstat, osd, topic};
@@ -29,7 +29,7 @@ const COMMANDS: &[Command] = &[
     read("quorum_status", "print who is in quorum and who leads", quorum_status),
     read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map),
-    read("report", "print everything that monitors know, to look into problems from afar", report::report),
+    long("report", "print everything that monitors know, to look into problems from afar", report::report),
     read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
     read("time-sync-status", "print how far the monitors' clocks are apart", time_sync)
         .xml(Xml::Root("time_sync")),

@@ -8,6 +8,7 @@ use super::{Read, Round, find};
 use crate::command::socket;
 use crate::command::table::{CommandDesc, Flags};
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::quorum::ConsensusCommand;
 
 #[derive(Debug, Clone, Copy)]
@@ -43,6 +44,8 @@ pub(crate) enum Xml {
 pub(crate) enum Run {
     /// On any member, from committed state.
     Read(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
+    /// A read whose answer is made by a job, as it grows with the cluster.
+    Long(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
     /// On any member and without a quorum, as the answer never changes while the process lives.
     Fixed(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On the leader.
@@ -79,7 +82,7 @@ impl Command {
     /// Whether every member may run it.
     pub(crate) fn only_reads(&self) -> bool {
         match self.run {
-            Run::Read(_) | Run::Fixed(_) => true,
+            Run::Read(_) | Run::Long(_) | Run::Fixed(_) => true,
             Run::Write(_) | Run::Consensus(..) => false,
         }
     }
@@ -92,6 +95,15 @@ pub(crate) const fn read(
     run: fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>,
 ) -> Command {
     Command::new(name, help, Run::Read(run))
+}
+
+/// A read that may take too long for the core's turn.
+pub(crate) const fn long(
+    name: &'static str,
+    help: &'static str,
+    run: fn(&Read<'_>, &Call) -> Result<Job, Failure>,
+) -> Command {
+    Command::new(name, help, Run::Long(run))
 }
 
 /// A command that needs no quorum.

@@ -62,6 +62,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::turn_away;
+pub(crate) use self::prime::take_index;
 pub(crate) use self::prune::pinned_epochs;
 pub(crate) use self::query::{all_metadata, counts, hosts, summary, summary_json};
 pub(crate) use self::share::maps_from;
@@ -115,6 +116,7 @@ pub(crate) struct Live {
     recovery: Option<stretch::Recovery>,
     /// Whether the map that we build on has been compared with what is stored since we lead.
     is_checked: bool,
+    index: prime::Index,
 }
 
 impl Service for Osd {
@@ -174,11 +176,12 @@ impl Service for Osd {
     }
 
     fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
-        here.live.osd = Live::default();
+        here.live.osd = Live { index: std::mem::take(&mut here.live.osd.index), ..Live::default() };
         beacon::map_changed(here);
     }
 
     fn tick(here: &mut Here<'_>) {
+        prime::renew_index(here);
         if here.we_lead() {
             here.want_upkeep();
         }

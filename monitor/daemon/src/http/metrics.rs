@@ -30,6 +30,8 @@ pub(crate) struct Metrics {
     command: Histogram,
     /// From a value's proposal to its commit, at the leader.
     commit: Histogram,
+    /// What the core takes for one event.
+    turn: Histogram,
     /// When the certificate of the endpoint ends, in seconds since 1970; 0 without one.
     certificate: Gauge,
 }
@@ -38,7 +40,13 @@ impl Default for Metrics {
     /// Buckets from 0.1 ms to 13 s, each twice the one before.
     fn default() -> Self {
         let histogram = || Histogram::new(exponential_buckets(0.0001, 2.0, 18));
-        Self { fsync: histogram(), command: histogram(), commit: histogram(), certificate: Gauge::default() }
+        Self {
+            fsync: histogram(),
+            command: histogram(),
+            commit: histogram(),
+            turn: histogram(),
+            certificate: Gauge::default(),
+        }
     }
 }
 
@@ -58,6 +66,11 @@ impl Metrics {
         self.commit.observe(took.as_secs_f64());
     }
 
+    /// The core took so long for one event.
+    pub(crate) fn observe_turn(&self, took: Duration) {
+        self.turn.observe(took.as_secs_f64());
+    }
+
     /// The endpoint shows a certificate that ends then.
     pub(super) fn show_certificate(&self, end: Option<i64>) {
         self.certificate.set(end.unwrap_or(0));
@@ -67,6 +80,12 @@ impl Metrics {
     pub(crate) fn render(&self, status: &Status) -> String {
         let mut registry = Registry::default();
         let seconds = Unit::Seconds;
+        registry.register_with_unit(
+            "moncluster_turn",
+            "Time that the monitor takes for one event, while all others wait",
+            seconds.clone(),
+            self.turn.clone(),
+        );
         registry.register_with_unit(
             "moncluster_store_sync",
             "Time until a synced write is durable",

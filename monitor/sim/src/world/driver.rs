@@ -6,7 +6,11 @@ use mon_core::event::Event;
 
 use super::{SimEvent, World};
 use crate::node::name;
+use crate::plan::Micros;
 use crate::process::Process;
+
+/// Long enough for an election to come between.
+const JOB_MICROS: Micros = (10, 200_000);
 
 /// The world, as one process has to do with it.
 pub(super) struct NodeDriver<'a, P> {
@@ -47,6 +51,11 @@ impl<P: Process> World<P> {
     fn carry_out(&mut self, node: usize, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => self.write(node, id, transaction, sync),
+            Effect::Compute(job) => {
+                let (life, event) = (self.nodes[node].life, Box::new(Event::Computed(job.run())));
+                let at = self.now + self.micros(JOB_MICROS);
+                self.plan_for(at, SimEvent::Session { node, life, event });
+            }
             Effect::Send { to, message, .. } => {
                 // Messages from a process to itself are dropped, as in the daemon.
                 let other = |other: &usize| *other != node && self.nodes[*other].identity.addrs == to;

@@ -16,7 +16,7 @@ pub(super) enum SimEvent {
     Disk { node: usize, life: u64 },
     /// A message reaches its receiver.
     Arrives { from: usize, to: usize, number: u64, message: Box<Envelope> },
-    /// A process learns of a change of a session.
+    /// A process learns of a change of a session, or of the end of a job.
     Session { node: usize, life: u64, event: Box<Event> },
     /// A process tries to connect.
     Connect { from: usize, to: usize },

@@ -42,6 +42,8 @@ pub(super) struct World {
     pub(super) effects: Vec<Effect>,
     /// Whether values are committed as soon as they are proposed.
     pub(super) commits: bool,
+    /// Whether jobs are run.
+    pub(super) computes: bool,
     pub(super) in_flight: Option<Transaction>,
     /// How many values were committed.
     pub(super) values: usize,
@@ -165,6 +167,7 @@ impl World {
             requests: 0,
             effects: Vec::new(),
             commits: true,
+            computes: true,
             in_flight: None,
             values: 0,
             used_pending_key: None,
@@ -200,6 +203,12 @@ impl World {
     /// Exchanges reads and values until nothing more comes.
     pub(super) fn settle(&mut self) {
         loop {
+            let job =
+                self.effects.iter().position(|effect| self.computes && matches!(effect, Effect::Compute(_)));
+            if let Some(Effect::Compute(job)) = job.map(|at| self.effects.remove(at)) {
+                self.with(|services, cx| services.computed(cx, job.run()).unwrap());
+                continue;
+            }
             if self.services.wants_read() {
                 self.reads += 1;
                 let id = ReadId(self.reads);

@@ -59,3 +59,30 @@ fn it_can_be_switched_off() {
     let (up, acting) = places(&world);
     assert_eq!(up, acting);
 }
+
+#[test]
+fn among_many_groups_those_of_the_changed_osd_are_found() {
+    const MANY: u32 = 4_096;
+    let mut world = with_data();
+    for name in ["mon_max_pg_per_osd", "mon_osd_max_initial_pgs"] {
+        run(&mut world, &json!({"prefix": "config set", "who": "mon", "name": name, "value": "100000"}));
+    }
+    run(&mut world, &json!({"prefix": "osd crush reweight", "name": "osd.3", "weight": 0.1}));
+    run(&mut world, &json!({"prefix": "osd pool create", "pool": "many", "pg_num": MANY, "size": 2}));
+    let groups = || (0..MANY).map(|seed| PgId::new(PoolId(2), seed));
+    world.commits = false;
+    for pg in groups() {
+        let session = world.open_session(1_000 + u64::from(pg.seed / 64), "osd.0", "allow profile osd");
+        world.say(session, 1, MOSDPGCreated { pg, ..Default::default() });
+    }
+    world.commits = true;
+    world.pass(10);
+    let placed = |world: &World| -> (Vec<_>, Vec<_>) {
+        let placement = world.services.osdmap().placement();
+        groups().map(|pg| placement.place(pg).unwrap()).map(|placed| (placed.up, placed.acting)).unzip()
+    };
+    let (up, acting) = placed(&world);
+    run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
+    assert!(placed(&world).0[3_000..] != up[3_000..], "late groups are to move");
+    assert!(placed(&world).1 == acting, "they stay with who has their data");
+}

@@ -9,6 +9,7 @@ use super::version::git_version;
 use crate::command::arguments::Format;
 use crate::command::{format, stamp};
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::health::{merged, render};
 use crate::service::request::{Call, Failure};
 use crate::service::{Read, mgrstat, monmap, osd};
@@ -16,16 +17,23 @@ use crate::service::{Read, mgrstat, monmap, osd};
 /// The checksum in the answer begins with a monitor's old port.
 const CHECKSUM_SEED: u32 = 6789;
 
-pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let form = match call.arguments.format() {
         Format::Plain => Format::JsonPretty,
         form => form,
     };
-    let output = format::json(form, &value(read, call)?);
-    let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, &output);
-    Ok(CommandReply::output(output).saying(format!("report {sum}")))
+    let (rest, map, release) = (value(read, call)?, read.maps.osd.map.clone(), read.identity.release);
+    Ok(Job::reply(move || {
+        let mut all = rest.clone();
+        all["osdmap"] = map.dump(release);
+        all["crushmap"] = map.crush.dump(release);
+        let output = format::json(form, &all);
+        let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, &output);
+        CommandReply::output(output).saying(format!("report {sum}"))
+    }))
 }
 
+/// With places for the two large maps.
 fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     let (maps, release) = (read.maps, read.identity.release);
     let mut out = Map::new();
@@ -43,12 +51,12 @@ fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     put("monmap_last_committed", maps.monmap.versions.last.0.into());
     put("monmap", monmap::render::json(read.monmap(), release).into());
     put("quorum", quorum.into());
-    put("osdmap", maps.osd.map.dump(release));
+    put("osdmap", Value::Null);
     put("osd_metadata", osd::all_metadata(&read.view)?);
     put("osdmap_clean_epochs", osd::clean_epochs(read));
     put("osdmap_first_committed", maps.osd.versions.first.0.into());
     put("osdmap_last_committed", maps.osd.versions.last.0.into());
-    put("crushmap", maps.osd.map.crush.dump(release));
+    put("crushmap", Value::Null);
     let pinned = osd::pinned_epochs(&read.view)?;
     if let Some((first, last)) = pinned.first().zip(pinned.last()) {
         put("osdmap_manifest", json!({"first_pinned": first, "last_pinned": last, "pinned_maps": pinned}));

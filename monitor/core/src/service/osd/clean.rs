@@ -10,6 +10,9 @@ pub(super) fn temps(next: &OsdMap, inc: &mut Incremental) {
     }
     let placement = next.placement();
     for (pg, osds) in next.pg_temp.iter() {
+        if !inc.may_move(*pg) {
+            continue;
+        }
         let is_over = !next.has_pg(*pg) || !osds.iter().any(|osd| next.is_up(*osd)) || {
             let up = placement.place(*pg).map(|placed| placed.up).unwrap_or_default();
             let is_same = up.iter().copied().eq(osds.iter().map(|osd| osd.0));

@@ -65,7 +65,7 @@ struct Group {
     past_intervals: PastIntervals,
 }
 
-/// Every listed group is placed and stored again with each epoch: the others wait in the queue.
+/// Every listed group is stored again with each epoch: the others wait in the queue.
 const LISTED_MAX: usize = 4_096;
 const LISTED_PER_POOL_MIN: u64 = 32;
 
@@ -79,12 +79,14 @@ pub(super) const TOPIC: Topic = Topic {
 };
 
 impl Creating {
-    /// The list after a change of the map. Pools that have all of their groups lose their mark in it.
+    /// The list after a change of the map. Pools that have all of their groups lose their mark in it. In a new term all
+    /// groups are placed again: another leader's list may be an epoch behind.
     pub(super) fn advance(
         &self,
         before: &OsdMap,
         next: &OsdMap,
         (created, recreated): (&[PgId], &[PgId]),
+        is_new_term: bool,
         inc: &mut Incremental,
     ) -> Self {
         let mut list = self.clone();
@@ -100,7 +102,9 @@ impl Creating {
         let placement = (!is_idle).then(|| next.placement());
         if let Some(placement) = &placement {
             for (pg, group) in &mut list.groups {
-                if let Some(placed) = placement.place(*pg) {
+                if (is_new_term || inc.may_move(*pg))
+                    && let Some(placed) = placement.place(*pg)
+                {
                     group_moved(group, before, next, *pg, &placed);
                 }
             }
@@ -276,7 +280,7 @@ mod tests {
             let pool =
                 |pg_num| Pool { pg_num, pgp_num: pg_num, flags: PoolFlags::CREATING, ..Pool::default() };
             inc.new_pools.extend(new.map(|(id, pg_num)| (PoolId(id), pool(pg_num))));
-            list = list.advance(&map, &map.apply(&inc).unwrap(), (created, &[]), &mut inc);
+            list = list.advance(&map, &map.apply(&inc).unwrap(), (created, &[]), false, &mut inc);
             map = map.apply(&inc).unwrap();
             let unfinished =
                 map.pools.iter().filter(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)).count();

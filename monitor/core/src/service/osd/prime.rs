@@ -4,47 +4,77 @@
 //! again one map later. But what they were writing in between would be dropped, and clients send that again only after ten
 //! seconds. So the change itself names the earlier OSDs, as Ceph's does (`mon_osd_prime_pg_temp`).
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use mon_osdmap::placement::GroupsByOsd;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
 use super::creating::Creating;
+use crate::effect::Effect;
+use crate::job::{Computed, Job};
+use crate::service::{Here, Live};
 
 /// Groups that are looked at for one map: more would take too long of the core's turn. For the others their OSDs ask.
-const GROUPS_MAX: usize = 4_096;
+const GROUPS_MAX: usize = 2_048;
+pub(super) const OPTION: &str = "mon_osd_prime_pg_temp";
+
+/// Tells the leader of a large cluster which groups to look at. Nothing is wrong if it is missing or old.
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    groups: Option<Arc<GroupsByOsd>>,
+    is_computing: bool,
+}
+
+/// Has all groups placed by a job, if they have moved since the last one.
+pub(super) fn renew_index(here: &mut Here<'_>) {
+    let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
+    if !here.view.we_lead() || !here.view.is_on(OPTION) || all_groups(map).nth(GROUPS_MAX).is_none() {
+        index.groups = None;
+    } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.holds_for(map)) {
+        index.is_computing = true;
+        let map = map.clone();
+        here.out.push(Effect::Compute(Job::new(move || Computed::Groups(GroupsByOsd::of(&map).into()))));
+    }
+}
+
+pub(crate) fn take_index(live: &mut Live, groups: Arc<GroupsByOsd>) {
+    live.osd.index = Index { groups: Some(groups), is_computing: false };
+}
 
 /// `next` is what the change makes of the map so far.
-pub(super) fn temps(base: &OsdMap, next: &OsdMap, creating: &Creating, inc: &mut Incremental) {
-    let moves = !inc.crush.is_empty() || !inc.new_up_client.is_empty() || !inc.new_weight.is_empty();
-    if !moves {
+pub(super) fn temps(base: &OsdMap, next: &OsdMap, creating: &Creating, index: &Index, inc: &mut Incremental) {
+    if inc.crush.is_empty() && inc.new_up_client.is_empty() && inc.new_weight.is_empty() {
         return;
     }
     let (before, after) = (base.placement(), next.placement());
-    let mut left = GROUPS_MAX;
-    for (id, pool) in base.pools.iter() {
-        let (Some(mut before), Some(mut after), Some(next_pool)) =
-            (before.pool(*id), after.pool(*id), next.pool(*id))
+    for pg in candidates(base, index, inc) {
+        if !base.has_pg(pg) || !next.has_pg(pg) || creating.has(pg) || inc.new_pg_temp.contains_key(&pg) {
+            continue;
+        }
+        let (Some(was), Some(placed), Some(pool)) = (before.place(pg), after.place(pg), next.pool(pg.pool))
         else {
             continue;
         };
-        for seed in 0..pool.pg_num.min(next_pool.pg_num) {
-            if left == 0 {
-                return;
-            }
-            left -= 1;
-            let pg = PgId::new(*id, seed);
-            if creating.has(pg) || inc.new_pg_temp.contains_key(&pg) {
-                continue;
-            }
-            let (served, placed) = (before.place(seed).acting, after.place(seed));
-            let there = served.iter().filter(|osd| next.is_up(OsdId(**osd))).count();
-            // Where somebody who served is gone, the others have to agree anew in any case.
-            let is_whole = there == served.len() && there > 0 && there <= usize::from(next_pool.size);
-            if is_whole
-                && there >= usize::from(next_pool.min_size)
-                && served != placed.acting
-                && served != placed.up
-            {
-                inc.new_pg_temp.insert(pg, served.into_iter().map(OsdId).collect());
-            }
+        let served = was.acting;
+        // Where somebody who served is gone, the others have to agree anew in any case.
+        let is_whole = served.iter().all(|osd| next.is_up(OsdId(*osd)))
+            && (usize::from(pool.min_size.max(1))..=usize::from(pool.size)).contains(&served.len());
+        if is_whole && served != placed.acting && served != placed.up {
+            inc.new_pg_temp.insert(pg, served.into_iter().map(OsdId).collect());
         }
     }
+}
+
+/// An OSD that comes up or loses weight moves only its own groups. Other changes may move any.
+fn candidates(base: &OsdMap, index: &Index, inc: &Incremental) -> BTreeSet<PgId> {
+    let osds = || inc.new_up_client.keys().chain(inc.new_weight.keys());
+    let own = index.groups.iter().flat_map(|groups| osds().flat_map(|osd| groups.on(*osd)));
+    let gains = inc.new_weight.iter().any(|(osd, weight)| weight.0 > base.weight(*osd).0);
+    let moves_any = index.groups.is_none() || gains || !inc.crush.is_empty();
+    own.chain(all_groups(base).take_while(|_| moves_any)).take(GROUPS_MAX).collect()
+}
+
+fn all_groups(map: &OsdMap) -> impl Iterator<Item = PgId> {
+    map.pools.iter().flat_map(|(id, pool)| (0..pool.pg_num).map(|seed| PgId::new(*id, seed)))
 }

@@ -26,6 +26,7 @@ pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(),
     if !round.next.osd.is_due {
         return Ok(());
     }
+    let is_new_term = !round.live.osd.is_checked;
     check_base(round)?;
     let Some(inc) = round.next.osd.inc.take() else { return Ok(()) };
     let mut inc = Arc::unwrap_or_clone(inc);
@@ -38,16 +39,17 @@ pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(),
     inc.new_state.retain(|_, change| !change.is_empty());
     note_times(&base.map, &mut inc);
     let next = base.map.apply(&inc).map_err(impossible)?;
-    if round.is_on("mon_osd_prime_pg_temp") {
-        prime::temps(&base.map, &next, &base.creating, &mut inc);
+    if round.is_on(prime::OPTION) {
+        prime::temps(&base.map, &next, &base.creating, &round.live.osd.index, &mut inc);
     }
     clean::temps(&next, &mut inc);
     next.clean_upmaps(&base.map, &mut inc);
     fullness::of_devices(&next, &mut inc);
     let creating = base.creating.advance(
         &base.map,
-        &next,
+        &base.map.apply(&inc).map_err(impossible)?,
         (&round.next.osd.created, &round.next.osd.recreated),
+        is_new_term,
         &mut inc,
     );
     value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());

@@ -10,30 +10,32 @@ use super::{refused, unrecognized};
 use crate::command::arguments::Format;
 use crate::command::format::{json as to_json, six_digits, text_or_json};
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, read};
+use crate::service::command::{Command, long, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd pool ls", "list pools, with all that is set for them if asked for", ls),
+    long("osd pool ls", "list pools, with all that is set for them if asked for", ls),
     read("osd pool get", "print a variable of a pool, or all", get),
 ];
 
-fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = &read.maps.osd.map;
-    let release = read.identity.release;
+fn ls(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let (map, release, format) = (read.maps.osd.map.clone(), read.identity.release, call.arguments.format());
     let is_detailed = call.arguments.text("detail") == Some("detail");
-    let text = || match is_detailed {
-        true => map.pools_to_text(release) + "\n",
-        false => map.pools.keys().map(|id| map.name_of_pool(*id) + "\n").collect(),
-    };
-    let json = || -> Value {
-        match is_detailed {
-            true => map.dump_pools("pool_id", release),
-            false => map.pools.keys().map(|id| map.name_of_pool(*id)).collect(),
-        }
-    };
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
+    Ok(Job::reply(move || {
+        let text = || match is_detailed {
+            true => map.pools_to_text(release) + "\n",
+            false => map.pools.keys().map(|id| map.name_of_pool(*id) + "\n").collect(),
+        };
+        let json = || -> Value {
+            match is_detailed {
+                true => map.dump_pools("pool_id", release),
+                false => map.pools.keys().map(|id| map.name_of_pool(*id)).collect(),
+            }
+        };
+        CommandReply::output(text_or_json(format, text, json))
+    }))
 }
 
 /// Why a pool has no value for a variable.

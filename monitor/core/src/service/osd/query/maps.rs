@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 use super::{map, osd};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, Xml, read};
+use crate::service::command::{Command, Xml, long, read};
 use crate::service::osd::share;
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd dump", "print the whole OSD map", dump).xml(Xml::Root("osdmap")),
+    long("osd dump", "print the whole OSD map", dump).xml(Xml::Root("osdmap")),
     read("osd info", "print what the map says of one OSD, or of all", info),
     read("osd ls", "list the numbers of all OSDs", ls),
     read("osd getmaxosd", "print how many numbers there are for OSDs", max_osd),
@@ -22,14 +23,11 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd lspools", "list pools by number", pools),
 ];
 
-fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = map(read, call)?;
-    let release = read.identity.release;
-    Ok(CommandReply::output(text_or_json(
-        call.arguments.format(),
-        || map.to_text(release),
-        || map.dump(release),
-    )))
+fn dump(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let (map, release, format) = (map(read, call)?, read.identity.release, call.arguments.format());
+    Ok(Job::reply(move || {
+        CommandReply::output(text_or_json(format, || map.to_text(release), || map.dump(release)))
+    }))
 }
 
 fn info(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

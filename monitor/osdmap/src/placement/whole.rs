@@ -1,0 +1,81 @@
+//! Placing every group of a map, on all threads of rayon's current pool.
+
+use std::collections::BTreeMap;
+
+use mon_types::osd::{OsdId, PgId, PoolId};
+use rayon::prelude::*;
+
+use super::{Placement, PoolGroups, PoolShape};
+use crate::map::OsdMap;
+
+/// Fewer groups are not worth another thread.
+const GROUPS_PER_THREAD_MIN: usize = 128;
+
+/// The groups that belong on each OSD, whether it is up or not.
+#[derive(Debug)]
+pub struct GroupsByOsd {
+    map: OsdMap,
+    /// Sorted by OSD.
+    seeds: BTreeMap<PoolId, Vec<(i32, u32)>>,
+}
+
+impl Placement<'_> {
+    /// Asks something about each of a pool's first groups, and returns the answers in order.
+    pub(crate) fn each<T: Send>(
+        &self,
+        pool: PoolId,
+        count: u32,
+        ask: impl Fn(&mut PoolGroups<'_>, u32) -> T + Sync,
+    ) -> Vec<T> {
+        let seeds = (0..count).into_par_iter().with_min_len(GROUPS_PER_THREAD_MIN);
+        seeds
+            .map_init(|| self.pool(pool), |groups, seed| Some(ask(groups.as_mut()?, seed)))
+            .flatten_iter()
+            .collect()
+    }
+}
+
+impl GroupsByOsd {
+    /// Takes microseconds for each group.
+    #[must_use]
+    pub fn of(map: &OsdMap) -> Self {
+        let placement = map.placement();
+        let of_pool = |id: PoolId, count: u32| {
+            let members = placement.each(id, count, |groups, seed| groups.by_rule_and_hand(seed).1);
+            let mut seeds: Vec<_> = (0..)
+                .zip(&members)
+                .flat_map(|(seed, osds)| osds.iter().map(move |osd| (*osd, seed)))
+                .collect();
+            seeds.sort_unstable();
+            seeds.shrink_to_fit();
+            seeds
+        };
+        Self {
+            map: map.clone(),
+            seeds: map.pools.iter().map(|(id, pool)| (*id, of_pool(*id, pool.pg_num))).collect(),
+        }
+    }
+
+    /// The groups of one OSD.
+    pub fn on(&self, OsdId(osd): OsdId) -> impl Iterator<Item = PgId> {
+        self.seeds.iter().flat_map(move |(pool, seeds)| {
+            let from = &seeds[seeds.partition_point(|(other, _)| *other < osd)..];
+            from.iter().take_while(move |(other, _)| *other == osd).map(|(_, seed)| PgId::new(*pool, *seed))
+        })
+    }
+
+    /// Whether a later map of the same cluster would give the same.
+    #[must_use]
+    pub fn holds_for(&self, map: &OsdMap) -> bool {
+        let pools = |map: &OsdMap| {
+            map.pools.iter().map(|(id, pool)| (PoolShape::of(*id, pool), pool.pg_num)).collect::<Vec<_>>()
+        };
+        let weights = |map: &OsdMap| map.existing().map(|(id, osd)| (id, osd.weight)).collect::<Vec<_>>();
+        let own = &self.map;
+        own.epoch == map.epoch
+            || own.crush_version == map.crush_version
+                && pools(own) == pools(map)
+                && weights(own) == weights(map)
+                && (&own.pg_upmap, &own.pg_upmap_items) == (&map.pg_upmap, &map.pg_upmap_items)
+    }
+}
