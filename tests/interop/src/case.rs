@@ -5,6 +5,7 @@ mod cli;
 mod filesystems;
 mod hostile;
 mod leader;
+mod managers;
 mod maps;
 mod migration;
 mod mixed;
@@ -46,6 +47,9 @@ pub(crate) const ALL: &[Case] = &[
     case("pools::hold_images", EACH, pools::hold_images),
     case("filesystems::keep_files", EACH, filesystems::keep_files),
     case("filesystems::come_from_stock", EACH, filesystems::come_from_stock),
+    case("managers::scale_and_balance", EACH, managers::scale_and_balance),
+    case("managers::stay_active", EACH, managers::stay_active),
+    case("osds::down_at_the_first_report", EACH, osds::down_at_the_first_report),
     case("osds::on_bluestore", EACH, osds::on_bluestore),
     case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),
     case("maps::pruned_and_trimmed", EACH, maps::pruned_and_trimmed),

@@ -30,7 +30,7 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
         replace(&mut cluster, name, kind)?;
     }
     // mon.a leads whenever it is there, and is ours; mon.b follows it in rank, and is stock.
-    for turn in 0..5 {
+    for turn in 0..10 {
         cluster.stop("a", Signal::TERM)?;
         ensure!(cluster.wait_for_quorum(&["b", "c"])? == "b", "mon.b does not lead without mon.a");
         change_maps(&cluster, turn)?;

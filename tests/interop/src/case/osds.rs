@@ -1,12 +1,14 @@
 //! Stock OSDs and a stock manager with our monitors: the cluster that people run.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::{OURS, plan};
-use crate::cluster::{Cluster, Plan};
+use crate::case::{OURS, STOCK, plan};
+use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, rados, up, wait_for};
-use crate::runner::World;
+use crate::runner::{World, note};
 
 /// Three OSDs and a manager start, take data, and go on when an OSD dies, and then the leader among the monitors.
 pub(crate) fn keep_data(world: &World) -> Result<()> {
@@ -54,4 +56,26 @@ pub(crate) fn on_bluestore(world: &World) -> Result<()> {
     daemons.start(&cluster, "ceph-osd", "osd.0")?;
     ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
     Ok(())
+}
+
+/// The only peer of a dead OSD finds its port closed: that is enough, though two reporters and an hour's grace are asked for.
+pub(crate) fn down_at_the_first_report(world: &World) -> Result<()> {
+    let (ours, stock) = (time_until_down(world, OURS)?, time_until_down(world, STOCK)?);
+    note(format!("from kill -9 until `ceph -s` says so: ours {ours:.2?}, stock {stock:.2?}"));
+    Ok(())
+}
+
+fn time_until_down(world: &World, mons: &[(&str, Kind)]) -> Result<Duration> {
+    let settings = SETTINGS.replace("grace = 10", "grace = 3600") + "osd pool default size = 2\n";
+    let plan = Plan { settings: &settings, ..plan(mons, &world.stock) };
+    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let mut daemons = Daemons::default();
+    (0..2).try_for_each(|id| daemons.new_osd(&cluster, id))?;
+    wait_for(&cluster, "two OSDs", up(2))?;
+    cluster.ceph(&["osd", "pool", "create", "data", "1"])?.ok()?;
+    rados(&cluster, &["put", "greeting", "-"], "the two know each other")?;
+    let begun = Instant::now();
+    daemons.kill("osd.1")?;
+    wait_for(&cluster, "a dead OSD to be down", up(1))?;
+    Ok(begun.elapsed())
 }

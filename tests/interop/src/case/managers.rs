@@ -1,0 +1,127 @@
+//! Stock managers and their modules with our monitors.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use moncluster_wait as wait;
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::case::{OURS, plan};
+use crate::cluster::{Cluster, Plan};
+use crate::daemons::{Daemons, PATIENCE, SETTINGS, is_clean, wait_for};
+use crate::port;
+use crate::runner::{World, note};
+
+const ALL: [&str; 3] = ["a", "b", "c"];
+
+/// The autoscaler and the balancer change a pool, and a standby takes over from a manager that is fenced.
+pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
+    let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
+    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    configure(
+        &cluster,
+        &[
+            ("target_max_misplaced_ratio", "1"),
+            ("mgr/pg_autoscaler/sleep_interval", "2"),
+            ("mgr/balancer/sleep_interval", "2"),
+            ("mgr/balancer/upmap_max_deviation", "1"),
+        ],
+    )?;
+    let mut daemons = Daemons::begin(&cluster)?;
+    daemons.new_manager(&cluster, "y")?;
+    cluster.ceph(&["osd", "pool", "create", "data", "4", "--size", "2", "--autoscale-mode", "on"])?.ok()?;
+    wait_for_map(&cluster, "the autoscaler to make 32 groups", |map| {
+        map["pools"].as_array().into_iter().flatten().any(|pool| pool["pg_placement_num"] == 32)
+    })?;
+    // With two copies on three OSDs, CRUSH gives a large one less than its share.
+    for (osd, weight) in [("osd.0", "2"), ("osd.1", "1"), ("osd.2", "1")] {
+        cluster.ceph(&["osd", "crush", "reweight", osd, weight])?.ok()?;
+    }
+    wait_for_map(&cluster, "the balancer to move groups", |map| map["pg_upmap_items"][0].is_object())?;
+
+    wait_for(&cluster, "a standby", |status| status["mgrmap"]["num_standbys"] == 1)?;
+    let before = cluster.ceph(&["mgr", "dump"])?.json()?;
+    cluster.ceph(&["mgr", "fail"])?.ok()?;
+    cluster.ceph(&["osd", "blocklist", "ls"])?.says(before["active_addr"].as_str().context("no address")?)?;
+    wait_for(&cluster, "the next manager to see clean groups", is_clean)?;
+    let after = cluster.ceph(&["mgr", "dump"])?.json()?;
+    ensure!(after["active_name"] != before["active_name"], "the standby did not take over");
+    Ok(())
+}
+
+/// A manager shows the monitors to Prometheus, and does not start anew when their leader dies, nor for `MANAGER_MINUTES`
+/// after that.
+pub(crate) fn stay_active(world: &World) -> Result<()> {
+    let minutes = std::env::var("MANAGER_MINUTES").map_or(Ok(0), |text| text.parse());
+    let minutes = minutes.context("MANAGER_MINUTES is no number")?;
+    let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
+    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let port = port::free();
+    configure(
+        &cluster,
+        &[
+            ("mgr/prometheus/server_addr", "127.0.0.1"),
+            ("mgr/prometheus/server_port", &port.to_string()),
+            ("mgr/prometheus/cache", "false"),
+        ],
+    )?;
+    cluster.ceph(&["mgr", "module", "enable", "prometheus", "--force"])?.ok()?;
+    let mut daemons = Daemons::default();
+    daemons.new_manager(&cluster, "x")?;
+    daemons.new_osd(&cluster, 0)?;
+    shows_quorum(port, None)?;
+    let first = active_gid(&cluster)?;
+
+    let leader = cluster.wait_for_quorum(&ALL)?;
+    cluster.stop(&leader, Signal::KILL)?;
+    shows_quorum(port, Some(&leader))?;
+    cluster.start(&leader)?;
+    let begun = Instant::now();
+    loop {
+        shows_quorum(port, None)?;
+        ensure!(active_gid(&cluster)? == first, "the manager started anew after {:?}", begun.elapsed());
+        if begun.elapsed() >= Duration::from_mins(minutes) {
+            note(format!("the same manager for {minutes} more minutes"));
+            return Ok(());
+        }
+        // Time itself is what is tried here: tickets and rotating keys expire.
+        wait::hold(Duration::from_mins(1));
+    }
+}
+
+/// Forced, as the options of modules are known only when a manager has told of them.
+fn configure(cluster: &Cluster, options: &[(&str, &str)]) -> Result<()> {
+    for (name, value) in options {
+        cluster.ceph(&["config", "set", "mgr", name, value, "--force"])?.ok()?;
+    }
+    Ok(())
+}
+
+fn wait_for_map(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -> Result<()> {
+    wait::until(what, PATIENCE, || {
+        Ok(holds(&cluster.ceph(&["osd", "dump", "-f", "json"])?.json()?).then_some(()))
+    })
+}
+
+/// A manager that starts anew gets another one.
+fn active_gid(cluster: &Cluster) -> Result<u64> {
+    let map = cluster.ceph(&["mgr", "dump"])?.json()?;
+    map["active_gid"].as_u64().filter(|gid| *gid > 0).context("no manager is active")
+}
+
+fn shows_quorum(port: u16, without: Option<&str>) -> Result<()> {
+    wait::until("the quorum in the manager's metrics", PATIENCE, || {
+        let request = ureq::get(format!("http://127.0.0.1:{port}/metrics")).config();
+        let request = request.proxy(None).timeout_global(Some(PATIENCE / 4)).build();
+        let Ok(mut answer) = request.call() else { return Ok(None) };
+        let metrics = answer.body_mut().read_to_string()?;
+        let shows = |name: &str| {
+            let is_in = u8::from(without != Some(name));
+            let about = format!("ceph_mon_metadata{{ceph_daemon=\"mon.{name}\"");
+            metrics.contains(&format!("ceph_mon_quorum_status{{ceph_daemon=\"mon.{name}\"}} {is_in}.0"))
+                && metrics.lines().any(|line| line.starts_with(&about) && line.contains("ceph version"))
+        };
+        Ok(ALL.into_iter().all(shows).then_some(()))
+    })
+}
