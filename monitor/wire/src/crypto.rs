@@ -10,9 +10,8 @@
 
 use std::fmt;
 
-use aes_gcm::aead::{AeadInOut, KeyInit};
-use aes_gcm::{Aes128Gcm, Nonce, Tag};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
+use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 use zeroize::{Zeroize, ZeroizeOnDrop};
@@ -75,7 +74,8 @@ pub enum CipherError {
 
 /// One direction of a secure connection.
 pub(crate) struct Cipher {
-    aead: Aes128Gcm,
+    /// "Less safe" as the nonces are ours to count. Boxed, so that moves leave no copies.
+    aead: Box<LessSafeKey>,
     fixed: [u8; 4],
     counter: u64,
     counter_first: u64,
@@ -103,7 +103,7 @@ impl CipherPair {
 impl Cipher {
     fn new(key: &[u8], nonce: &[u8]) -> Result<Self, CipherError> {
         let short = |_| CipherError::SecretTooShort(key.len() + nonce.len());
-        let aead = Aes128Gcm::new_from_slice(key).map_err(|_| CipherError::SecretTooShort(key.len()))?;
+        let aead = Box::new(expand(key).ok_or(CipherError::SecretTooShort(key.len()))?);
         let (fixed, counter) = nonce.split_at(4);
         let counter = u64::from_le_bytes(counter.try_into().map_err(short)?);
         Ok(Self {
@@ -115,7 +115,7 @@ impl Cipher {
         })
     }
 
-    fn next_nonce(&mut self) -> Result<Nonce<aes_gcm::aead::consts::U12>, CipherError> {
+    fn next_nonce(&mut self) -> Result<Nonce, CipherError> {
         if self.used_up {
             return Err(CipherError::NoncesUsedUp);
         }
@@ -124,7 +124,7 @@ impl Cipher {
         nonce[4..].copy_from_slice(&self.counter.to_le_bytes());
         self.counter = self.counter.wrapping_add(1);
         self.used_up = self.counter == self.counter_first;
-        Ok(nonce.into())
+        Ok(Nonce::assume_unique_for_key(nonce))
     }
 
     /// Encrypts `block` in place and returns the tag that follows it on the wire.
@@ -133,22 +133,32 @@ impl Cipher {
         // Fails only for inputs beyond 64 GiB.
         let tag = self
             .aead
-            .encrypt_inout_detached(&nonce, b"", block.into())
+            .seal_in_place_separate_tag(nonce, Aad::empty(), block)
             .map_err(|_| CipherError::NotAuthentic)?;
-        Ok(tag.into())
+        tag.as_ref().try_into().map_err(|_| CipherError::NotAuthentic)
     }
 
     /// Decrypts `block`, which ends with its tag, in place; returns how long the plaintext is.
     pub(crate) fn open(&mut self, block: &mut [u8]) -> Result<usize, CipherError> {
         let nonce = self.next_nonce()?;
-        let length = block.len().checked_sub(TAG_LEN).ok_or(CipherError::NotAuthentic)?;
-        let (text, tag) = block.split_at_mut(length);
-        let tag = Tag::try_from(&*tag).map_err(|_| CipherError::NotAuthentic)?;
-        self.aead
-            .decrypt_inout_detached(&nonce, b"", text.into(), &tag)
-            .map_err(|_| CipherError::NotAuthentic)?;
-        Ok(length)
+        let text =
+            self.aead.open_in_place(nonce, Aad::empty(), block).map_err(|_| CipherError::NotAuthentic)?;
+        Ok(text.len())
     }
+}
+
+impl Drop for Cipher {
+    /// ring does not wipe its keys, so another is written over this one.
+    fn drop(&mut self) {
+        if let Some(blank) = expand(&[0; 16]) {
+            *self.aead = blank;
+            std::hint::black_box(&*self.aead);
+        }
+    }
+}
+
+fn expand(key: &[u8]) -> Option<LessSafeKey> {
+    UnboundKey::new(&AES_128_GCM, key).ok().map(LessSafeKey::new)
 }
 
 /// Every byte of a handshake, each way, until its signature is made.

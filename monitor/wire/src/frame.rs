@@ -326,6 +326,9 @@ impl FrameWriter {
         let last = segments.iter().rposition(|s| !s.is_empty()).unwrap_or(0);
         let segments = &segments[..=last];
         let preamble = Preamble::encode(tag, segments);
+        // Or the last few bytes of a large frame would have all of it copied to a larger buffer.
+        let around = PREAMBLE_LEN + INLINE_LEN + EPILOGUE_SECURE_LEN + 3 * TAG_LEN;
+        out.reserve(around + segments.iter().map(|segment| padded(segment.len())).sum::<usize>());
         match &mut self.cipher {
             Some(cipher) => write_secure(cipher, &preamble, segments, out),
             None => {
