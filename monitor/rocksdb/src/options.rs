@@ -38,6 +38,8 @@ impl TableFormat {
 /// * `write_buffer_size`: two of them can be in memory; Ceph's 32 MiB would be most of what we may take.
 /// * `compression`: a cluster's log is most of what is written, and shrinks to a fraction. Stock Ceph reads it.
 /// * `memtable_*`, `filter_policy`: most reads ask for keys that do not exist, which filters answer without a search.
+/// * `level0_*`, `*_base`: each compaction of new tables writes the whole first level again, so that must be small too.
+/// * `block_size_deviation`: a counter shares no block with a map of megabytes, which each read would have to unpack.
 /// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's own log.
 const OPTIONS: &str = r#"[Version]
   rocksdb_version=6.8.1
@@ -47,6 +49,7 @@ const OPTIONS: &str = r#"[Version]
   paranoid_checks=true
   max_open_files=-1
   max_background_jobs=2
+  allow_concurrent_memtable_write=false
   stats_dump_period_sec=0
   stats_persist_period_sec=0
   info_log_level=WARN_LEVEL
@@ -58,9 +61,13 @@ const OPTIONS: &str = r#"[Version]
   memtable_whole_key_filtering=true
   memtable_prefix_bloom_size_ratio=0.02
   level_compaction_dynamic_level_bytes=true
+  level0_file_num_compaction_trigger=8
+  max_bytes_for_level_base=33554432
+  target_file_size_base=8388608
   table_factory=BlockBasedTable
 [TableOptions/BlockBasedTable "default"]
   filter_policy=bloomfilter:10:false
+  block_size_deviation=99
   "#;
 
 const BLOCK_CACHE_BYTES: usize = 8 << 20;
