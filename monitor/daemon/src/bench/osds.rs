@@ -126,12 +126,16 @@ async fn boot(admin: &Client, target: &Target, map: &OsdMap) -> Result<Vec<FakeO
 
 /// One pool of 1,024 groups for each hundred OSDs: without a manager, stock monitors give a pool no more.
 async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
-    for pool in 0..osds.div_ceil(100) {
-        let arguments = json!({"pool": format!("bench-{pool}"), "pg_num": 1024, "autoscale_mode": "off"});
-        command(admin, "osd pool create", arguments, Bytes::new()).await?;
-    }
+    let create = |pool| {
+        let (admin, arguments) = (
+            admin.clone(),
+            json!({"pool": format!("bench-{pool}"), "pg_num": 1024, "autoscale_mode": "off"}),
+        );
+        async move { command(&admin, "osd pool create", arguments, Bytes::new()).await }
+    };
+    some_at_a_time((0..osds.div_ceil(100)).map(create)).await?;
     // Whole maps are large.
-    let mut asking = tokio::time::interval(ASK_EVERY * 10);
+    let mut asking = tokio::time::interval(ASK_EVERY * osds.div_ceil(100).into());
     while osdmap(admin).await?.pools.iter().any(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
         asking.tick().await;
     }
