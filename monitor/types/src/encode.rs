@@ -243,6 +243,7 @@ impl<'a> Reader<'a> {
 }
 
 /// Writes a versioned envelope around what `body` appends.
+#[inline]
 pub fn envelope(out: &mut Vec<u8>, version: u8, compat: u8, body: impl FnOnce(&mut Vec<u8>)) {
     out.push(version);
     out.push(compat);
@@ -250,6 +251,7 @@ pub fn envelope(out: &mut Vec<u8>, version: u8, compat: u8, body: impl FnOnce(&m
 }
 
 /// Writes a u32 length prefix around what `body` appends.
+#[inline]
 pub fn prefixed(out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
@@ -268,6 +270,7 @@ fn length_u32(length: usize) -> u32 {
 macro_rules! integers {
     ($($int:ty),*) => {$(
         impl Encode for $int {
+            #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 out.extend_from_slice(&self.to_le_bytes());
             }

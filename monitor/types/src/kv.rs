@@ -267,6 +267,7 @@ impl Decode for Op {
 
 impl Encode for Transaction {
     fn encode(&self, out: &mut Vec<u8>) {
+        out.reserve((EMPTY_BYTES + self.ops.iter().map(Op::size_bytes).sum::<u64>()) as usize);
         envelope(out, 2, 1, |out| {
             self.ops.encode(out);
             self.bytes.encode(out);

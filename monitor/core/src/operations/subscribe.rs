@@ -3,6 +3,7 @@
 //! A subscription to a service that does not exist here is remembered and gets no answer, as if there were nothing new.
 
 use mon_types::caps::Access;
+use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::MapEpoch;
 use mon_types::message::{MMonSubscribe, MMonSubscribeAck};
@@ -105,15 +106,19 @@ impl Operations {
         let is_up = |session: &Session| {
             osd_of(&session.requester.entity).is_some_and(|osd| read.maps.osd.map.is_up(osd))
         };
-        let sessions: Vec<_> = self.state.sessions.iter().filter(|(_, session)| is_up(session)).collect();
-        let turn = last.0.checked_rem(sessions.len() as u64).and_then(|turn| usize::try_from(turn).ok());
-        let Some((id, session)) = turn.and_then(|turn| sessions.get(turn)) else { return Ok(()) };
+        let osds = || {
+            self.state.sessions.iter().filter(|(_, session)| session.requester.entity.kind == EntityType::Osd)
+        };
+        let turn = (last.0 as usize).checked_rem(osds().count()).unwrap_or_default();
+        let Some((id, session)) = osds().skip(turn).chain(osds()).find(|(_, session)| is_up(session)) else {
+            return Ok(());
+        };
         if self.state.quorum.is_none() {
             return Ok(());
         }
         // An OSD that lacks more than the last step asks for the rest.
         if let Some(maps) = osd::maps_from(&read.view, &session.requester, MapEpoch(last.0 as u32))? {
-            cx.out.reply(*id, maps.with_tid(0), None);
+            cx.out.reply(id, maps.with_tid(0), None);
         }
         Ok(())
     }
@@ -146,10 +151,9 @@ impl Operations {
         if let Some(session) = self.state.sessions.find_mut(id) {
             if wanted.onetime && is_answered && !bug::is_on(Bug::OneTimeGoesOn) {
                 session.subscriptions.remove(name);
-            } else {
-                let next = if bug::is_on(Bug::SubscriptionRepeats) { there.last } else { there.last.next() };
-                let next = Subscription { next, onetime: wanted.onetime };
-                session.subscriptions.insert(name.into(), next);
+            } else if let Some(wanted) = session.subscriptions.get_mut(name) {
+                wanted.next =
+                    if bug::is_on(Bug::SubscriptionRepeats) { there.last } else { there.last.next() };
             }
         }
         Ok(())

@@ -37,7 +37,7 @@ mod snaps;
 mod stretch;
 mod trim;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -98,7 +98,7 @@ pub(crate) struct Changes {
     /// What OSDs tell of themselves; none forgets it.
     metadata: Arc<BTreeMap<OsdId, Option<Metadata>>>,
     /// Groups that OSDs have made.
-    created: Vec<PgId>,
+    created: Arc<BTreeSet<PgId>>,
     /// Groups that are to be made anew, as their data is lost.
     recreated: Vec<PgId>,
     /// The next map, once sealed.

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 
 /// How much is read at a time.
-const READ_BYTES: usize = 16 << 10;
+const READ_BYTES: usize = 64 << 10;
 
 /// A connected socket.
 pub(crate) struct Socket {

@@ -22,6 +22,8 @@ use mon_types::osd::PoolId;
 
 /// The fewest bytes that the part for everybody has for an OSD: state, weight, no addresses.
 const OSD_SIZE_MIN: u64 = 13;
+/// With four pairs of IPv4 addresses, and its part of the CRUSH map.
+const OSD_SIZE_USUAL: usize = 448;
 
 impl OsdMap {
     /// What daemons write this map with; every checksum of it means this form.
@@ -34,7 +36,7 @@ impl OsdMap {
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Vec<u8> {
         let features = self.encode_features() & reader;
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(self.osds.len() * OSD_SIZE_USUAL);
         envelope(&mut out, 8, 7, |out| {
             self.encode_client_part(features, out);
             self.encode_osd_part(features, out);

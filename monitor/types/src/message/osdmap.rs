@@ -21,7 +21,7 @@ pub struct MMonGetOSDMap {
 }
 
 /// OSD maps by epoch.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Decode)]
 pub struct MOSDMap {
     /// The cluster.
     pub fsid: Fsid,
@@ -35,4 +35,18 @@ pub struct MOSDMap {
     pub newest_map: u32,
     /// Snapshots removed in epochs that were skipped, as intervals (start to length) by pool.
     pub gap_removed_snaps: BTreeMap<i64, BTreeMap<u64, u64>>,
+}
+
+impl Encode for MOSDMap {
+    fn encode(&self, out: &mut Vec<u8>) {
+        // Megabytes, for each of thousands of OSDs: a buffer that grows would copy them again and again.
+        let maps = self.incremental_maps.values().chain(self.maps.values());
+        out.reserve(size_of::<Self>() + maps.map(|map| 8 + map.len()).sum::<usize>());
+        self.fsid.encode(out);
+        self.incremental_maps.encode(out);
+        self.maps.encode(out);
+        self.cluster_osdmap_trim_lower_bound.encode(out);
+        self.newest_map.encode(out);
+        self.gap_removed_snaps.encode(out);
+    }
 }

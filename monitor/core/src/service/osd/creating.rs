@@ -85,7 +85,7 @@ impl Creating {
         &self,
         before: &OsdMap,
         next: &OsdMap,
-        (created, recreated): (&[PgId], &[PgId]),
+        (created, recreated): (&BTreeSet<PgId>, &[PgId]),
         is_new_term: bool,
         inc: &mut Incremental,
     ) -> Self {
@@ -230,7 +230,7 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
     let Some(osd) = entity.id.parse().ok().map(OsdId).filter(|_| entity.kind == EntityType::Osd) else {
         return Ok(Vec::new());
     };
-    if !osdmap.map.is_up(osd) {
+    if osdmap.creating.groups.is_empty() || !osdmap.map.is_up(osd) {
         return Ok(Vec::new());
     }
     let mut message = MOSDPGCreate2 { epoch: osdmap.map.epoch, ..MOSDPGCreate2::default() };
@@ -260,7 +260,7 @@ pub(super) fn created(round: &mut Round<'_>, requester: &Requester, message: &MO
     if !is_known || !requester.may("osd", Access::EXECUTE) {
         return Prepared::Unchanged(Answer::Nothing);
     }
-    round.next.osd.created.push(message.pg);
+    Arc::make_mut(&mut round.next.osd.created).insert(message.pg);
     announce(round);
     Prepared::Changed(Answer::Nothing)
 }
@@ -280,7 +280,13 @@ mod tests {
             let pool =
                 |pg_num| Pool { pg_num, pgp_num: pg_num, flags: PoolFlags::CREATING, ..Pool::default() };
             inc.new_pools.extend(new.map(|(id, pg_num)| (PoolId(id), pool(pg_num))));
-            list = list.advance(&map, &map.apply(&inc).unwrap(), (created, &[]), false, &mut inc);
+            list = list.advance(
+                &map,
+                &map.apply(&inc).unwrap(),
+                (&created.iter().copied().collect(), &[]),
+                false,
+                &mut inc,
+            );
             map = map.apply(&inc).unwrap();
             let unfinished =
                 map.pools.iter().filter(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)).count();

@@ -7,6 +7,7 @@ use mon_osdmap::{OsdId, OsdMap};
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::add;
+use crate::service::health::DETAIL_MAX;
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
     let down: Vec<OsdId> = map
@@ -17,7 +18,9 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
     if !down.is_empty() {
         let places = Places::of(map);
         let line = |id: &OsdId| format!("osd.{id} ({}) is down", places.around(id.0));
-        let lines = down.iter().map(line).collect();
+        // After a power cut these are thousands, in every epoch. Lines that are not shown are only counted.
+        let mut lines: Vec<_> = down.iter().take(DETAIL_MAX).map(line).collect();
+        lines.resize(down.len(), String::new());
         add(checks, "OSD_DOWN", Severity::Warning, lines, |count| format!("{count} osds down"));
         places.subtrees(checks, &down);
     }
