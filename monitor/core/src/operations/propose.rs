@@ -33,8 +33,10 @@ impl Operations {
     /// # Errors
     /// When the store is damaged.
     pub fn take_proposal(&mut self, cx: &mut Cx<'_>) -> Result<Option<Transaction>, Halt> {
+        // The next value would get the number of a lost one, which would then look committed.
+        let is_unsure = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
         let nothing_waits = self.queue.is_empty() && !self.state.upkeep_due;
-        if !self.we_lead() || self.in_flight.is_some() || nothing_waits {
+        if !self.we_lead() || self.in_flight.is_some() || is_unsure || nothing_waits {
             return Ok(None);
         }
         let mut value = Transaction::new();

@@ -310,3 +310,27 @@ fn operations_that_wait_are_bounded_in_bytes_over_all_sessions() {
     let late = world.open_session(9, "client.admin", "allow *");
     assert_eq!(world.ask(late, &set("small")).code, 0);
 }
+
+/// The next value got the lost one's number. If it was committed before the read that looks at the number, the lost write
+/// was acknowledged.
+#[test]
+fn a_lost_value_is_not_mistaken_for_the_next_one() {
+    let mut world = World::new();
+    world.commits = false;
+    let lost = world.send(&json!({"prefix": "config-key set", "key": "lost", "val": "1"}), &[]);
+    world.settle();
+    world.lose_quorum();
+    world.send(&json!({"prefix": "config-key set", "key": "next", "val": "2"}), &[]);
+    let view = world.view.clone();
+    world.in_flight = world.with(|services, cx| {
+        services.quorum_formed(cx, &view).unwrap();
+        services.take_proposal(cx).unwrap()
+    });
+    if world.in_flight.is_some() {
+        world.commit();
+    }
+    world.commits = true;
+    world.settle();
+    assert_eq!(world.reply_to(lost).unwrap().code, 0);
+    assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "lost"})), "1");
+}
