@@ -5,12 +5,17 @@
 use std::sync::Arc;
 
 use mon_osdmap::placement::GroupsByOsd;
+use mon_types::kv::Transaction;
 
-use crate::effect::CommandReply;
+use crate::effect::{CommandReply, Halt};
 
 /// A pure function with its arguments.
 #[derive(Clone)]
-pub struct Job(Arc<dyn Fn() -> Computed + Send + Sync>);
+pub struct Job {
+    work: Arc<dyn Fn() -> Computed + Send + Sync>,
+    /// Writes wait for it, so it must not wait for other jobs.
+    pub is_urgent: bool,
+}
 
 /// The result of a job. One job of each kind is under way at most.
 #[derive(Debug, Clone)]
@@ -19,21 +24,27 @@ pub enum Computed {
     Reply(CommandReply),
     /// Where all placement groups are.
     Groups(Arc<GroupsByOsd>),
+    /// What the next value still lacks: the epoch of a large OSD map.
+    Rest(Result<Transaction, Halt>),
 }
 
 impl Job {
     pub(crate) fn new(work: impl Fn() -> Computed + Send + Sync + 'static) -> Self {
-        Self(Arc::new(work))
+        Self { work: Arc::new(work), is_urgent: false }
     }
 
     pub(crate) fn reply(work: impl Fn() -> CommandReply + Send + Sync + 'static) -> Self {
         Self::new(move || Computed::Reply(work()))
     }
 
+    pub(crate) fn rest(work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static) -> Self {
+        Self { is_urgent: true, ..Self::new(move || Computed::Rest(work())) }
+    }
+
     /// May take seconds, on all threads of rayon's current pool.
     #[must_use]
     pub fn run(&self) -> Computed {
-        (self.0)()
+        (self.work)()
     }
 }
 

@@ -72,6 +72,7 @@ pub struct Operations {
     /// On the leader: writes that wait for the next value, in order.
     queue: VecDeque<Operation>,
     in_flight: Option<propose::InFlight>,
+    unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when a quorum ended. Whether they were committed is not known yet.
     uncertain: Vec<propose::InFlight>,
     reads: read::Reads,
@@ -115,6 +116,7 @@ impl Operations {
             table: Table::for_release(identity.release),
             queue: VecDeque::new(),
             in_flight: None,
+            unproposed: None,
             uncertain: Vec::new(),
             reads: read::Reads::default(),
             held: Held::default(),
@@ -229,6 +231,7 @@ impl Operations {
             self.next_tick = self.next_tick.min(cx.now.mono + self.tick_interval());
         }
         self.state.drop_changes();
+        self.abandon_value();
         if bug::is_on(Bug::UncertainTakenForDone) {
             self.committed(cx);
         }

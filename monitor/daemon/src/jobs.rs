@@ -7,29 +7,33 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 use crate::exit::{Exit, Failed};
 use crate::queue::EventSender;
 
-/// Jobs give way to the quorum's heartbeats and writes.
+/// Most jobs give way to the quorum's heartbeats and writes.
 const NICENESS: i32 = 10;
 
-/// A thread for each CPU.
 pub(crate) struct Jobs {
-    threads: ThreadPool,
+    /// A thread for each CPU.
+    gentle: ThreadPool,
+    urgent: ThreadPool,
     events: EventSender,
 }
 
 impl Jobs {
     pub(crate) fn start(events: EventSender) -> Result<Self, Failed> {
-        let threads = ThreadPoolBuilder::new()
-            .thread_name(|_| "mon-job".into())
-            // On Linux it is that of a thread. It fails where the process is nicer already.
-            .start_handler(|_| _ = rustix::process::setpriority_process(None, NICENESS))
-            .build()
-            .map_err(|error| Failed::new(Exit::Failure, format!("cannot start threads: {error}")))?;
-        Ok(Self { threads, events })
+        let threads = || ThreadPoolBuilder::new().thread_name(|_| "mon-job".into());
+        let failed = |error| Failed::new(Exit::Failure, format!("cannot start threads: {error}"));
+        // On Linux it is that of a thread. It fails where the process is nicer already.
+        let gentle = threads().start_handler(|_| _ = rustix::process::setpriority_process(None, NICENESS));
+        Ok(Self {
+            gentle: gentle.build().map_err(failed)?,
+            urgent: threads().num_threads(1).build().map_err(failed)?,
+            events,
+        })
     }
 
     pub(crate) fn submit(&self, job: Job) {
+        let threads = if job.is_urgent { &self.urgent } else { &self.gentle };
         let events = self.events.clone();
-        self.threads.spawn(move || {
+        threads.spawn(move || {
             let _stopping = events.internal(Event::Computed(job.run()));
         });
     }

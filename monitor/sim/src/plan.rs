@@ -168,6 +168,9 @@ impl Plan {
         self.config.sync_payload_bytes_max *= 100;
         let services = &mut self.config.services;
         services.tick_interval = Duration::from_millis(rng.random_range(500..2_000));
+        if self.seed.is_multiple_of(2) {
+            services.osdmap_entries_in_turn_max = 0;
+        }
         services.manager.beacon_grace = Duration::from_secs(6);
         let options = [
             ("mds_beacon_grace", "4"),

@@ -52,6 +52,8 @@ pub struct Settings {
 
     /// Operations that are put into one Paxos value. Default 1024.
     pub value_operations_max: usize,
+    /// An OSD map with more OSDs and exceptions from placement gets its next epoch from a job. Default 100.
+    pub osdmap_entries_in_turn_max: usize,
     /// Bytes of the latest writes' results that are kept at least, and up to twice as many, so that a write which comes
     /// again is not done again. Clients come again within seconds, and a result takes some 80 bytes. Default 16 MiB.
     pub results_kept_bytes: u64,
@@ -149,6 +151,7 @@ impl Default for Settings {
             operations_bytes_max: 256 << 20,
             quorum_wait: Duration::from_secs(5),
             value_operations_max: 1024,
+            osdmap_entries_in_turn_max: 100,
             results_kept_bytes: 16 << 20,
             value_bytes_max: 4 << 20,
             kv_value_bytes_max: 64 << 10,

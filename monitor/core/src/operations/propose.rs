@@ -7,8 +7,9 @@ use super::operation::{Operation, Origin};
 use super::reply_cache::ReplyCache;
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
-use crate::effect::{CommandReply, Halt};
+use crate::effect::{CommandReply, Effect, Halt};
 use crate::service::command::Run;
+use crate::service::osd;
 use crate::service::request::{Answer, Errno, Prepared};
 use crate::service::versions::OWN_PREFIX;
 
@@ -18,6 +19,15 @@ pub(super) struct InFlight {
     /// Number of this proposal. The value stores it, which tells later whether the value was committed.
     proposal: u64,
     waiters: Vec<(Operation, Answer)>,
+}
+
+/// A value of which a job makes the rest.
+#[derive(Debug)]
+pub(super) enum Unproposed {
+    Computing(Transaction),
+    Ready(Transaction),
+    /// Its quorum has ended. The job's result must not be taken for that of a later value.
+    Abandoned,
 }
 
 impl InFlight {
@@ -33,10 +43,20 @@ impl Operations {
     /// # Errors
     /// When the store is damaged.
     pub fn take_proposal(&mut self, cx: &mut Cx<'_>) -> Result<Option<Transaction>, Halt> {
+        if let Some(Unproposed::Ready(value)) =
+            self.unproposed.take_if(|it| matches!(it, Unproposed::Ready(_)))
+        {
+            return Ok(Some(value));
+        }
         // The next value would get the number of a lost one, which would then look committed.
         let is_unsure = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
         let nothing_waits = self.queue.is_empty() && !self.state.upkeep_due;
-        if !self.we_lead() || self.in_flight.is_some() || is_unsure || nothing_waits {
+        if !self.we_lead()
+            || self.in_flight.is_some()
+            || self.unproposed.is_some()
+            || is_unsure
+            || nothing_waits
+        {
             return Ok(None);
         }
         let mut value = Transaction::new();
@@ -46,7 +66,7 @@ impl Operations {
             self.state.upkeep(cx)?;
         }
         cache.close(cx.store, &mut value)?;
-        self.state.encode(cx, &mut value)?;
+        let rest = self.state.encode(cx, &mut value)?;
         if value.is_empty() {
             return Ok(None);
         }
@@ -59,7 +79,26 @@ impl Operations {
                 self.deliver(cx, &operation, answer);
             }
         }
-        Ok(Some(value))
+        let Some(job) = rest else { return Ok(Some(value)) };
+        cx.out.push(Effect::Compute(job));
+        self.unproposed = Some(Unproposed::Computing(value));
+        Ok(None)
+    }
+
+    pub(super) fn complete_value(&mut self, rest: Transaction) {
+        if let Some(Unproposed::Computing(mut value)) = self.unproposed.take() {
+            value.append(rest);
+            self.unproposed = Some(Unproposed::Ready(value));
+        }
+    }
+
+    /// The quorum has ended. Operations of a value that was never proposed go back to the front of the queue.
+    pub(super) fn abandon_value(&mut self) {
+        let Some(unproposed) = self.unproposed.take() else { return };
+        self.unproposed = (!matches!(unproposed, Unproposed::Ready(_))).then_some(Unproposed::Abandoned);
+        for (operation, _) in self.in_flight.take().into_iter().flat_map(|round| round.waiters).rev() {
+            self.queue.push_front(operation);
+        }
     }
 
     /// Prepares queued writes up to the size limit of a value. Returns those that are answered when it is committed.
@@ -71,8 +110,8 @@ impl Operations {
         let (operations_max, bytes_max) =
             (self.state.settings.value_operations_max, self.state.settings.value_bytes_max);
         let mut waiters: Vec<(Operation, Answer)> = Vec::new();
-        let mut bytes = 0;
-        while waiters.len() < operations_max && bytes < bytes_max {
+        let (mut bytes, mut work) = (0, 0.0);
+        while waiters.len() < operations_max && bytes < bytes_max && work < 1.0 {
             let Some(operation) = self.queue.pop_front() else { break };
             if !self.is_wanted(&operation) {
                 continue;
@@ -99,6 +138,8 @@ impl Operations {
                 break;
             }
             bytes += operation.size_bytes();
+            work +=
+                operation.call.as_ref().map_or(0.0, |call| osd::share_of_round(self.osdmap(), call.name()));
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
             let is_kept = cache.keep(id, &prepared);
             match prepared {

@@ -101,8 +101,6 @@ pub(crate) struct Changes {
     created: Arc<BTreeSet<PgId>>,
     /// Groups that are to be made anew, as their data is lost.
     recreated: Vec<PgId>,
-    /// The next map, once sealed.
-    next: Option<Arc<Committed>>,
 }
 
 /// What the leader has heard of OSDs.
@@ -175,8 +173,11 @@ impl Service for Osd {
         Ok(())
     }
 
-    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
-        here.live.osd = Live { index: std::mem::take(&mut here.live.osd.index), ..Live::default() };
+    fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
+        let Live { index, reports, .. } = std::mem::take(&mut here.live.osd);
+        // OSDs do not repeat a report, and they take it back with whoever leads.
+        let reports = if quorum.we_lead { reports } else { BTreeMap::new() };
+        here.live.osd = Live { index, reports, ..Live::default() };
         beacon::map_changed(here);
     }
 
@@ -249,4 +250,13 @@ impl Service for Osd {
     fn checks(round: &Round<'_>) -> HealthCheckMap {
         health::checks(&round.view, &round.view.maps.osd)
     }
+}
+
+/// How much of a round a command takes, from 0 to 1. Those on pools and the hierarchy look at every OSD, and a hundred of
+/// them in one turn would keep the heartbeats of a large cluster waiting.
+pub(crate) fn share_of_round(map: &OsdMap, command: &str) -> f32 {
+    const OSDS_PER_ROUND: f32 = 40_000.0;
+    let looks_at_all =
+        ["osd crush ", "osd pool ", "osd purge"].iter().any(|words| command.starts_with(words));
+    if looks_at_all { map.osds.len() as f32 / OSDS_PER_ROUND } else { 0.0 }
 }

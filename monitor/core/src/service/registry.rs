@@ -15,6 +15,8 @@ macro_rules! services {
         #[allow(dead_code, reason = "some services keep nothing there")]
         pub(crate) struct Next {
             $(pub(crate) $name: <$service as Service>::Next,)*
+            /// Makes the part of the value that takes too long for `encode`.
+            pub(crate) rest: Option<crate::job::Job>,
         }
 
         /// What only this process remembers.

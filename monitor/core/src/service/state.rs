@@ -18,6 +18,7 @@ use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
 use crate::cx::Cx;
 use crate::effect::Halt;
+use crate::job::Job;
 use crate::quorum::QuorumView;
 
 #[derive(Debug)]
@@ -219,10 +220,9 @@ impl State {
         self.round(cx).upkeep()
     }
 
-    /// On the leader: writes all changes of this round into the value.
-    pub(crate) fn encode(&mut self, cx: &Cx<'_>, value: &mut Transaction) -> Result<(), Halt> {
+    /// On the leader: writes all changes of this round into the value, or leaves some to a job.
+    pub(crate) fn encode(&mut self, cx: &Cx<'_>, value: &mut Transaction) -> Result<Option<Job>, Halt> {
         self.round(cx).encode(value)?;
-        self.drop_changes();
-        Ok(())
+        Ok(std::mem::take(&mut self.next).rest)
     }
 }

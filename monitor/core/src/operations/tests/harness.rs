@@ -203,9 +203,7 @@ impl World {
     /// Exchanges reads and values until nothing more comes.
     pub(super) fn settle(&mut self) {
         loop {
-            let job =
-                self.effects.iter().position(|effect| self.computes && matches!(effect, Effect::Compute(_)));
-            if let Some(Effect::Compute(job)) = job.map(|at| self.effects.remove(at)) {
+            if let Some(Effect::Compute(job)) = self.next_job().map(|at| self.effects.remove(at)) {
                 self.with(|services, cx| services.computed(cx, job.run()).unwrap());
                 continue;
             }
@@ -221,10 +219,14 @@ impl World {
             }
             if self.in_flight.is_some() && self.commits {
                 self.commit();
-            } else if !self.services.wants_read() {
+            } else if !self.services.wants_read() && self.next_job().is_none() {
                 return;
             }
         }
+    }
+
+    fn next_job(&self) -> Option<usize> {
+        self.effects.iter().position(|effect| self.computes && matches!(effect, Effect::Compute(_)))
     }
 
     /// Commits the value in flight.

@@ -62,7 +62,7 @@ fn it_can_be_switched_off() {
 
 #[test]
 fn among_many_groups_those_of_the_changed_osd_are_found() {
-    const MANY: u32 = 4_096;
+    const MANY: u32 = 8_192;
     let mut world = with_data();
     for name in ["mon_max_pg_per_osd", "mon_osd_max_initial_pgs"] {
         run(&mut world, &json!({"prefix": "config set", "who": "mon", "name": name, "value": "100000"}));
@@ -72,6 +72,9 @@ fn among_many_groups_those_of_the_changed_osd_are_found() {
     let groups = || (0..MANY).map(|seed| PgId::new(PoolId(2), seed));
     world.commits = false;
     for pg in groups() {
+        // Half of them are listed at a time.
+        world.commits = pg.seed == MANY / 2;
+        world.settle();
         let session = world.open_session(1_000 + u64::from(pg.seed / 64), "osd.0", "allow profile osd");
         world.say(session, 1, MOSDPGCreated { pg, ..Default::default() });
     }
@@ -83,6 +86,6 @@ fn among_many_groups_those_of_the_changed_osd_are_found() {
     };
     let (up, acting) = placed(&world);
     run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
-    assert!(placed(&world).0[3_000..] != up[3_000..], "late groups are to move");
+    assert!(placed(&world).0[5_000..] != up[5_000..], "late groups are to move");
     assert!(placed(&world).1 == acting, "they stay with who has their data");
 }

@@ -72,6 +72,16 @@ fn a_report_that_nobody_takes_back_is_forgotten() {
     assert_eq!(up(&world), [0, 1, 2]);
 }
 
+#[test]
+fn a_leader_that_is_elected_again_still_knows_the_reports() {
+    let mut world = two_sites();
+    send_report(&mut world, 0, 3, FailureFlags::FAILED);
+    world.lose_quorum();
+    world.form_quorum();
+    send_report(&mut world, 1, 3, FailureFlags::FAILED);
+    assert_eq!(up(&world), [0, 1, 2]);
+}
+
 /// All are overdue in the same round where it is the monitors that are cut off.
 #[test]
 fn one_round_marks_no_more_down_than_the_ratio_allows() {

@@ -15,12 +15,12 @@ use crate::effect::Effect;
 use crate::job::{Computed, Job};
 use crate::service::{Here, Live};
 
-/// Groups that are looked at for one map: more would take too long of the core's turn. For the others their OSDs ask.
-const GROUPS_MAX: usize = 2_048;
+/// Groups that are looked at for one map: writes wait meanwhile. For the others their OSDs ask.
+const GROUPS_MAX: usize = 4_096;
 pub(super) const OPTION: &str = "mon_osd_prime_pg_temp";
 
 /// Tells the leader of a large cluster which groups to look at. Nothing is wrong if it is missing or old.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct Index {
     groups: Option<Arc<GroupsByOsd>>,
     is_computing: bool,

@@ -1,64 +1,96 @@
 //! What a round has changed becomes the next epoch.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use mon_osdmap::crush::CrushMap;
 use mon_osdmap::osd::{OsdState, Share};
-use mon_osdmap::{ApplyError, Incremental, OsdMap};
+use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
 use mon_types::encode::Encode;
+use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
 
-use super::creating::Creating;
 use super::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
 use super::{Committed, Osd, clean, first, fullness, metadata, prime, snaps};
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
+use crate::job::Job;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
+
+/// All that the next epoch is made of. It borrows nothing, so that a job can take it.
+struct Draft {
+    base: Arc<Committed>,
+    inc: Incremental,
+    crush: Option<Arc<CrushMap>>,
+    features: Features,
+    /// None if priming is switched off.
+    index: Option<prime::Index>,
+    created: Arc<BTreeSet<PgId>>,
+    recreated: Vec<PgId>,
+    is_new_term: bool,
+}
 
 pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     let base = &round.view.maps.osd;
     if base.versions.last.0 == 0 {
-        let mut inc = first::first(round)?;
+        let inc = first::first(round)?;
         let map = base.map.apply(&inc).map_err(impossible)?;
-        return store(round, value, &mut inc, map, Arc::default());
+        value.put_u64(Osd::NAME, FIRST_COMMITTED, map.epoch.0.into());
+        value.put_u64(Osd::NAME, LAST_COMMITTED, map.epoch.0.into());
+        return store(value, inc, &map);
     }
-    if !round.next.osd.is_due {
-        return Ok(());
-    }
-    let is_new_term = !round.live.osd.is_checked;
+    let Some(inc) = round.next.osd.inc.take().filter(|_| round.next.osd.is_due) else { return Ok(()) };
+    let draft = Draft {
+        base: base.clone(),
+        inc: Incremental { modified: round.now.wall, ..Arc::unwrap_or_clone(inc) },
+        crush: round.next.osd.crush.take(),
+        features: round.view.quorum.map_or(round.identity.features, |quorum| quorum.features),
+        index: round.is_on(prime::OPTION).then(|| round.live.osd.index.clone()),
+        created: std::mem::take(&mut round.next.osd.created),
+        recreated: std::mem::take(&mut round.next.osd.recreated),
+        is_new_term: !round.live.osd.is_checked,
+    };
     check_base(round)?;
-    let Some(inc) = round.next.osd.inc.take() else { return Ok(()) };
-    let mut inc = Arc::unwrap_or_clone(inc);
-    inc.modified = round.now.wall;
-    if let Some(crush) = round.next.osd.crush.take() {
-        let features = round.view.quorum.map_or(round.identity.features, |quorum| quorum.features);
-        inc.crush = crush.to_bytes(features).into();
-    }
-    // None at all would mean `UP`.
-    inc.new_state.retain(|_, change| !change.is_empty());
-    note_times(&base.map, &mut inc);
-    let next = base.map.apply(&inc).map_err(impossible)?;
-    if round.is_on(prime::OPTION) {
-        prime::temps(&base.map, &next, &base.creating, &round.live.osd.index, &mut inc);
-    }
-    clean::temps(&next, &mut inc);
-    next.clean_upmaps(&base.map, &mut inc);
-    fullness::of_devices(&next, &mut inc);
-    let creating = base.creating.advance(
-        &base.map,
-        &base.map.apply(&inc).map_err(impossible)?,
-        (&round.next.osd.created, &round.next.osd.recreated),
-        is_new_term,
-        &mut inc,
-    );
-    value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
-    let map = base.map.apply(&inc).map_err(impossible)?;
-    let map = if bug::is_on(Bug::MapWithoutCleanup) { next } else { map };
-    inc.encode_features = map.encode_features();
+    value.put_u64(Osd::NAME, LAST_COMMITTED, draft.inc.epoch.0.into());
     metadata::store(&round.next.osd.metadata, value);
-    snaps::store(&inc, value);
-    store(round, value, &mut inc, map, Arc::new(creating))
+    let map = &base.map;
+    let entries = map.osds.len() + map.pg_temp.len() + map.pg_upmap.len() + map.pg_upmap_items.len();
+    if entries > round.settings.osdmap_entries_in_turn_max {
+        round.next.rest = Some(Job::rest(move || draft.finish()));
+    } else {
+        value.append(draft.finish()?);
+    }
+    Ok(())
+}
+
+impl Draft {
+    fn finish(&self) -> Result<Transaction, Halt> {
+        let (base, mut inc, mut value) = (&self.base, self.inc.clone(), Transaction::new());
+        let apply = |inc: &Incremental| base.map.apply(inc).map_err(impossible);
+        if let Some(crush) = &self.crush {
+            inc.crush = crush.to_bytes(self.features).into();
+        }
+        // None at all would mean `UP`.
+        inc.new_state.retain(|_, change| !change.is_empty());
+        note_times(&base.map, &mut inc);
+        let next = apply(&inc)?;
+        if let Some(index) = &self.index {
+            prime::temps(&base.map, &next, &base.creating, index, &mut inc);
+        }
+        clean::temps(&next, &mut inc);
+        next.clean_upmaps(&base.map, &mut inc);
+        fullness::of_devices(&next, &mut inc);
+        let news = (&*self.created, &*self.recreated);
+        let creating = base.creating.advance(&base.map, &apply(&inc)?, news, self.is_new_term, &mut inc);
+        value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
+        let map = if bug::is_on(Bug::MapWithoutCleanup) { next } else { apply(&inc)? };
+        inc.encode_features = map.encode_features();
+        snaps::store(&inc, &mut value);
+        store(&mut value, inc, &map)?;
+        Ok(value)
+    }
 }
 
 /// All maps of a term follow from the one that it began with. That is compared once with what is stored, as a difference
@@ -92,27 +124,13 @@ fn note_times(map: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-fn store(
-    round: &mut Round<'_>,
-    value: &mut Transaction,
-    inc: &mut Incremental,
-    map: OsdMap,
-    creating: Arc<Creating>,
-) -> Result<(), Halt> {
+fn store(value: &mut Transaction, mut inc: Incremental, map: &OsdMap) -> Result<(), Halt> {
     let full = map.to_bytes_for(inc.encode_features);
     inc.full_crc = checksum(&full)?;
     let version = Version(map.epoch.0.into());
-    let mut versions = round.maps.osd.versions;
     value.put_version(Osd::NAME, version, inc.to_bytes());
     value.put(Osd::NAME, format!("full_{version}"), full);
     value.put_u64(Osd::NAME, FULL_LATEST, version.0);
-    value.put_u64(Osd::NAME, LAST_COMMITTED, version.0);
-    if versions.last.0 == 0 {
-        value.put_u64(Osd::NAME, FIRST_COMMITTED, version.0);
-        versions.first = version;
-    }
-    versions.last = version;
-    round.next.osd.next = Some(Arc::new(Committed { versions, map, creating, ..Committed::default() }));
     Ok(())
 }
 

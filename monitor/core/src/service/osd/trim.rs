@@ -21,7 +21,7 @@ pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Hal
     let oldest = (most >= least).then(|| oldest_needed(&round.view, round.live)).flatten();
     let until = oldest.map_or(0, |oldest| most.min(oldest.0.into()));
     if until < least {
-        let has_new_map = round.next.osd.next.is_some();
+        let has_new_map = round.next.osd.is_due;
         return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
     }
     let until = until.min(versions.first.0 + AT_ONCE.1);

@@ -8,37 +8,41 @@ use super::always_json;
 use crate::command::columns::{Columns, Side};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, read};
+use crate::service::command::{Command, long, read};
 use crate::service::osd::query::{begin_row, label, weight};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd crush dump", "print the whole CRUSH map", |read, call| {
-        let map = read.maps.osd.map.crush.dump(read.identity.release);
-        Ok(CommandReply::output(always_json(call, &map)))
+    long("osd crush dump", "print the whole CRUSH map", |read, call| {
+        let (crush, release, call) = (read.maps.osd.map.crush.clone(), read.identity.release, call.clone());
+        Ok(Job::reply(move || CommandReply::output(always_json(&call, &crush.dump(release)))))
     }),
-    read("osd crush tree", "print the hierarchy, with what each class has of it if asked for", tree),
+    long("osd crush tree", "print the hierarchy, with what each class has of it if asked for", tree),
     read("osd crush ls", "list what is in a bucket", ls),
 ];
 
-fn tree(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = &read.maps.osd.map;
-    let crush = &map.crush;
-    let pool_name = |pool: i64| map.name_of_pool(PoolId(pool));
+fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let map = read.maps.osd.map.clone();
     let shadows = call.arguments.switch("show_shadow") || call.arguments.switch("shadow");
-    let nodes = crush.tree(None, shadows);
-    let text = || to_text(map, &nodes);
-    let json = || {
-        let shown = |node| Value::Object(crush.dump_tree_node(node, pool_name));
-        let stray = |id| TreeNode { id, parent: None, depth: 0, weight: 0, children: Vec::new() };
-        let strays: Vec<_> = crush.strays(&nodes).into_iter().map(stray).collect();
-        json!({
-            "nodes": nodes.iter().map(shown).collect::<Value>(),
-            "stray": strays.iter().map(shown).collect::<Value>(),
-        })
-    };
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
+    let format = call.arguments.format();
+    Ok(Job::reply(move || {
+        let crush = &map.crush;
+        let pool_name = |pool: i64| map.name_of_pool(PoolId(pool));
+        let nodes = crush.tree(None, shadows);
+        let text = || to_text(&map, &nodes);
+        let json = || {
+            let shown = |node| Value::Object(crush.dump_tree_node(node, pool_name));
+            let stray = |id| TreeNode { id, parent: None, depth: 0, weight: 0, children: Vec::new() };
+            let strays: Vec<_> = crush.strays(&nodes).into_iter().map(stray).collect();
+            json!({
+                "nodes": nodes.iter().map(shown).collect::<Value>(),
+                "stray": strays.iter().map(shown).collect::<Value>(),
+            })
+        };
+        CommandReply::output(text_or_json(format, text, json))
+    }))
 }
 
 /// A line for each node, with a column for each weight-set.

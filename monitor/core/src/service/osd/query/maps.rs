@@ -16,7 +16,7 @@ use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     long("osd dump", "print the whole OSD map", dump).xml(Xml::Root("osdmap")),
-    read("osd info", "print what the map says of one OSD, or of all", info),
+    long("osd info", "print what the map says of one OSD, or of all", info),
     read("osd ls", "list the numbers of all OSDs", ls),
     read("osd getmaxosd", "print how many numbers there are for OSDs", max_osd),
     read("osd getmap", "print the OSD map in Ceph's own form, for osdmaptool", get_map).xml(Xml::Plain),
@@ -30,19 +30,22 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     }))
 }
 
-fn info(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = &read.maps.osd.map;
+fn info(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let map = read.maps.osd.map.clone();
     let one = osd(read, call, Errno::EINVAL)?;
-    let wanted = || map.existing().filter(|(id, _)| one.is_none_or(|one| one == *id));
-    let text = || wanted().map(|(id, osd)| osd.to_text(id) + "\n").collect();
-    let json = || {
-        let mut all = wanted().map(|(id, osd)| osd.dump(id));
-        match one {
-            Some(_) => all.next().unwrap_or_default(),
-            None => all.collect(),
-        }
-    };
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
+    let format = call.arguments.format();
+    Ok(Job::reply(move || {
+        let wanted = || map.existing().filter(|(id, _)| one.is_none_or(|one| one == *id));
+        let text = || wanted().map(|(id, osd)| osd.to_text(id) + "\n").collect();
+        let json = || {
+            let mut all = wanted().map(|(id, osd)| osd.dump(id));
+            match one {
+                Some(_) => all.next().unwrap_or_default(),
+                None => all.collect(),
+            }
+        };
+        CommandReply::output(text_or_json(format, text, json))
+    }))
 }
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

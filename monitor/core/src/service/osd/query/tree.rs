@@ -12,13 +12,14 @@ use super::maps::list;
 use crate::command::columns::{Columns, Side};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, read};
+use crate::service::command::{Command, long, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd tree", "print OSDs in their hierarchy, or those in some state", tree),
-    read("osd tree-from", "the same, under one bucket", tree_from),
+    long("osd tree", "print OSDs in their hierarchy, or those in some state", tree),
+    long("osd tree-from", "the same, under one bucket", tree_from),
     read("osd ls-tree", "list the OSDs under a bucket", ls_tree),
 ];
 
@@ -149,17 +150,20 @@ fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> Strin
     table.to_text()
 }
 
-fn tree(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let wanted = Wanted::of(call)?;
     let map = map(read, call)?;
-    let (nodes, strays) = nodes(&map, None, &wanted);
-    let all = |nodes: &[TreeNode]| -> Value { nodes.iter().map(|node| node_json(&map, node)).collect() };
-    let text = || to_text(&map, nodes.iter().chain(&strays));
-    let json = || json!({ "nodes": all(&nodes), "stray": all(&strays) });
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
+    let format = call.arguments.format();
+    Ok(Job::reply(move || {
+        let (nodes, strays) = nodes(&map, None, &wanted);
+        let all = |nodes: &[TreeNode]| -> Value { nodes.iter().map(|node| node_json(&map, node)).collect() };
+        let text = || to_text(&map, nodes.iter().chain(&strays));
+        let json = || json!({ "nodes": all(&nodes), "stray": all(&strays) });
+        CommandReply::output(text_or_json(format, text, json))
+    }))
 }
 
-fn tree_from(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn tree_from(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let wanted = Wanted::of(call)?;
     let map = map(read, call)?;
     let name = call.arguments.text("bucket").unwrap_or_default();
@@ -168,9 +172,12 @@ fn tree_from(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if id >= 0 {
         return Err(Failure::refused(Errno::EINVAL, format!("\"{name}\" is not a bucket")));
     }
-    let (nodes, _) = nodes(&map, Some(id), &wanted);
-    let json = || json!({ "nodes": nodes.iter().map(|node| node_json(&map, node)).collect::<Value>() });
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), || to_text(&map, nodes.iter()), json)))
+    let format = call.arguments.format();
+    Ok(Job::reply(move || {
+        let (nodes, _) = nodes(&map, Some(id), &wanted);
+        let json = || json!({ "nodes": nodes.iter().map(|node| node_json(&map, node)).collect::<Value>() });
+        CommandReply::output(text_or_json(format, || to_text(&map, nodes.iter()), json))
+    }))
 }
 
 fn ls_tree(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -1,0 +1,65 @@
+//! Answers and epochs that are made by jobs.
+
+use serde_json::json;
+
+use super::harness::World;
+use crate::effect::Effect;
+
+#[test]
+fn reads_take_turns_hold_up_no_write_and_outlive_an_election() {
+    let mut world = World::new();
+    world.computes = false;
+    let [first, refused, last] =
+        [0, 99, 0].map(|epoch| world.send(&json!({"prefix": "osd dump", "epoch": epoch}), &[]));
+    world.settle();
+    assert_eq!(world.run(&json!({"prefix": "osd set", "key": "noout"})).code, 0);
+    world.lose_quorum();
+    world.form_quorum();
+    assert_eq!(world.effects.iter().filter(|effect| matches!(effect, Effect::Compute(_))).count(), 1);
+    assert_eq!(world.reply_to(first), None);
+
+    world.computes = true;
+    world.settle();
+    let replies = [first, refused, last].map(|request| world.reply_to(request).unwrap());
+    let seen = replies.map(|reply| (reply.code, String::from_utf8_lossy(&reply.output).contains("noout")));
+    assert_eq!(seen, [(0, false), (-2, false), (0, true)]);
+}
+
+fn large(osds: u32) -> World {
+    let mut world = World::new();
+    assert_eq!(world.run(&json!({"prefix": "osd setmaxosd", "newmax": osds})).code, 0);
+    world
+}
+
+#[test]
+fn an_epoch_from_before_an_election_is_made_again() {
+    let mut world = large(200);
+    let before = world.services.osdmap().epoch;
+    world.computes = false;
+    let first = world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
+    assert_eq!(world.json(json!({"prefix": "osd stat"}))["epoch"], before.0, "reads go on");
+    world.lose_quorum();
+    let second = world.send(&json!({"prefix": "osd set", "key": "noin"}), &[]);
+    world.form_quorum();
+    assert_eq!(world.reply_to(first), None);
+
+    world.computes = true;
+    world.settle();
+    assert_eq!([first, second].map(|request| world.reply_to(request).unwrap().code), [0, 0]);
+    assert_eq!(world.services.osdmap().epoch, before.next());
+    assert!(world.text(&json!({"prefix": "osd stat"})).contains("noout,noin"));
+}
+
+#[test]
+fn a_round_takes_few_commands_that_look_at_every_osd() {
+    let mut world = large(10_000);
+    let before = world.services.osdmap().epoch.0;
+    for rack in 0..8 {
+        world.send(
+            &json!({"prefix": "osd crush add-bucket", "name": format!("r{rack}"), "type": "rack"}),
+            &[],
+        );
+    }
+    world.settle();
+    assert_eq!(world.services.osdmap().epoch.0, before + 2);
+}
