@@ -18,11 +18,15 @@ const HASH_OUT_OF_ORDER: u32 = 0xffff;
 /// More than what rounding can do to a rough quotient, relative to it.
 const ROUGHNESS: f32 = 1.0 / (1 << 20) as f32;
 
+/// Words in the narrowest vector. An item that is left over would take as long as a whole one.
+const LANES: usize = 4;
+
 /// The items of a straw2 bucket in columns.
 #[derive(Debug, Clone)]
 pub(super) struct Straws {
-    /// What is hashed for each item.
+    /// What is hashed for each item, filled up to whole vectors.
     ids: Box<[u32]>,
+    count: usize,
     weights: Weights,
 }
 
@@ -55,7 +59,10 @@ impl Straws {
                 exact: weights.into(),
             },
         };
-        Self { ids: ids.map(|id| id as u32).collect(), weights }
+        let mut ids: Vec<_> = ids.map(|id| id as u32).collect();
+        let count = ids.len();
+        ids.resize(count.next_multiple_of(LANES), 0);
+        Self { ids: ids.into(), count, weights }
     }
 
     /// The place of the item that wins for `x` in try `r`.
@@ -63,10 +70,12 @@ impl Straws {
         let hashes = &mut draws.hashes;
         hashes.clear();
         hashes.extend(self.ids.iter().map(|id| hash3(x, *id, r) & 0xffff));
-        let greatest = hashes.iter().copied().fold(0, u32::max);
+        hashes.truncate(self.count);
         match &self.weights {
-            Weights::Even if greatest != HASH_OUT_OF_ORDER => first_with_log_of(greatest, hashes),
-            Weights::Even => first_least(hashes.iter().map(|hash| LOG_DISTANCES[*hash as usize])),
+            Weights::Even => match hashes.iter().copied().fold(0, u32::max) {
+                HASH_OUT_OF_ORDER => first_least(hashes.iter().map(|hash| LOG_DISTANCES[*hash as usize])),
+                greatest => first_with_log_of(greatest, hashes),
+            },
             Weights::Mixed { exact, rough_inverses } => {
                 let quotients = &mut draws.quotients;
                 let distances: &[f32] = &ROUGH_DISTANCES;
@@ -94,8 +103,17 @@ fn first_with_log_of(greatest: u32, hashes: &[u32]) -> usize {
 /// Divides exactly where the rough quotient comes near to the least; rounding down makes them equal when
 /// they are less than one apart.
 fn first_least_quotient(hashes: &[u32], quotients: &[f32], weights: &[u32]) -> usize {
-    let least = quotients.iter().copied().fold(f32::INFINITY, f32::min);
-    let limit = least * (1.0 + ROUGHNESS) + 1.0;
+    // Positive floats are in the order of their bits. Without branches, as none of them could be foreseen.
+    let (mut least, mut second) = (u64::MAX, u64::MAX);
+    for (index, quotient) in (0..).zip(quotients) {
+        let key = u64::from(quotient.to_bits()) << 32 | index;
+        (least, second) = (least.min(key), second.min(least.max(key)));
+    }
+    let quotient_of = |key: u64| f32::from_bits((key >> 32) as u32);
+    let limit = quotient_of(least) * (1.0 + ROUGHNESS) + 1.0;
+    if quotient_of(second) > limit {
+        return least as u32 as usize;
+    }
     let near = quotients.iter().map(|quotient| *quotient <= limit);
     first_least(near.zip(hashes).zip(weights).map(|((near, hash), weight)| match near {
         true => LOG_DISTANCES[*hash as usize].checked_div(u64::from(*weight)).unwrap_or(u64::MAX),
