@@ -179,7 +179,11 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     {
         return Err(BenchError::NotDisposable);
     }
-    let plan = osds::Plan { count: args.count, duration: Duration::from_secs(args.seconds) };
+    let plan = osds::Plan {
+        count: args.count,
+        linger: Duration::from_secs(args.linger),
+        duration: Duration::from_secs(args.seconds),
+    };
     let progress = report::progress(args.cluster.output, osds::TICKS * args.cluster.subjects());
     let mut results = Vec::new();
     for which in args.cluster.which() {

@@ -90,6 +90,9 @@ pub(super) struct OsdsArgs {
     /// Seconds for which the map is changed 100 times a second
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,
+    /// Seconds for which the OSDs stay connected at the end, to measure something else beside them
+    #[arg(long, default_value_t = 0)]
+    pub(super) linger: u64,
 }
 
 #[derive(Debug, Args)]

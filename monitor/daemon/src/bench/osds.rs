@@ -31,6 +31,8 @@ pub(super) struct Plan {
     pub(super) count: u16,
     /// For how long the map is changed.
     pub(super) duration: Duration,
+    /// For how long the OSDs stay connected after that.
+    pub(super) linger: Duration,
 }
 
 /// What came of it.
@@ -90,7 +92,10 @@ pub(super) async fn measure(
     let ((), pools) = meter.phase("pools are made", make_pools(&admin, plan.count)).await?;
     let ((), rack) = meter.phase("a rack is lost", lose_rack(&admin, &mut osds)).await?;
     let (latencies, changes) = meter.phase("the map changes", change(&admin, plan.duration)).await?;
-    Ok(Figures { boot, pools, rack, changes, latencies, resident_bytes: meter.leader.resident_bytes_max()? })
+    let resident_bytes = meter.leader.resident_bytes_max()?;
+    progress.set_message("the OSDs stay connected");
+    tokio::time::sleep(plan.linger).await;
+    Ok(Figures { boot, pools, rack, changes, latencies, resident_bytes })
 }
 
 struct Meter<'a> {
