@@ -51,7 +51,7 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
             Box::new(|report| {
                 // Set whatever comes of it: others wait for it.
                 programs.get_or_init(|| native && report.step("build the programs", &mut build(&PROGRAMS)));
-                code(native, report)
+                code(native, rotation, report)
             }),
         ),
         ("simulator", Box::new(|report| gently(COMPUTES, || sim::check(Effort::Gate(rotation), report)))),
@@ -73,14 +73,14 @@ pub(crate) fn check(report: &mut Report) -> Result<()> {
     lints(native, report)
 }
 
-fn code(native: bool, report: &mut Report) -> Result<()> {
+fn code(native: bool, rotation: Rotation, report: &mut Report) -> Result<()> {
     gently(COMPUTES, || {
         lints(native, report)?;
         crds::crds(true, report)?;
         report.step("build the tests", scoped(native, "test").args(["--no-run"]));
         anyhow::Ok(())
     })?;
-    gently(TESTS, || unit_tests(native, &[], report));
+    gently(TESTS, || unit_tests(native, &[("CRASH_THIRD", &(rotation.0 % 3).to_string())], report));
     Ok(())
 }
 

@@ -67,7 +67,7 @@ fn scenario(name: &str) {
     let mut longest = plain.took;
     // Nothing happens to the cluster between the end of a call and the beginning of the next, so dying after one is
     // dying before the next; the run after the last call closes the row.
-    for call in 0..=plain.calls {
+    for call in (0..=plain.calls).filter(|call| has_turn(*call as u64)) {
         // A machine that is too busy for all of them does every tenth; see `count`.
         if is_late() && call % 10 != 0 {
             continue;
@@ -77,7 +77,7 @@ fn scenario(name: &str) {
         longest = longest.max(outcome.took);
         runs += 1;
     }
-    for seed in 0..SEEDS {
+    for seed in (0..SEEDS).filter(|seed| has_turn(*seed)) {
         if is_late() && seed % 10 != 0 {
             continue;
         }
@@ -117,17 +117,27 @@ fn count(runs: usize) {
         *made = (made.0 + 1, made.1 + runs);
         *made
     };
-    if scenarios < SCENARIOS.len() || total >= RUNS_MIN {
+    let wanted = if third().is_some() { RUNS_MIN / 3 } else { RUNS_MIN };
+    if scenarios < SCENARIOS.len() || total >= wanted {
         return;
     }
-    assert!(is_late(), "{total} runs, and {RUNS_MIN} are wanted: raise SEEDS");
+    assert!(is_late(), "{total} runs, and {wanted} are wanted: raise SEEDS");
     // Past the harness, which keeps to itself what passing tests print, and may be in the middle of a line.
     let text = format!(
-        "\ntest crash_points ... skipped: {} of {RUNS_MIN} runs, as {} s were over\n",
-        RUNS_MIN - total,
+        "\ntest crash_points ... skipped: {} of {wanted} runs, as {} s were over\n",
+        wanted - total,
         TIME.as_secs()
     );
     std::io::stdout().lock().write_all(text.as_bytes()).unwrap();
+}
+
+/// The gate takes a third of the runs, another one in each rotation.
+fn third() -> Option<u64> {
+    std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
+}
+
+fn has_turn(run: u64) -> bool {
+    third().is_none_or(|third| run % 3 == third)
 }
 
 /// Whether the time for all scenarios together is over.

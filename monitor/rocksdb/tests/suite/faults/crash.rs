@@ -103,7 +103,13 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
         count(&counts.made_again),
         count(&counts.written_on)
     );
-    assert!(count(&counts.points) >= 18 * writes, "too few cuts: is something not recorded?");
+    let per_write = if third().is_some() { 6 } else { 18 };
+    assert!(count(&counts.points) >= per_write * writes, "too few cuts: is something not recorded?");
+}
+
+/// The gate takes a third of the cuts, another one in each rotation.
+fn third() -> Option<usize> {
+    std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
 }
 
 /// Plays calls and offers what a cut after each of them may leave.
@@ -196,7 +202,7 @@ impl Cutter {
     fn offer(&mut self, what: &str, left: Left) {
         let mut hasher = DefaultHasher::new();
         (&left, self.acknowledged).hash(&mut hasher);
-        if self.seen.insert(hasher.finish()) {
+        if self.seen.insert(hasher.finish()) && third().is_none_or(|third| self.seen.len() % 3 == third) {
             let what = format!("call {}: {what}", self.number);
             // Fails when a worker has failed: the test is failing then.
             let _ = self.points.send(Point { what, left, acknowledged: self.acknowledged });
