@@ -1,5 +1,6 @@
 //! `make demo`: everything from nothing, told step by step by tests/interop/src/demo.rs.
 
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
@@ -14,19 +15,20 @@ const RELEASE: u8 = 16;
 /// Installs, builds, shows.
 pub(crate) fn demo(report: &mut Report) -> Result<()> {
     ensure!(native::setup(report), "the monitor cannot be built without the packages above");
+    let (mut build, folder) = build();
     report.beside(vec![
         ("stock", Box::new(|report| stock::provide(&[RELEASE], report))),
         (
             "build",
             Box::new(|report| {
-                report.step("the monitor and the demo", &mut build());
+                report.step("the monitor and the demo", &mut build);
                 Ok(())
             }),
         ),
     ]);
     if !report.failed() {
-        let mut demo = Command::new(place::target().join("mon-interop"));
-        demo.arg("demo").arg("--mon").arg(place::target().join("mon")).arg("--stock").arg(stock::folder());
+        let mut demo = Command::new(folder.join("mon-interop"));
+        demo.arg("demo").arg("--mon").arg(folder.join("mon")).arg("--stock").arg(stock::folder());
         report.step("demo", &mut demo);
     }
     Ok(())
@@ -34,11 +36,11 @@ pub(crate) fn demo(report: &mut Report) -> Result<()> {
 
 /// Builds no more than the demo needs: the operator and what it depends on are most of the workspace. Where that has been
 /// built already, what there is fits.
-fn build() -> Command {
+fn build() -> (Command, PathBuf) {
     if place::target().join("moncluster-operator").exists() {
-        return gate::build(&["mon", "mon-interop"]);
+        return (gate::build(&["mon", "mon-interop"]), place::target());
     }
     let mut build = cargo();
-    build.args(["build", "-p", "mon-daemon", "-p", "mon-interop", "--bins"]);
-    build
+    build.args(["build", "--profile", "demo", "-p", "mon-daemon", "-p", "mon-interop", "--bins"]);
+    (build, place::target_of("demo"))
 }

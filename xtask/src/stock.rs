@@ -94,6 +94,7 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
         format!("not to be had from Debian {}; found: {}", suites.join(", "), versions.join(", "))
     })?;
     clear(&root)?;
+    rustix::fs::syncfs(&lock)?;
     fs::rename(&built[chosen].0, &root)?;
     let_modules_load(&root)?;
     for suite in suites {
@@ -191,6 +192,8 @@ fn build(suite: &str, root: &Path) -> Result<()> {
     run(root, "debootstrap", &arguments)?;
     // A mirror's snapshot of a suite that is not released may be older than its Valid-Until.
     fs::write(root.join("etc/apt/apt.conf.d/99snapshot"), "Acquire::Check-Valid-Until \"false\";\n")?;
+    // A sync for each file takes long, and a root that is half built is built again anyway.
+    fs::write(root.join("etc/dpkg/dpkg.cfg.d/unsafe-io"), "force-unsafe-io\n")?;
     inside(root, &["apt-get", "update"])?;
     let packages =
         ["ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-common", "python3-rados", "python3-cephfs"];
