@@ -17,7 +17,7 @@ use mon_core::event::Event;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
 use mon_rocksdb::Snapshot;
-use mon_store::{KvStore, Writer};
+use mon_store::{CachedView, KvStore, Writer};
 use mon_types::log::LogEntry;
 use mon_types::message::{MCommandReply, Message};
 use tokio::sync::watch;
@@ -41,7 +41,7 @@ pub(crate) struct Engine {
     pub(crate) jobs: Jobs,
     /// What the core reads: the store as of the last write that it was told of. The writer may be trimming, at this moment,
     /// versions that the core still takes for present.
-    pub(crate) view: Snapshot,
+    pub(crate) view: CachedView<Snapshot>,
     /// One for each `Event::Persisted`, sent before it.
     pub(crate) later_views: std::sync::mpsc::Receiver<Snapshot>,
     pub(crate) net: NetHandle,
@@ -107,7 +107,7 @@ impl Driver for Engine {
                 let broken = format!("write {} came without a view of the store", id.0);
                 return vec![Effect::Halt(Halt::Invariant(broken))];
             };
-            self.view = view;
+            self.view.advance(id.0, view);
         }
         self.latencies.heard(&event);
         let begun = Instant::now();
@@ -120,7 +120,10 @@ impl Driver for Engine {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::Persist { id, transaction, sync } => self.writer.submit(id.0, transaction, sync),
+            Effect::Persist { id, transaction, sync } => {
+                self.view.note_write(id.0, &transaction);
+                self.writer.submit(id.0, transaction, sync);
+            }
             Effect::Compute(job) => self.jobs.submit(job),
             Effect::Send { to, message, .. } => self.net.send(&to, *message),
             Effect::Reply { session, message, .. } => {

@@ -21,7 +21,7 @@ use mon_core::event::{DiskUse, Event};
 use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
 use mon_rocksdb::{RocksStore, Snapshot};
-use mon_store::{DiskSpace, KvStore, Writer};
+use mon_store::{CachedView, DiskSpace, KvStore, Writer};
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
@@ -156,7 +156,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         store,
         writer,
         jobs: Jobs::start(events)?,
-        view,
+        view: CachedView::new(view),
         later_views,
         net: net.clone(),
         requests,

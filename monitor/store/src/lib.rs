@@ -6,12 +6,14 @@
 
 mod store;
 
+mod cached;
 mod disk;
 mod memory;
 mod writer;
 
 pub mod conformance;
 
+pub use cached::CachedView;
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
 pub use store::{Digest, KvStore};

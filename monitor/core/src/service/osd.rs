@@ -95,6 +95,8 @@ pub(crate) struct Changes {
     crush: Option<Arc<CrushMap>>,
     /// Whether there is to be a next map. Refused operations may have looked at `inc`.
     is_due: bool,
+    /// Whether the round has had its upkeep.
+    has_upkeep: bool,
     /// What OSDs tell of themselves; none forgets it.
     metadata: Arc<BTreeMap<OsdId, Option<Metadata>>>,
     /// Groups that OSDs have made.
@@ -234,6 +236,7 @@ impl Service for Osd {
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
+        round.next.osd.has_upkeep = true;
         beacon::upkeep(round);
         failure::upkeep(round);
         fullness::quotas(round);

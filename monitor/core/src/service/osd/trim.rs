@@ -13,11 +13,14 @@ use crate::service::{Live, Read, Round, Service, View};
 const AT_ONCE: (u64, u64) = (250, 500);
 
 pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+    // Not with every value: there may be thousands of OSDs to ask.
+    if !round.next.osd.is_due && !round.next.osd.has_upkeep {
+        return Ok(());
+    }
     let versions = round.maps.osd.versions;
     let kept = u64::try_from(round.number("mon_min_osdmap_epochs")).unwrap_or_default();
     let most = versions.last.0.saturating_sub(kept);
     let least = versions.first.0 + AT_ONCE.0;
-    // This runs with every value, and there may be thousands of OSDs to ask.
     let oldest = (most >= least).then(|| oldest_needed(&round.view, round.live)).flatten();
     let until = oldest.map_or(0, |oldest| most.min(oldest.0.into()));
     if until < least {
