@@ -67,7 +67,7 @@ fn scenario(name: &str) {
     let mut longest = plain.took;
     // Nothing happens to the cluster between the end of a call and the beginning of the next, so dying after one is
     // dying before the next; the run after the last call closes the row.
-    for call in (0..=plain.calls).filter(|call| has_turn(*call as u64)) {
+    for call in (0..=plain.calls).filter(|call| has_turn(*call)) {
         // A machine that is too busy for all of them does every tenth; see `count`.
         if is_late() && call % 10 != 0 {
             continue;
