@@ -156,6 +156,7 @@ impl Operations {
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.started.get_or_insert(cx.now.mono);
         let changed = self.state.refresh(cx)?;
+        self.abandon_overtaken_value(cx);
         if changed.contains(&Health::NAME) {
             self.send_digests(cx);
         }

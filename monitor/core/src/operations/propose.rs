@@ -26,7 +26,7 @@ pub(super) struct InFlight {
 pub(super) enum Unproposed {
     Computing(Transaction),
     Ready(Transaction),
-    /// Its quorum has ended. The job's result must not be taken for that of a later value.
+    /// It will never be proposed. The job's result must not be taken for that of a later value.
     Abandoned,
 }
 
@@ -92,7 +92,16 @@ impl Operations {
         }
     }
 
-    /// The quorum has ended. Operations of a value that was never proposed go back to the front of the queue.
+    /// While a job runs, the consensus may commit a value by itself: one that it finds when it repeats phase 1. What was
+    /// prepared before that is void, and the services begin again as after an election.
+    pub(super) fn abandon_overtaken_value(&mut self, cx: &mut Cx<'_>) {
+        if let (Some(_), Some(_), Some(quorum)) = (&self.unproposed, &self.in_flight, &self.state.quorum) {
+            self.state.quorum_formed(cx, &quorum.clone());
+            self.abandon_value();
+        }
+    }
+
+    /// Operations of a value that was never proposed go back to the front of the queue.
     pub(super) fn abandon_value(&mut self) {
         let Some(unproposed) = self.unproposed.take() else { return };
         self.unproposed = (!matches!(unproposed, Unproposed::Ready(_))).then_some(Unproposed::Abandoned);

@@ -1,5 +1,6 @@
 //! Answers and epochs that are made by jobs.
 
+use mon_store::KvStore;
 use serde_json::json;
 
 use super::harness::World;
@@ -62,4 +63,24 @@ fn a_round_takes_few_commands_that_look_at_every_osd() {
     }
     world.settle();
     assert_eq!(world.services.osdmap().epoch.0, before + 2);
+}
+
+#[test]
+fn an_epoch_that_another_value_overtakes_is_made_again() {
+    let (mut world, mut earlier_leader) = (large(200), large(200));
+    let before = world.services.osdmap().epoch.0;
+    earlier_leader.commits = false;
+    earlier_leader.send(&json!({"prefix": "osd set", "key": "noin"}), &[]);
+    earlier_leader.settle();
+    world.computes = false;
+    let request = world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
+    world.settle();
+    world.store.apply(&[earlier_leader.in_flight.unwrap()], true).unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+
+    world.computes = true;
+    world.settle();
+    assert_eq!(world.reply_to(request).unwrap().code, 0);
+    assert_eq!(world.services.osdmap().epoch.0, before + 2);
+    assert!(world.text(&json!({"prefix": "osd stat"})).contains("noout,noin"));
 }
