@@ -44,7 +44,7 @@ struct Load {
 
 impl OsdMap {
     /// The scores of all pools that have one, as monitors of a release tell them: from 18 on. This places
-    /// every group.
+    /// every group, and there are none beyond four million groups.
     #[must_use]
     pub fn read_balances(&self, release: Release) -> BTreeMap<PoolId, ReadBalance> {
         if release < Release::Reef {

@@ -10,7 +10,7 @@ use mon_types::osd::{OsdId, PgId, PoolId};
 /// What a map says of where groups are, made ready for many questions: the CRUSH map is compiled once.
 #[derive(Debug)]
 pub struct Placement<'a> {
-    map: &'a OsdMap,
+    pub(super) map: &'a OsdMap,
     mapper: Mapper,
     osds: Osds,
 }

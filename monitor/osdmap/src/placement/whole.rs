@@ -10,6 +10,8 @@ use crate::map::OsdMap;
 
 /// Fewer groups are not worth another thread.
 const GROUPS_PER_THREAD_MIN: usize = 128;
+/// A map may claim billions of groups. Four times what the largest clusters have is still placed.
+const GROUPS_MAX: u64 = 1 << 22;
 
 /// The groups that belong on each OSD, whether it is up or not.
 #[derive(Debug)]
@@ -20,13 +22,17 @@ pub struct GroupsByOsd {
 }
 
 impl Placement<'_> {
-    /// Asks something about each of a pool's first groups, and returns the answers in order.
+    /// Asks something about each of a pool's first groups, and returns the answers in order; none in a map with
+    /// more than [`GROUPS_MAX`].
     pub(crate) fn each<T: Send>(
         &self,
         pool: PoolId,
         count: u32,
         ask: impl Fn(&mut PoolGroups<'_>, u32) -> T + Sync,
     ) -> Vec<T> {
+        if self.map.pools.iter().map(|(_, pool)| u64::from(pool.pg_num)).sum::<u64>() > GROUPS_MAX {
+            return Vec::new();
+        }
         let seeds = (0..count).into_par_iter().with_min_len(GROUPS_PER_THREAD_MIN);
         seeds
             .map_init(|| self.pool(pool), |groups, seed| Some(ask(groups.as_mut()?, seed)))
@@ -36,7 +42,7 @@ impl Placement<'_> {
 }
 
 impl GroupsByOsd {
-    /// Takes microseconds for each group.
+    /// Takes microseconds for each group. Empty if there are more than four million.
     #[must_use]
     pub fn of(map: &OsdMap) -> Self {
         let placement = map.placement();
@@ -77,5 +83,23 @@ impl GroupsByOsd {
                 && pools(own) == pools(map)
                 && weights(own) == weights(map)
                 && (&own.pg_upmap, &own.pg_upmap_items) == (&map.pg_upmap, &map.pg_upmap_items)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Incremental;
+    use crate::pool::Pool;
+
+    #[test]
+    fn all_groups_are_asked_in_order_unless_they_are_too_many() {
+        let asked = |pg_num| {
+            let mut inc = Incremental::after(&OsdMap::default());
+            inc.new_pools.insert(PoolId(1), Pool { pg_num, ..Pool::default() });
+            OsdMap::default().apply(&inc).unwrap().placement().each(PoolId(1), pg_num, |_, seed| seed)
+        };
+        assert!(asked(20_000).into_iter().eq(0..20_000));
+        assert!(asked(u32::MAX).is_empty());
     }
 }
