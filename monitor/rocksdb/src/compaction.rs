@@ -4,7 +4,6 @@
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 
 use rocksdb::{CompactOptions, DB};
 
@@ -13,10 +12,6 @@ pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 
 /// Limit of waiting hints. Others are dropped, as RocksDB compacts by itself later.
 const WAITING_MAX: usize = 64;
-/// Under load Paxos hints several times a second, and each compaction writes all new tables again. So after one, hints
-/// gather for this many times as long as it took.
-const REST_FACTOR: u32 = 100;
-const REST_MAX: Duration = Duration::from_secs(60);
 
 /// Callers that wait for a compaction of everything.
 type Waiters = Arc<Mutex<Vec<Box<dyn FnOnce() + Send>>>>;
@@ -72,14 +67,8 @@ fn run(db: &DB, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
     let mut options = CompactOptions::default();
     // Otherwise flushes of the memtable would wait for it, and writes for them.
     options.set_exclusive_manual_compaction(false);
-    let mut rested = Instant::now();
     while let Ok(first) = waiting.recv() {
-        let mut ranges = vec![first];
-        while waiters.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
-            && let Ok(next) = waiting.recv_timeout(rested.saturating_duration_since(Instant::now()))
-        {
-            ranges.push(next);
-        }
+        let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
         if !served.is_empty() {
             db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
@@ -90,11 +79,9 @@ fn run(db: &DB, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         ranges.dedup();
         // An empty range only woke us for somebody who was served before.
         ranges.retain(|(_, end)| !end.is_empty());
-        let begun = Instant::now();
         for (start, end) in merged(ranges) {
             db.compact_range_opt(Some(start), Some(end), &options);
         }
-        rested = Instant::now() + (begun.elapsed() * REST_FACTOR).min(REST_MAX);
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
     left.into_iter().for_each(|done| done());
