@@ -86,11 +86,11 @@ impl<'a> Pending<'a> {
     /// existing without.
     pub fn set_weight(&mut self, id: OsdId, weight: Share) {
         if weight == Share::NONE && self.exists(id) && !self.base.exists(id) {
-            let change = self.next.new_state.entry(id).or_default();
-            *change = change.with(OsdState::EXISTS);
+            let change = self.next.turned_bits(id).unwrap_or_default();
+            self.next.new_state.insert(id, change.with(OsdState::EXISTS));
         } else if weight != Share::NONE && !self.base.exists(id) {
             // The weight says so again; said twice it would be removed.
-            let change = self.next.new_state.get(&id).map(|change| change.without(OsdState::EXISTS));
+            let change = self.next.turned_bits(id).map(|change| change.without(OsdState::EXISTS));
             match change {
                 Some(change) if change.is_empty() => _ = self.next.new_state.remove(&id),
                 Some(change) => _ = self.next.new_state.insert(id, change),
@@ -107,7 +107,7 @@ impl<'a> Pending<'a> {
     pub fn change_state(&mut self, id: OsdId, set: OsdState, clear: OsdState) -> bool {
         let Some(osd) = self.osd(id) else { return false };
         let change = osd.state.0 ^ osd.state.with(set).without(clear).0;
-        let before = self.next.new_state.get(&id).copied().unwrap_or_default();
+        let before = self.next.turned_bits(id).unwrap_or_default();
         if change == 0 || before.contains(OsdState::EXISTS) && self.base.exists(id) {
             return false;
         }

@@ -184,6 +184,16 @@ fn a_new_osd_stays_whatever_weight_it_is_given() {
     }
 }
 
+#[test]
+fn an_osd_that_goes_down_by_an_empty_entry_does_so_after_another_change() {
+    let (map, id) = (cluster(), OsdId(0));
+    let mut inc = Incremental::after(&map);
+    inc.new_state.insert(id, OsdState::default());
+    let mut pending = Pending::new(&map, &mut inc);
+    assert!(pending.change_state(id, OsdState::NEW, OsdState::default()));
+    assert_eq!(pending.osd(id).unwrap().state, EXISTS.with(OsdState::NEW));
+}
+
 /// Anything that a round may write about an OSD.
 fn steps() -> impl Strategy<Value = Vec<(i32, u8, u32)>> {
     prop::collection::vec((0i32..4, 0u8..9, any::<u32>()), 0..12)

@@ -8,6 +8,11 @@ use crate::incremental::Incremental;
 use mon_types::osd::OsdId;
 
 impl Incremental {
+    /// Which bits of an OSD's state turn over. An entry without any is Ceph's old way to say `UP`.
+    pub(crate) fn turned_bits(&self, id: OsdId) -> Option<OsdState> {
+        self.new_state.get(&id).map(|change| if change.is_empty() { OsdState::UP } else { *change })
+    }
+
     /// The OSDs that it says anything of.
     pub(crate) fn touched_osds(&self) -> BTreeSet<OsdId> {
         let keys = [
@@ -35,7 +40,7 @@ impl Osd {
         }
         let affinity = inc.new_primary_affinity.get(&id);
         self.primary_affinity = affinity.copied().unwrap_or(self.primary_affinity);
-        let is_removed = inc.new_state.get(&id).is_some_and(|change| self.turn_over(*change, inc));
+        let is_removed = inc.turned_bits(id).is_some_and(|change| self.turn_over(change, inc));
 
         if let Some(client) = inc.new_up_client.get(&id) {
             let of = |addrs: &BTreeMap<OsdId, _>| addrs.get(&id).cloned().unwrap_or_default();
@@ -80,7 +85,6 @@ impl Osd {
 
     /// Turns state bits over. Says whether that removed the OSD, with everything but its weight.
     fn turn_over(&mut self, change: OsdState, inc: &Incremental) -> bool {
-        let change = if change.is_empty() { OsdState::UP } else { change };
         let ends = |bit| self.state.contains(bit) && change.contains(bit);
         if ends(OsdState::EXISTS) {
             *self = Self { weight: self.weight, ..Self::default() };
