@@ -174,6 +174,10 @@ pub(crate) fn run(arguments: DevArgs) -> Result<Exit, Failed> {
             let cluster = Cluster::open(&one.at.dir)?;
             let member = cluster.member(&one.mon)?;
             process::signal(&cluster, member, signal)?;
+            if signal == Signal::Kill {
+                // Or an `up` that follows would take it for running.
+                process::wait_until_gone(&cluster, std::slice::from_ref(member), up::STOP_PATIENCE);
+            }
             eprintln!("mon.{} got {signal}", member.name);
         }
         DevCommand::Down { at, delete } => up::down(&Cluster::open(&at.dir)?, delete)?,

@@ -89,7 +89,9 @@ pub(crate) fn running(cluster: &Cluster, member: &Member) -> Option<Pid> {
     // Right after its start a process has no arguments yet.
     let ours = line.is_empty() || arguments.contains(&conf) && arguments.contains(&member.name.as_bytes());
     let stat = std::fs::read_to_string(proc.join("stat")).ok()?;
-    let dead = stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('Z'));
+    let is_zombie = stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('Z'));
+    // That is the state of its first thread. Ports and locks are held until the last one has ended.
+    let dead = is_zombie && std::fs::read_dir(proc.join("task")).ok()?.count() <= 1;
     if ours && !dead { Pid::from_raw(number) } else { None }
 }
 

@@ -25,7 +25,7 @@ use crate::{host, keyring_file};
 
 const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
 const BASE_PORT: u16 = 40300;
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Makes what is missing and starts what is stopped; then waits for the quorum.
 pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {

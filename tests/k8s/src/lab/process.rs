@@ -77,7 +77,9 @@ fn birth(number: u32) -> Option<String> {
     // The name, in parentheses, may hold anything; the state and 18 more fields come before the start.
     let mut fields = stat.rsplit_once(") ")?.1.split(' ');
     let state = fields.next()?;
-    (state != "Z" && state != "X").then(|| fields.nth(18).map(str::to_owned)).flatten()
+    // The state is that of its first thread; others may still hold ports.
+    let has_threads = fs::read_dir(format!("/proc/{number}/task")).ok()?.count() > 1;
+    (has_threads || !matches!(state, "Z" | "X")).then(|| fields.nth(18).map(str::to_owned)).flatten()
 }
 
 #[cfg(test)]
