@@ -28,10 +28,9 @@ pub struct Config {
     /// How long a leader that stepped down leaves the place to others. Default 5 s.
     pub step_down_abstain: Duration,
 
-    /// How often a leader gives a sign of life to peons of our kind. Default 100 ms.
+    /// How often a leader gives a sign of life to peons of our kind. Default 250 ms.
     pub heartbeat_interval: Duration,
-    /// After how much silence of the leader its peons elect another; down to 0.4 of it while heartbeats are punctual.
-    /// Default 1 s.
+    /// After how much silence of the leader its peons elect another. Default 1 s.
     pub leader_silence_max: Duration,
     /// After how much silence of a peon the leader goes on without it. Default 2 s.
     pub peon_silence_max: Duration,
@@ -126,7 +125,7 @@ impl Default for Config {
             election_timeout_stock: sec(5),
             election_backoff: (ms(50), sec(8)),
             step_down_abstain: sec(5),
-            heartbeat_interval: ms(100),
+            heartbeat_interval: ms(250),
             leader_silence_max: sec(1),
             peon_silence_max: sec(2),
             ping_interval: sec(1),

@@ -41,7 +41,6 @@ mod jobs;
 mod option_commands;
 mod process;
 mod run;
-mod storage;
 
 mod command;
 mod dev;
@@ -49,10 +48,6 @@ mod dev;
 mod docs;
 
 use std::process::ExitCode;
-
-/// A write makes hundreds of small allocations, and the C library took a sixth of its time for them.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     panics::end_with_the_reader();

@@ -6,17 +6,15 @@
 
 mod store;
 
-mod cache;
+mod cached;
 mod disk;
 mod memory;
-mod overlay;
-mod view;
 mod writer;
 
 pub mod conformance;
 
+pub use cached::CachedView;
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
 pub use store::{Digest, KvStore};
-pub use view::View;
 pub use writer::{Round, WriteFailed, Writer};

@@ -22,8 +22,7 @@ pub trait Encode {
 
     /// The byte form alone.
     fn to_bytes(&self) -> Bytes {
-        // Most values are small, and would otherwise be moved four times while they grow.
-        let mut out = Vec::with_capacity(128);
+        let mut out = Vec::new();
         self.encode(&mut out);
         out.into()
     }

@@ -22,7 +22,6 @@ mod heartbeats;
 mod lease;
 mod lease_wait;
 pub(crate) mod log;
-mod punctuality;
 mod read_index;
 mod requirement;
 mod term;

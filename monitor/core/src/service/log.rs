@@ -265,7 +265,9 @@ impl Committed {
                 entries
             }
         };
-        self.recent.extend(entries[entries.len().saturating_sub(2 * TAIL_MAX)..].iter().cloned());
+        for entry in &entries {
+            self.recent.push_back(entry.clone());
+        }
         let surplus = self.recent.len().saturating_sub(2 * TAIL_MAX);
         self.recent.drain(..surplus);
         entries
