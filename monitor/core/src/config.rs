@@ -28,9 +28,10 @@ pub struct Config {
     /// How long a leader that stepped down leaves the place to others. Default 5 s.
     pub step_down_abstain: Duration,
 
-    /// How often a leader gives a sign of life to peons of our kind. Default 250 ms.
+    /// How often a leader gives a sign of life to peons of our kind. Default 150 ms.
     pub heartbeat_interval: Duration,
-    /// After how much silence of the leader its peons elect another. Default 1 s.
+    /// After how much silence of the leader its peons elect another. Default 1 s. Unless it is raised, 0.4 s are enough
+    /// while heartbeats are punctual.
     pub leader_silence_max: Duration,
     /// After how much silence of a peon the leader goes on without it. Default 2 s.
     pub peon_silence_max: Duration,
@@ -125,7 +126,7 @@ impl Default for Config {
             election_timeout_stock: sec(5),
             election_backoff: (ms(50), sec(8)),
             step_down_abstain: sec(5),
-            heartbeat_interval: ms(250),
+            heartbeat_interval: ms(150),
             leader_silence_max: sec(1),
             peon_silence_max: sec(2),
             ping_interval: sec(1),

@@ -87,6 +87,10 @@ impl Plan {
         let strategies =
             [ElectionStrategy::Classic, ElectionStrategy::Disallow, ElectionStrategy::Connectivity];
         let mut config = config(&mut rng);
+        if seed % 4 != 3 {
+            // A run has a fixed number of events, and most should not be heartbeats.
+            config.heartbeat_interval = Duration::from_millis(250);
+        }
         let mut menu = Menu::choose(&mut rng);
         let mut drift_ppm = if rng.random_bool(0.5) { 0 } else { rng.random_range(1..1_000) };
         config.stock_rule = rng.random_bool(0.12);

@@ -22,6 +22,7 @@ mod heartbeats;
 mod lease;
 mod lease_wait;
 pub(crate) mod log;
+mod punctuality;
 mod read_index;
 mod requirement;
 mod term;

@@ -43,8 +43,7 @@ impl Consensus {
 
     fn leader_lives(&self, cx: &Cx<'_>) -> bool {
         let Some(view) = &self.view else { return false };
-        !self.liveness.is_dead(&view.leader_addrs, cx.now.mono)
-            && self.paxos.has_live_leader(cx.now.mono, self.config.leader_silence_max)
+        !self.liveness.is_dead(&view.leader_addrs, cx.now.mono) && self.paxos.has_live_leader(cx.now.mono)
     }
 
     /// Stands for election as soon as the pause after our last start allows.

@@ -306,13 +306,13 @@ pub(crate) const TABLE: &[Spec] = &[
         "86400",
         "how long OSDs refuse a manager that was replaced",
     ).live(),
-    Spec::new("mon_heartbeat_interval", Duration, Timing, "0.25", "sign of life of a leader among our own").ours().at_least("0.01").live(),
+    Spec::new("mon_heartbeat_interval", Duration, Timing, "0.15", "sign of life of a leader among our own").ours().at_least("0.01").live(),
     Spec::new(
         "mon_leader_silence_max",
         Duration,
         Timing,
         "1",
-        "silence of the leader after which another is elected",
+        "silence of the leader after which another is elected; unless raised, 0.4 while heartbeats are punctual",
     ).ours().at_least("0.01").live(),
     Spec::new(
         "mon_peon_silence_max",

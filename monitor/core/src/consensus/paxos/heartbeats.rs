@@ -7,6 +7,7 @@ use mon_types::addr::AddrVec;
 use mon_types::id::{Epoch, Pn, Rank, Version};
 use mon_types::message::{Heartbeat, HeartbeatAck};
 
+use super::punctuality::{self, Punctuality};
 use super::{Paxos, PaxosEvent, Phase};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -23,6 +24,7 @@ pub(super) struct Heartbeats {
     /// When the leader was heard, and its last heartbeat that we acknowledged; as a peon, with our promise.
     leader_heard: Duration,
     answered: Option<Answered>,
+    punctuality: Punctuality,
     /// When we last looked: a long gap means that we were not running.
     last_tick: Duration,
 }
@@ -90,6 +92,7 @@ impl Heartbeats {
         self.peons = peons.map(|rank| (rank, Peon { heard: now, ..Peon::default() })).collect();
         self.leader_heard = now;
         self.answered = None;
+        self.punctuality.new_term();
         self.next_heartbeat = now;
         self.last_tick = now;
     }
@@ -154,6 +157,9 @@ impl Paxos {
             return;
         }
         self.heartbeats.leader_heard(cx.now.mono);
+        if punctuality::matters(&self.config) {
+            self.heartbeats.punctuality.heartbeat(cx.now.mono);
+        }
         if term.me.is_some_and(|me| !m.quorum.contains(&me)) {
             self.events.push(PaxosEvent::CountedOut);
             return;
@@ -196,7 +202,8 @@ impl Paxos {
         from: &AddrVec,
         m: &HeartbeatAck,
     ) -> Result<(), Halt> {
-        let (now, last, patience) = (cx.now.mono, self.log.last(), self.config.heartbeat_interval);
+        let (now, last) = (cx.now.mono, self.log.last());
+        let patience = self.config.heartbeat_interval.max(self.config.resend_interval / 2);
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
         let Some(peon) = rank.and_then(|rank| self.heartbeats.peons.get_mut(&rank)) else {
@@ -235,10 +242,13 @@ impl Paxos {
         }
     }
 
-    /// Whether the leader was heard within `time`.
-    pub(crate) fn has_live_leader(&self, now: Duration, time: Duration) -> bool {
-        self.term.as_ref().is_some_and(|term| !term.is_leader())
-            && now < self.heartbeats.heard_leader_at() + time
+    /// Whether this peon or learner has heard its leader lately.
+    pub(crate) fn has_live_leader(&self, now: Duration) -> bool {
+        self.term.as_ref().is_some_and(|term| !term.is_leader()) && now < self.leader_deadline()
+    }
+
+    fn leader_deadline(&self) -> Duration {
+        self.heartbeats.leader_heard + self.heartbeats.punctuality.silence_max(&self.config)
     }
 
     pub(super) fn tick_leading(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
@@ -277,11 +287,17 @@ impl Paxos {
 
     pub(super) fn tick_following(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
-        if self.heartbeats.pause(now, self.config.heartbeat_interval).is_some() {
-            // What the leader sent meanwhile is still to be read: judge it from here on.
-            self.heartbeats.leader_heard(now.saturating_sub(self.config.leader_silence_max / 2));
+        let was_paused = self.heartbeats.pause(now, self.config.heartbeat_interval).is_some();
+        let is_silent = !was_paused && now >= self.leader_deadline();
+        if (was_paused || is_silent) && punctuality::matters(&self.config) {
+            self.heartbeats.punctuality.note_silence(now);
         }
-        if now >= self.heartbeats.leader_heard + self.config.leader_silence_max {
+        if was_paused {
+            // What the leader sent meanwhile is still to be read: judge it from here on.
+            self.heartbeats
+                .leader_heard(now.saturating_sub(self.heartbeats.punctuality.silence_max(&self.config) / 2));
+        }
+        if is_silent {
             self.events.push(PaxosEvent::LeaderSilent);
         } else if self.reads.is_asking().is_some_and(|sent| now >= sent + self.config.resend_interval) {
             self.resend_ask(cx);
@@ -295,7 +311,11 @@ impl Paxos {
             return None;
         }
         let tick = self.heartbeats.last_tick + self.config.heartbeat_interval;
-        Some(if term.is_leader() { tick.min(self.heartbeats.next_heartbeat) } else { tick })
+        let next = match term.is_leader() {
+            true => Some(self.heartbeats.next_heartbeat),
+            false => Some(self.leader_deadline()).filter(|at| *at > self.heartbeats.last_tick),
+        };
+        Some(next.map_or(tick, |next| next.min(tick)))
     }
 }
 
