@@ -42,6 +42,9 @@ pub use incoming::Incoming;
 
 /// About how many bytes [`Session::poll_transmit`] encodes at a time.
 pub const TRANSMIT_BYTES: usize = 64 << 10;
+/// So many bytes, or 256 messages, are acknowledged without waiting for something else to send.
+const UNACKNOWLEDGED_MAX: usize = 1 << 20;
+const MESSAGE_WEIGHT_MIN: usize = UNACKNOWLEDGED_MAX / 256;
 
 /// Largest message that is sent: what all segments together can have with 32-bit lengths, and sense.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
@@ -101,7 +104,8 @@ pub struct Session {
     events: VecDeque<SessionEvent>,
     queue: Queue,
     in_seq: u64,
-    ack_due: bool,
+    /// Weight of the messages that were received and not acknowledged.
+    unacknowledged: usize,
     client_cookie: u64,
     /// The client cookie for when the peer has lost the session.
     cookie_spare: u64,
@@ -149,7 +153,7 @@ impl Session {
             events: VecDeque::new(),
             queue: Queue::default(),
             in_seq: 0,
-            ack_due: false,
+            unacknowledged: 0,
             client_cookie: 0,
             cookie_spare: 0,
             server_cookie: 0,
@@ -334,9 +338,12 @@ impl Session {
         while connection.out_len() < TRANSMIT_BYTES {
             let Some((seq, message)) = self.queue.next(keep) else { break };
             connection.send_message(seq, self.in_seq, &message)?;
-            self.ack_due = false;
+            self.unacknowledged = 0;
         }
-        if std::mem::take(&mut self.ack_due) {
+        // Every message acknowledges, and a keepalive follows any silence. A frame for each would double the packets.
+        if self.unacknowledged >= UNACKNOWLEDGED_MAX || (self.unacknowledged > 0 && connection.out_len() > 0)
+        {
+            self.unacknowledged = 0;
             connection.send(&SessionFrame::Ack { seq: self.in_seq })?;
         }
         Ok(())
@@ -346,11 +353,13 @@ impl Session {
         match (self.state, frame) {
             (State::Open, SessionFrame::Message { seq, ack_seq, message }) => {
                 self.queue.acknowledge(ack_seq);
+                if self.policy == Policy::Peer {
+                    self.unacknowledged += message.payload_len().max(MESSAGE_WEIGHT_MIN);
+                }
                 if seq > self.in_seq || self.policy != Policy::Peer {
                     self.in_seq = seq;
                     self.events.push_back(SessionEvent::Message(message));
                 }
-                self.ack_due = self.policy == Policy::Peer;
                 Ok(())
             }
             (State::Open, SessionFrame::Ack { seq }) => {
@@ -398,7 +407,7 @@ impl Session {
         self.server_cookie = 0;
         self.connect_seq = 0;
         self.in_seq = 0;
-        self.ack_due = false;
+        self.unacknowledged = 0;
         self.was_open = false;
     }
 
@@ -442,7 +451,7 @@ impl Session {
     fn fail(&mut self, now: Option<Duration>, error: ConnectionError) {
         self.connection = None;
         self.queue.requeue();
-        self.ack_due = false;
+        self.unacknowledged = 0;
         if bug::replays() {
             self.in_seq = 0;
         }
