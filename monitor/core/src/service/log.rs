@@ -265,9 +265,7 @@ impl Committed {
                 entries
             }
         };
-        for entry in &entries {
-            self.recent.push_back(entry.clone());
-        }
+        self.recent.extend(entries[entries.len().saturating_sub(2 * TAIL_MAX)..].iter().cloned());
         let surplus = self.recent.len().saturating_sub(2 * TAIL_MAX);
         self.recent.drain(..surplus);
         entries

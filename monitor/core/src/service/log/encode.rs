@@ -63,9 +63,14 @@ fn prune(
     for (channel, (begin, end)) in
         channels.iter().filter(|(_, (begin, end))| end - begin > keep + PRUNE_BATCH)
     {
-        let first = (end - keep).min(begin + 2 * PRUNE_BATCH);
-        for number in *begin..first {
-            value.erase(Log::NAME, LogCounters::entry_key(channel, number));
+        let first = (end - keep).min(begin + PRUNE_MAX);
+        let key = |number| LogCounters::entry_key(channel, number);
+        // Keys are in the order of their numbers only while they have equally many digits.
+        // And those of a channel `audit/1` would lie among those of `audit`.
+        if key(*begin).len() == key(*end).len() && !channels.keys().any(|name| name.contains('/')) {
+            value.erase_range(Log::NAME, key(*begin), key(first));
+        } else {
+            (*begin..first).for_each(|number| value.erase(Log::NAME, key(number)));
         }
         pruned_to.insert(channel.clone(), first);
     }
@@ -74,7 +79,31 @@ fn prune(
 
 /// Number of surplus entries that are removed together.
 const PRUNE_BATCH: u64 = 256;
+/// More than the commands of one value add, or the log would grow under load.
+const PRUNE_MAX: u64 = 8192;
 /// Versions between full values (`mon_log_full_interval`: 50).
 const FULL_INTERVAL: u64 = 50;
 /// Versions that are kept (`mon_max_log_epochs`: 500).
 const VERSIONS_KEPT: u64 = 500;
+
+#[cfg(test)]
+mod tests {
+    use mon_store::{KvStore, MemoryStore};
+
+    use super::*;
+
+    #[test]
+    fn pruning_keeps_up_with_full_values_and_leaves_the_newest_entries() {
+        for begin in [0, (1 << 32) - 1000, (1 << 32) - 2995, 1 << 32] {
+            let (end, key) = (begin + 3000, |number| LogCounters::entry_key("audit", number));
+            let mut value = Transaction::new();
+            (begin..end).for_each(|number| value.put_u64(Log::NAME, key(number), number));
+            assert_eq!(prune(&[("audit".into(), (begin, end))].into(), 10, &mut value)["audit"], end - 10);
+            let store = MemoryStore::new();
+            store.apply(&[value], true).unwrap();
+            let mut newest: Vec<String> = (end - 10..end).map(key).collect();
+            newest.sort();
+            assert_eq!(store.dump().into_iter().map(|(_, key, _)| key).collect::<Vec<_>>(), newest);
+        }
+    }
+}
