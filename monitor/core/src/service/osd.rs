@@ -258,7 +258,7 @@ impl Service for Osd {
 /// How much of a round a command takes, from 0 to 1. Those on pools and the hierarchy look at every OSD, and a hundred of
 /// them in one turn would keep the heartbeats of a large cluster waiting.
 pub(crate) fn share_of_round(map: &OsdMap, command: &str) -> f32 {
-    const OSDS_PER_ROUND: f32 = 40_000.0;
+    const OSDS_PER_ROUND: f32 = 20_000.0;
     let looks_at_all =
         ["osd crush ", "osd pool ", "osd purge"].iter().any(|words| command.starts_with(words));
     if looks_at_all { map.osds.len() as f32 / OSDS_PER_ROUND } else { 0.0 }

@@ -62,7 +62,7 @@ fn a_round_takes_few_commands_that_look_at_every_osd() {
         );
     }
     world.settle();
-    assert_eq!(world.services.osdmap().epoch.0, before + 2);
+    assert_eq!(world.services.osdmap().epoch.0, before + 4);
 }
 
 #[test]
