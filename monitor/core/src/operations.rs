@@ -75,6 +75,7 @@ pub struct Operations {
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when a quorum ended. Whether they were committed is not known yet.
     uncertain: Vec<propose::InFlight>,
+    highest: reply_cache::Highest,
     reads: read::Reads,
     /// Bytes of input in all operations that wait.
     held: Held,
@@ -118,6 +119,7 @@ impl Operations {
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
+            highest: reply_cache::Highest::default(),
             reads: read::Reads::default(),
             held: Held::default(),
             history: history::History::default(),
@@ -156,6 +158,10 @@ impl Operations {
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.started.get_or_insert(cx.now.mono);
         let changed = self.state.refresh(cx)?;
+        if self.in_flight.is_none() || self.unproposed.is_some() {
+            // The value was made by somebody else.
+            self.highest.forget();
+        }
         self.abandon_overtaken_value(cx);
         if changed.contains(&Health::NAME) {
             self.send_digests(cx);
@@ -208,6 +214,7 @@ impl Operations {
     pub fn quorum_formed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) -> Result<(), Halt> {
         self.count(if view.we_lead { "election_win" } else { "election_lose" });
         self.state.quorum_formed(cx, view);
+        self.highest.forget();
         if !self.uncertain.is_empty() || auth::needs_read(&self.state.live) {
             self.reads.ask_about_uncertain();
         }

@@ -60,6 +60,7 @@ impl Operations {
             return Ok(None);
         }
         let mut value = Transaction::new();
+        self.highest.limit();
         let mut cache = ReplyCache::open(cx.store, self.state.settings.results_kept_bytes)?;
         let waiters = self.prepare_queue(cx, &mut cache)?;
         if self.state.upkeep_due {
@@ -126,7 +127,7 @@ impl Operations {
                 continue;
             }
             let id = self.id_of(&operation);
-            if let Some(reply) = cache.find(cx.store, &id)? {
+            if let Some(reply) = cache.find(cx.store, &mut self.highest, &id)? {
                 match waiters.is_empty() {
                     true => self.deliver(cx, &operation, Answer::Command(reply)),
                     // The result may belong to an operation of this round.

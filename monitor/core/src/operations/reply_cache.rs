@@ -8,6 +8,7 @@
 //! `operation_id` gets one. Names outlive the client, so their results lie apart, where a flood of writes does not
 //! push them out.
 
+mod highest;
 mod named;
 mod numbered;
 
@@ -16,6 +17,7 @@ use std::collections::BTreeMap;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::Message;
 
+pub(super) use self::highest::Highest;
 use self::named::Name;
 use self::numbered::{Number, Segment};
 use super::Operations;
@@ -49,8 +51,14 @@ impl ReplyCache {
     }
 
     /// The answer that a write got, or gets when this round is committed.
-    pub(super) fn find(&self, store: &dyn KvRead, id: &CommandId) -> Result<Option<CommandReply>, Halt> {
+    pub(super) fn find(
+        &self,
+        store: &dyn KvRead,
+        highest: &mut Highest,
+        id: &CommandId,
+    ) -> Result<Option<CommandReply>, Halt> {
         if let Some(number) = id.number.as_ref().filter(|_| !bug::is_on(Bug::DoneAgain))
+            && !highest.is_new(store, &self.segment, number)?
             && let Some(reply) =
                 self.segment.read(store, number)?.or_else(|| self.numbered.get(number).cloned())
         {
@@ -101,19 +109,19 @@ impl Operations {
             return None;
         }
         let requester = &operation.requester;
-        let text = match &operation.origin {
+        let (sender, tid) = match &operation.origin {
             // A monitor has no global id in its own requests.
             _ if requester.global_id.0 > 0 && operation.tid > 0 => {
-                format!("{}/{:x}/{:x}", requester.entity, requester.global_id.0, operation.tid)
+                (format!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
             }
-            Origin::Peer { addrs, tid } if *tid > 0 => format!("{addrs}/{tid:x}"),
+            Origin::Peer { addrs, tid } if *tid > 0 => (addrs.to_string(), *tid),
             Origin::Client(_) | Origin::Admin(_) if operation.forwarded > 0 => {
-                format!("{}/{:x}", self.state.identity.addrs, operation.forwarded)
+                (self.state.identity.addrs.to_string(), operation.forwarded)
             }
             Origin::Peer { .. } | Origin::Client(_) | Origin::Admin(_) => return None,
         };
         let words = command.cmd.iter().map(|word| word.as_bytes()).chain([&command.input[..]]);
         let checksum = words.fold(0, crc32c::crc32c_append);
-        Some(Number { text, checksum })
+        Some(Number { sender, tid, checksum })
     }
 }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use mon_types::encode::Encode;
-use mon_types::kv::{KvRead, Transaction};
+use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
@@ -24,7 +24,8 @@ const SEGMENT_KEY: &str = "done_volume";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Number {
-    pub(super) text: String,
+    pub(super) sender: String,
+    pub(super) tid: u64,
     /// Checksum of the command: a client that uses a number for another command must not get an old result.
     pub(super) checksum: u32,
 }
@@ -38,17 +39,41 @@ pub(super) struct Segment {
     bytes_max: u64,
 }
 
+impl Number {
+    fn key(&self, segment: u64) -> String {
+        key(segment, format_args!("{}/{:x}", self.sender, self.tid))
+    }
+}
+
 impl Segment {
     pub(super) fn open(store: &dyn KvRead, bytes_max: u64) -> Result<Self, Halt> {
         let (index, bytes) = stored_optional(store, OWN_PREFIX, SEGMENT_KEY)?.unwrap_or_default();
         Ok(Self { index, bytes, bytes_max })
     }
 
-    pub(super) fn read(&self, store: &dyn KvRead, id: &Number) -> Result<Option<CommandReply>, Halt> {
+    pub(super) fn index(&self) -> u64 {
+        self.index
+    }
+
+    fn kept(&self) -> impl Iterator<Item = u64> {
         let older = self.index.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
-        for segment in [Some(self.index), older].into_iter().flatten() {
+        [Some(self.index), older].into_iter().flatten()
+    }
+
+    /// Whether any result of a sender is kept.
+    pub(super) fn has_sender(&self, store: &dyn KvRead, sender: &str) -> Result<bool, StoreError> {
+        for start in self.kept().map(|segment| key(segment, format_args!("{sender}/"))) {
+            if store.scan(OWN_PREFIX, &start, 1)?.iter().any(|(key, _)| key.starts_with(&start)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    pub(super) fn read(&self, store: &dyn KvRead, id: &Number) -> Result<Option<CommandReply>, Halt> {
+        for segment in self.kept() {
             let record: Option<((u32, i32), (String, Bytes))> =
-                stored_optional(store, OWN_PREFIX, &key(segment, &id.text))?;
+                stored_optional(store, OWN_PREFIX, &id.key(segment))?;
             if let Some(((checksum, code), (message, output))) = record
                 && checksum == id.checksum
             {
@@ -64,8 +89,7 @@ impl Segment {
         }
         let mut bytes = self.bytes;
         for (id, CommandReply { code, message, output }) in new {
-            let (key, record) =
-                (key(self.index, &id.text), ((id.checksum, code), (message, output)).to_bytes());
+            let (key, record) = (id.key(self.index), ((id.checksum, code), (message, output)).to_bytes());
             bytes += (key.len() + record.len()) as u64;
             value.put(OWN_PREFIX, key, record);
         }
@@ -78,6 +102,6 @@ impl Segment {
     }
 }
 
-fn key(segment: u64, id: &str) -> String {
+fn key(segment: u64, id: impl std::fmt::Display) -> String {
     format!("done/{segment:08x}/{id}")
 }

@@ -131,3 +131,16 @@ fn the_latest_results_are_kept_and_the_oldest_go() {
         assert_eq!(value(&mut leader), expected);
     }
 }
+
+#[test]
+fn a_new_leader_finds_results_above_the_first_number_that_it_sees() {
+    let mut leader = World::new();
+    let session = client(&mut leader);
+    leader.say(session, 9, command_message(&set("9")));
+    leader.lose_quorum();
+    leader.form_quorum();
+    for number in [8, 9] {
+        leader.say(session, number, command_message(&set(&number.to_string())));
+        assert_eq!(value(&mut leader), "8");
+    }
+}
