@@ -176,7 +176,7 @@ pub(crate) fn run(arguments: DevArgs) -> Result<Exit, Failed> {
             process::signal(&cluster, member, signal)?;
             if signal == Signal::Kill {
                 // Or an `up` that follows would take it for running.
-                process::wait_until_gone(&cluster, std::slice::from_ref(member), up::STOP_PATIENCE);
+                process::expect_gone(&cluster, std::slice::from_ref(member))?;
             }
             eprintln!("mon.{} got {signal}", member.name);
         }

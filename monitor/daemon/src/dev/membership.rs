@@ -75,7 +75,7 @@ fn forget(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     for member in process::wait_until_gone(cluster, &members, Duration::from_secs(3)) {
         let _ = process::signal(cluster, member, Signal::Kill);
     }
-    process::wait_until_gone(cluster, &members, Duration::from_secs(3));
+    process::expect_gone(cluster, &members)?;
     let [member] = members;
     let data = cluster.data(&member);
     if data.exists() {

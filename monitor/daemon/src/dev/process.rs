@@ -133,5 +133,15 @@ pub(crate) fn wait_until_gone<'a>(
     }
 }
 
+/// Waits for members that were killed. One that hangs in the kernel still holds its ports and its store.
+pub(crate) fn expect_gone(cluster: &Cluster, members: &[Member]) -> Result<(), Failed> {
+    let Some(member) = wait_until_gone(cluster, members, Duration::from_secs(30)).pop() else {
+        return Ok(());
+    };
+    let message =
+        format!("mon.{} was killed and has not ended yet; look at its disk, then try again", member.name);
+    Err(Failed::new(Exit::Failure, message))
+}
+
 /// How often the state of processes is looked at.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -25,7 +25,7 @@ use crate::{host, keyring_file};
 
 const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
 const BASE_PORT: u16 = 40300;
-pub(super) const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Makes what is missing and starts what is stopped; then waits for the quorum.
 pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
@@ -100,7 +100,7 @@ pub(crate) fn down(cluster: &Cluster, delete: bool) -> Result<(), Failed> {
         eprintln!("mon.{} does not end by itself: killing it", member.name);
         let _ = process::signal(cluster, member, Signal::Kill);
     }
-    process::wait_until_gone(cluster, &cluster.members, STOP_PATIENCE);
+    process::expect_gone(cluster, &cluster.members)?;
     if delete {
         for folder in [cluster.run_folder(), cluster.folder.clone()] {
             if folder.exists() {
