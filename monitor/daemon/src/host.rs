@@ -101,17 +101,33 @@ fn distribution(os_release: &str) -> (String, String, String) {
     (value("ID"), value("VERSION_ID"), value("PRETTY_NAME"))
 }
 
+/// Enough for the largest known clusters, at 128 KiB of the kernel's memory.
+const FILES_PREPARED: u64 = 16_384;
+
 /// Raises the limit of open files as far as the process may. Shells and systemd start it at 1,024, and each OSD takes one.
 pub(crate) fn allow_many_connections() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
     // Where it stays low, the log says so when connections cannot be accepted.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    // Linux doubles its table of them as needed, and with several threads each doubling stops the caller for some 20 ms.
+    // That would fall into a failover, when the dead monitor's OSDs arrive. The table never shrinks.
+    let last = maximum.map_or(FILES_PREPARED, |most| most.min(FILES_PREPARED)).saturating_sub(1);
+    let _ = rustix::io::fcntl_dupfd_cloexec(std::io::stderr(), last as i32);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_table_of_open_files_is_grown_ahead() {
+        allow_many_connections();
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")).unwrap();
+        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap();
+        assert!(size.trim().parse::<u64>().unwrap() >= limit.min(FILES_PREPARED), "{size}");
+    }
 
     #[test]
     fn files_of_the_system_are_understood() {
