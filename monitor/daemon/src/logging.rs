@@ -134,8 +134,10 @@ impl Logs {
     /// Writes entries of the cluster log.
     pub(crate) fn write_cluster_log(&self, entries: &[LogEntry]) {
         let ClusterLog { file, to_stderr, level } = self.cluster().clone();
-        let lines: String =
-            entries.iter().filter(|entry| entry.priority >= level).map(cluster_line).collect();
+        if file.is_none() && !to_stderr {
+            return;
+        }
+        let lines = cluster_lines(entries.iter().filter(|entry| entry.priority >= level));
         if let Some(file) = &file
             && let Some(file) = file.lock().as_mut()
         {
@@ -163,15 +165,19 @@ impl ClusterLog {
     }
 }
 
-/// A line as stock monitors write it: stamp, who, count, channel, priority, text.
-fn cluster_line(entry: &LogEntry) -> String {
-    let stamp = i64::from(entry.stamp.sec) * 1_000_000 + i64::from(entry.stamp.nsec / 1000);
-    let stamp = jiff::Timestamp::from_microsecond(stamp).unwrap_or_default();
-    let stamp = stamp.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000");
-    format!(
-        "{stamp} {} ({}) {} : {} {} {}\n",
-        entry.name, entry.rank, entry.seq, entry.channel, entry.priority, entry.message
-    )
+/// Lines as stock monitors write them: stamp, who, count, channel, priority, text.
+fn cluster_lines<'a>(entries: impl Iterator<Item = &'a LogEntry>) -> String {
+    let (mut lines, mut start, mut start_of) = (String::new(), String::new(), None);
+    for LogEntry { stamp, name, rank, seq, channel, priority, message, .. } in entries {
+        // The entries of one value mostly begin alike.
+        if start_of.replace((stamp, name, rank)) != Some((stamp, name, rank)) {
+            let micros = i64::from(stamp.sec) * 1_000_000 + i64::from(stamp.nsec / 1000);
+            let time = jiff::Timestamp::from_microsecond(micros).unwrap_or_default();
+            start = format!("{} {name} ({rank}) ", time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"));
+        }
+        lines.extend([&start, &seq.to_string(), " : ", channel, " ", priority.tag(), " ", message, "\n"]);
+    }
+    lines
 }
 
 impl LogFile {

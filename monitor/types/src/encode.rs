@@ -22,7 +22,8 @@ pub trait Encode {
 
     /// The byte form alone.
     fn to_bytes(&self) -> Bytes {
-        let mut out = Vec::new();
+        // Most values are small, and would otherwise be moved four times while they grow.
+        let mut out = Vec::with_capacity(128);
         self.encode(&mut out);
         out.into()
     }

@@ -85,20 +85,23 @@ impl Service for Kv {
             changes.pop_last();
         }
         let version = versions.advance(Self::NAME, value, DELTAS_KEPT, DELTAS_SLACK);
+        // Apart, because a store takes keys in order much faster.
+        let mut revisions = Transaction::new();
         for (key, change) in &changes {
             match change {
                 Some(bytes) => {
                     value.put(DATA_PREFIX, key.clone(), bytes.clone());
                     let record =
                         [&version.0.to_le_bytes()[..], &crc32c::crc32c(bytes).to_le_bytes()].concat();
-                    value.put(OWN_PREFIX, revision_key(key), record);
+                    revisions.put(OWN_PREFIX, revision_key(key), record);
                 }
                 None => {
                     value.erase(DATA_PREFIX, key.clone());
-                    value.erase(OWN_PREFIX, revision_key(key));
+                    revisions.erase(OWN_PREFIX, revision_key(key));
                 }
             }
         }
+        value.append(revisions);
         if bug::is_on(Bug::RemovalNotTold) {
             changes.retain(|_, change| change.is_some());
         }
