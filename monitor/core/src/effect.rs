@@ -29,7 +29,7 @@ pub enum Effect {
         id: WriteId,
         transaction: Transaction,
         /// Whether to report only when the write is on the disk. Without this it is reported as soon as it can be read;
-        /// a power cut may undo it, but none before it.
+        /// a crash may undo it, and then undoes all later ones too.
         sync: bool,
     },
     /// Keep a copy of the store beside it, as the next write gives up its content. If that fails, the process must stop

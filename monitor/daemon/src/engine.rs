@@ -16,8 +16,6 @@ use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvChange, Level};
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
-use mon_rocksdb::Snapshot;
-use mon_store::{CachedView, KvStore, Writer};
 use mon_types::log::LogEntry;
 use mon_types::message::{MCommandReply, Message};
 use tokio::sync::watch;
@@ -32,18 +30,13 @@ use crate::net::NetHandle;
 use crate::process::{self, Process, Readings};
 use crate::queue::EventReceiver;
 use crate::requests::Requests;
+use crate::storage::Storage;
 
 /// The core, and everything that carries out its effects.
 pub(crate) struct Engine {
     pub(crate) monitor: Monitor,
-    pub(crate) store: Arc<dyn KvStore>,
-    pub(crate) writer: Writer,
+    pub(crate) storage: Storage,
     pub(crate) jobs: Jobs,
-    /// What the core reads: the store as of the last write that it was told of. The writer may be trimming, at this moment,
-    /// versions that the core still takes for present.
-    pub(crate) view: CachedView<Snapshot>,
-    /// One for each `Event::Persisted`, sent before it.
-    pub(crate) later_views: std::sync::mpsc::Receiver<Snapshot>,
     pub(crate) net: NetHandle,
     pub(crate) requests: Requests,
     pub(crate) clock: Clock,
@@ -67,7 +60,7 @@ impl Engine {
     /// Runs until the core halts. When this returns, all earlier effects are carried out and written.
     pub(crate) async fn run(mut self, mut events: EventReceiver) -> Halt {
         let halt = self.run_until_halt(&mut events).await;
-        self.writer.stop();
+        drop(self.storage);
         halt
     }
 
@@ -77,8 +70,22 @@ impl Engine {
             if let Some(halt) = self.halt.take() {
                 return halt;
             }
-            let deadline = self.monitor.next_deadline().map(|at| self.clock.instant(at));
-            self.feed(events.next(deadline).await.unwrap_or(Event::Deadline));
+            if let Some(id) = self.storage.show_next() {
+                self.feed(Event::Persisted(id));
+                continue;
+            }
+            let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
+            let deadline = of_core.into_iter().chain(self.storage.wake_at()).min();
+            match events.next(deadline).await {
+                Some(event @ Event::Persisted(_)) => match self.storage.advance() {
+                    Ok(true) => self.feed(event),
+                    Ok(false) => {}
+                    Err(error) => return Halt::StoreDamaged(error),
+                },
+                Some(event) => self.feed(event),
+                None if deadline == of_core => self.feed(Event::Deadline),
+                None => self.storage.wake_writer(),
+            }
         }
     }
 
@@ -86,7 +93,7 @@ impl Engine {
     fn compact(&self, asker: Asker) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
         info!("compacting the store, as asked");
-        self.store.compact(Box::new(move || {
+        self.storage.compact(Box::new(move || {
             let took = start.elapsed();
             info!(?took, "compacted the store");
             // As in Ceph: programs look for the number.
@@ -102,17 +109,11 @@ impl Driver for Engine {
     }
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
-        if let Event::Persisted(id) = event {
-            let Ok(view) = self.later_views.try_recv() else {
-                let broken = format!("write {} came without a view of the store", id.0);
-                return vec![Effect::Halt(Halt::Invariant(broken))];
-            };
-            self.view.advance(id.0, view);
-        }
         self.latencies.heard(&event);
         let begun = Instant::now();
-        self.monitor.handle(self.clock.now(), &self.view, event);
+        self.monitor.handle(self.clock.now(), self.storage.view(), event);
         self.latencies.turn(begun.elapsed());
+
         let consensus = self.monitor.consensus();
         self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
         self.monitor.effects().collect()
@@ -120,10 +121,7 @@ impl Driver for Engine {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::Persist { id, transaction, sync } => {
-                self.view.note_write(id.0, &transaction);
-                self.writer.submit(id.0, transaction, sync);
-            }
+            Effect::Persist { id, transaction, sync } => self.storage.write(id, transaction, sync),
             Effect::Compute(job) => self.jobs.submit(job),
             Effect::Send { to, message, .. } => self.net.send(&to, *message),
             Effect::Reply { session, message, .. } => {
@@ -155,7 +153,7 @@ impl Driver for Engine {
             Effect::Log(Level::Info, text) => info!("{text}"),
             Effect::Log(Level::Warn, text) => warn!("{text}"),
             Effect::Log(Level::Error, text) => error!("{text}"),
-            Effect::KeepCopy => match self.store.keep_copy() {
+            Effect::KeepCopy => match self.storage.keep_copy() {
                 Ok(path) => warn!("the store as it was is kept as {path}; remove it when nobody needs it"),
                 Err(error) => self.halt = Some(Halt::StoreDamaged(error)),
             },

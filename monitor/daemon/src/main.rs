@@ -41,6 +41,7 @@ mod jobs;
 mod option_commands;
 mod process;
 mod run;
+mod storage;
 
 mod command;
 mod dev;
@@ -48,6 +49,10 @@ mod dev;
 mod docs;
 
 use std::process::ExitCode;
+
+/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     panics::end_with_the_reader();

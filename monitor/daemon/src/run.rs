@@ -16,12 +16,11 @@ use arc_swap::ArcSwap;
 use mon_cephx::view::{AuthView, TicketTtl};
 use mon_core::config::{Config as CoreConfig, Identity, Settings as ServiceSettings};
 use mon_core::driver::DurabilityQueue;
-use mon_core::effect::{Halt, WriteId};
+use mon_core::effect::Halt;
 use mon_core::event::{DiskUse, Event};
 use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
-use mon_rocksdb::{RocksStore, Snapshot};
-use mon_store::{CachedView, DiskSpace, KvStore, Writer};
+use mon_store::DiskSpace;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
@@ -47,6 +46,7 @@ use crate::process::Process;
 use crate::queue::{self, EventSender};
 use crate::requests::Requests;
 use crate::start::{self, PidFile, Prepared};
+use crate::storage::Storage;
 use crate::{detach, endpoints, host, panics};
 
 /// Limits of waiting events, of monitors and of clients.
@@ -112,16 +112,15 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
     info!(%name, %fsid, %addrs, release = settings.release.name(), "starting");
 
     let clock = Clock::new();
-    let store: Arc<dyn KvStore> = prepared.store.clone();
     let core = core_config(settings, &prepared.mon_key);
     let auth = Arc::new(ArcSwap::from_pointee(closed_auth(&core.services)));
     let (events, inbox) = queue::channel(PEER_EVENTS_MAX, CLIENT_EVENTS_MAX);
     let requests = Requests::new(events.clone());
     let config = net_config(settings, &prepared, &identity);
-    let monitor = Monitor::new(identity, core, rand::random(), &*store).map_err(|halt| failed_by(&halt))?;
     let metrics = Arc::new(Metrics::default());
-    let (view, (views, later_views)) = (Snapshot::of(prepared.store.clone()), std::sync::mpsc::channel());
-    let writer = start_writer(prepared.store.clone(), views, events.clone(), metrics.clone())?;
+    let storage = Storage::start(prepared.store.clone(), events.clone(), metrics.clone())?;
+    let monitor =
+        Monitor::new(identity, core, rand::random(), storage.view()).map_err(|halt| failed_by(&halt))?;
     let net = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
         .await
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
@@ -153,11 +152,8 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
     let outlets = Outlets { auth, status, kv, log, logs };
     let engine = Engine {
         monitor,
-        store,
-        writer,
+        storage,
         jobs: Jobs::start(events)?,
-        view: CachedView::new(view),
-        later_views,
         net: net.clone(),
         requests,
         clock,
@@ -259,34 +255,6 @@ fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> 
     let name = || EntityName::new(EntityType::Mon, identity.name.as_str());
     config.unproven = (!settings.auth.cluster_cephx).then(name);
     config
-}
-
-/// A failed write ends the process at once: it is unknown what reached the disk, and nothing that depends on it may be
-/// sent.
-fn start_writer(
-    store: Arc<RocksStore>,
-    views: std::sync::mpsc::Sender<Snapshot>,
-    events: EventSender,
-    metrics: Arc<Metrics>,
-) -> Result<Writer, Failed> {
-    let written = store.clone();
-    let report = move |round: Result<mon_store::Round, mon_store::WriteFailed>| match round {
-        Ok(round) => {
-            let _stopping = views.send(Snapshot::of(written.clone()));
-            if round.synced {
-                metrics.observe_fsync(round.took);
-            }
-            // The engine has ended when this fails, and waits for nothing any more.
-            let _ended = events.internal(Event::Persisted(WriteId(round.last)));
-        }
-        Err(failed) => {
-            error!("{failed}");
-            eprintln!("mon: {failed}");
-            std::process::exit(Exit::WriteFailed as i32);
-        }
-    };
-    Writer::start(store, report)
-        .map_err(|error| Failed::new(Exit::Failure, format!("cannot start the store writer: {error}")))
 }
 
 fn watch_signals(events: &EventSender, logs: Logs) -> Result<(), Failed> {

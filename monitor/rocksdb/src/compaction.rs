@@ -4,6 +4,7 @@
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use rocksdb::{CompactOptions, DB};
 
@@ -13,6 +14,8 @@ pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 /// Limit of waiting hints. Others are dropped, as RocksDB compacts by itself later.
 const WAITING_MAX: usize = 64;
 
+const REST: Duration = Duration::from_secs(60);
+
 /// Callers that wait for a compaction of everything.
 type Waiters = Arc<Mutex<Vec<Box<dyn FnOnce() + Send>>>>;
 
@@ -21,6 +24,7 @@ pub(crate) struct Compactor {
     hints: Option<SyncSender<KeyRange>>,
     thread: Option<JoinHandle<()>>,
     waiters: Waiters,
+    last_hint: Mutex<Instant>,
     db: Arc<DB>,
 }
 
@@ -32,11 +36,17 @@ impl Compactor {
         let thread = std::thread::Builder::new()
             .name("compaction".into())
             .spawn(move || run(&worker, &waiting, &ordered))?;
-        Ok(Self { hints: Some(hints), thread: Some(thread), waiters, db })
+        Ok(Self { hints: Some(hints), thread: Some(thread), waiters, last_hint: Instant::now().into(), db })
+    }
+
+    /// Whether the last hint was long ago.
+    pub(crate) fn is_rested(&self) -> bool {
+        self.last_hint.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= REST
     }
 
     /// Suggests to compact a range.
     pub(crate) fn hint(&self, range: KeyRange) {
+        *self.last_hint.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
         if let Some(hints) = &self.hints {
             // Full: dropped, see WAITING_MAX.
             let _ = hints.try_send(range);

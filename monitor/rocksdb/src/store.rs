@@ -42,6 +42,39 @@ impl RocksStore {
         &self.path
     }
 
+    fn write<'a>(&self, ops: impl Iterator<Item = &'a Op>, sync: bool) -> Result<(), StoreError> {
+        let mut writes = WriteBatch::default();
+        let mut compactions = Vec::new();
+        for op in ops {
+            match op {
+                Op::Put { prefix, key, value } => writes.put(raw_key(prefix, key), value),
+                Op::Erase { prefix, key } => writes.delete(raw_key(prefix, key)),
+                // RocksDB refuses a reversed range; nothing is in it.
+                Op::EraseRange { start, end, .. } if start >= end => {}
+                Op::EraseRange { prefix, start, end } => {
+                    writes.delete_range(raw_key(prefix, start), raw_key(prefix, end));
+                }
+                // Ceph asks for this after each trim. Under load that is several times a second, and each would write most
+                // of the store again. RocksDB gets there by itself.
+                Op::Compact { range: Some(_), .. } if !self.compactor.is_rested() => {}
+                Op::Compact { prefix, range } => compactions.push(key_range(prefix, range.as_ref())),
+            }
+        }
+        self.check_room()?;
+        // An empty batch is written too: with `sync` it makes earlier writes durable.
+        let mut options = WriteOptions::default();
+        options.set_sync(sync);
+        let mut mark = self.mark.lock().unwrap_or_else(PoisonError::into_inner);
+        self.db.write_opt(writes, &options).map_err(|error| failed("writing", &error))?;
+        if sync {
+            let synced = mark.advance(self.db.latest_sequence_number());
+            synced.map_err(|error| StoreError::Backend(format!("writing {SYNCED_FILE}: {error}")))?;
+        }
+        drop(mark);
+        compactions.into_iter().for_each(|range| self.compactor.hint(range));
+        Ok(())
+    }
+
     /// Debian's RocksDB aborts the process when an append finds the disk full: we end before that, with our own
     /// message and exit code.
     fn check_room(&self) -> Result<(), StoreError> {
@@ -77,33 +110,11 @@ impl KvRead for RocksStore {
 
 impl KvStore for RocksStore {
     fn apply(&self, batch: &[Transaction], sync: bool) -> Result<(), StoreError> {
-        let mut writes = WriteBatch::default();
-        let mut compactions = Vec::new();
-        for op in batch.iter().flat_map(Transaction::ops) {
-            match op {
-                Op::Put { prefix, key, value } => writes.put(raw_key(prefix, key), value),
-                Op::Erase { prefix, key } => writes.delete(raw_key(prefix, key)),
-                // RocksDB refuses a reversed range; nothing is in it.
-                Op::EraseRange { start, end, .. } if start >= end => {}
-                Op::EraseRange { prefix, start, end } => {
-                    writes.delete_range(raw_key(prefix, start), raw_key(prefix, end));
-                }
-                Op::Compact { prefix, range } => compactions.push(key_range(prefix, range.as_ref())),
-            }
-        }
-        self.check_room()?;
-        // An empty batch is written too: with `sync` it makes earlier writes durable.
-        let mut options = WriteOptions::default();
-        options.set_sync(sync);
-        let mut mark = self.mark.lock().unwrap_or_else(PoisonError::into_inner);
-        self.db.write_opt(writes, &options).map_err(|error| failed("writing", &error))?;
-        if sync {
-            let synced = mark.advance(self.db.latest_sequence_number());
-            synced.map_err(|error| StoreError::Backend(format!("writing {SYNCED_FILE}: {error}")))?;
-        }
-        drop(mark);
-        compactions.into_iter().for_each(|range| self.compactor.hint(range));
-        Ok(())
+        self.write(batch.iter().flat_map(Transaction::ops), sync)
+    }
+
+    fn apply_shared(&self, batch: &[Arc<Transaction>], sync: bool) -> Result<(), StoreError> {
+        self.write(batch.iter().flat_map(|write| write.ops()), sync)
     }
 
     fn compact(&self, done: Box<dyn FnOnce() + Send>) {

@@ -6,15 +6,17 @@
 
 mod store;
 
-mod cached;
+mod cache;
 mod disk;
 mod memory;
+mod overlay;
+mod view;
 mod writer;
 
 pub mod conformance;
 
-pub use cached::CachedView;
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
 pub use store::{Digest, KvStore};
+pub use view::View;
 pub use writer::{Round, WriteFailed, Writer};

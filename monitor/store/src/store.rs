@@ -1,5 +1,7 @@
 //! The trait of backends.
 
+use std::sync::Arc;
+
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
 /// A store that can be written. It is shared: one thread writes while others read.
@@ -14,6 +16,14 @@ pub trait KvStore: KvRead + Send + Sync {
     /// [`StoreError`] when the backend failed. What reached the disk is then unknown, so the caller must
     /// not try again but stop the process: a page that failed to be written may read back as written.
     fn apply(&self, batch: &[Transaction], sync: bool) -> Result<(), StoreError>;
+
+    /// [`KvStore::apply`] for transactions that others read meanwhile.
+    ///
+    /// # Errors
+    /// The same.
+    fn apply_shared(&self, batch: &[Arc<Transaction>], sync: bool) -> Result<(), StoreError> {
+        self.apply(&batch.iter().map(|write| Transaction::clone(write)).collect::<Vec<_>>(), sync)
+    }
 
     /// About how many bytes the store takes where it is kept.
     fn size_bytes(&self) -> u64;

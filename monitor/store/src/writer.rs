@@ -12,7 +12,7 @@
 //! report success for pages that were dropped.
 
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -58,7 +58,7 @@ pub struct WriteFailed {
 
 struct Pending {
     id: u64,
-    transaction: Transaction,
+    transaction: Arc<Transaction>,
     sync: bool,
 }
 
@@ -83,7 +83,18 @@ impl Writer {
     }
 
     /// Queues a write; ids must rise. After a failure it is dropped, as the report of the failure said.
-    pub fn submit(&self, id: u64, transaction: Transaction, sync: bool) {
+    pub fn submit(&self, id: u64, transaction: impl Into<Arc<Transaction>>, sync: bool) {
+        self.queue(id, transaction.into(), sync);
+        self.wake();
+    }
+
+    /// Has all queued writes written.
+    pub fn wake(&self) {
+        self.thread.iter().for_each(|thread| thread.thread().unpark());
+    }
+
+    /// As [`Writer::submit`], but the write may wait for the next one or for [`Writer::wake`], to share its round.
+    pub fn queue(&self, id: u64, transaction: Arc<Transaction>, sync: bool) {
         if let Some(queue) = &self.queue {
             let _ = queue.send(Pending { id, transaction, sync });
         }
@@ -98,6 +109,7 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         self.queue = None;
+        self.wake();
         if let Some(thread) = self.thread.take() {
             // A panic there has been reported by the panic hook.
             let _ = thread.join();
@@ -105,9 +117,19 @@ impl Drop for Writer {
     }
 }
 
+fn next_write(waiting: &Receiver<Pending>) -> Option<Pending> {
+    loop {
+        match waiting.try_recv() {
+            Ok(write) => return Some(write),
+            Err(TryRecvError::Empty) => std::thread::park(),
+            Err(TryRecvError::Disconnected) => return None,
+        }
+    }
+}
+
 fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(Result<Round, WriteFailed>)) {
     let mut batch = Vec::new();
-    while let Ok(first) = waiting.recv() {
+    while let Some(first) = next_write(waiting) {
         let mut round = Round { last: first.id, writes: 0, bytes: 0, synced: false, took: Duration::ZERO };
         let first_id = first.id;
         let mut next = Some(first);
@@ -120,7 +142,7 @@ fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(
             next = if round.bytes < ROUND_BYTES_MAX { waiting.try_recv().ok() } else { None };
         }
         let start = Instant::now();
-        let applied = store.apply(&batch, round.synced);
+        let applied = store.apply_shared(&batch, round.synced);
         round.took = start.elapsed();
         batch.clear();
         match applied {

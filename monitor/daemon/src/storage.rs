@@ -1,0 +1,157 @@
+//! The event loop's side of the store: writes go to the writer's thread, and snapshots come back from it.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+use mon_core::effect::WriteId;
+use mon_core::event::Event;
+use mon_rocksdb::{RocksStore, Snapshot};
+use mon_store::{KvStore, Round, View, WriteFailed, Writer};
+use mon_types::kv::{KvRead, StoreError, Transaction};
+use tokio::time::Instant;
+use tracing::error;
+
+use crate::exit::{Exit, Failed};
+use crate::http::metrics::Metrics;
+use crate::queue::EventSender;
+
+/// Dropping it finishes all writes.
+pub(crate) struct Storage {
+    writer: Writer,
+    store: Arc<RocksStore>,
+    /// Not the store itself: the writer may be trimming, at this moment, versions that the core still takes for present.
+    view: View<Snapshot>,
+    /// One for each `Event::Persisted` of the writer, sent before it, with the id of its last write.
+    snapshots: Receiver<(u64, Snapshot)>,
+    /// Those that were received before their event.
+    early: VecDeque<(u64, Snapshot)>,
+    last_queued: u64,
+    last_stored: u64,
+    wake_at: Option<Instant>,
+}
+
+/// How long a write without a sync waits for one with a sync. Together they cost little more than one alone.
+const LINGER: Duration = Duration::from_millis(10);
+
+impl Storage {
+    /// A failed write ends the process at once: it is unknown what reached the disk, and nothing that depends on it may be
+    /// sent.
+    pub(crate) fn start(
+        store: Arc<RocksStore>,
+        events: EventSender,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, Failed> {
+        let (written, (sender, snapshots)) = (store.clone(), channel());
+        let report = move |round: Result<Round, WriteFailed>| match round {
+            Ok(round) => {
+                let _stopping = sender.send((round.last, Snapshot::of(written.clone())));
+                if round.synced {
+                    metrics.observe_fsync(round.took);
+                }
+                // The engine has ended when this fails, and waits for nothing any more.
+                let _ended = events.internal(Event::Persisted(WriteId(round.last)));
+            }
+            Err(failed) => {
+                error!("{failed}");
+                eprintln!("mon: {failed}");
+                std::process::exit(Exit::WriteFailed as i32);
+            }
+        };
+        let writer = Writer::start(store.clone(), report)
+            .map_err(|error| Failed::new(Exit::Failure, format!("cannot start the store writer: {error}")))?;
+        let view = View::new(Snapshot::of(store.clone()));
+        Ok(Self {
+            writer,
+            store,
+            view,
+            snapshots,
+            early: VecDeque::new(),
+            last_queued: 0,
+            last_stored: 0,
+            wake_at: None,
+        })
+    }
+
+    pub(crate) fn view(&self) -> &dyn KvRead {
+        &self.view
+    }
+
+    pub(crate) fn write(&mut self, id: WriteId, transaction: Transaction, sync: bool) {
+        let transaction = Arc::new(transaction);
+        self.last_queued = id.0;
+        self.writer.queue(id.0, transaction.clone(), sync);
+        if sync || self.view.is_full() {
+            self.writer.wake();
+        } else {
+            // Left standing when a synced write comes first: to move a timer for each write costs more.
+            self.wake_at.get_or_insert_with(|| Instant::now() + LINGER);
+        }
+        self.view.note_write(id.0, transaction, sync);
+    }
+
+    /// When [`Storage::wake_writer`] is due.
+    pub(crate) fn wake_at(&self) -> Option<Instant> {
+        self.wake_at
+    }
+
+    pub(crate) fn wake_writer(&mut self) {
+        self.wake_at = None;
+        self.writer.wake();
+    }
+
+    /// The next write that counts as persisted without the writer. The core must be told before it reads again.
+    pub(crate) fn show_next(&mut self) -> Option<WriteId> {
+        self.view.show_next().map(WriteId)
+    }
+
+    /// Takes the snapshot that belongs to an event of the writer. Returns whether that is news to the core.
+    pub(crate) fn advance(&mut self) -> Result<bool, StoreError> {
+        let (last, snapshot) = self.early.pop_front().map_or_else(|| self.receive(), Ok)?;
+        Ok(self.view.advance(last, snapshot))
+    }
+
+    /// Waits for all writes, then does [`KvStore::keep_copy`].
+    pub(crate) fn keep_copy(&mut self) -> Result<String, StoreError> {
+        self.wake_writer();
+        while self.last_stored < self.last_queued {
+            let snapshot = self.receive()?;
+            self.early.push_back(snapshot);
+        }
+        self.store.keep_copy()
+    }
+
+    pub(crate) fn compact(&self, done: Box<dyn FnOnce() + Send>) {
+        self.store.compact(done);
+    }
+
+    fn receive(&mut self) -> Result<(u64, Snapshot), StoreError> {
+        let next = self.snapshots.recv().map_err(|_| StoreError::Backend("its writer has ended".into()))?;
+        self.last_stored = next.0;
+        Ok(next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_rocksdb::TableFormat;
+
+    use super::*;
+
+    #[test]
+    fn a_copy_has_the_writes_that_were_only_in_memory() {
+        let (data, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let store = Arc::new(mon_rocksdb::create(data.path(), TableFormat::Reef).unwrap());
+        let (events, _inbox) = crate::queue::channel(1, 1);
+        let mut storage = Storage::start(store, events, Arc::default()).unwrap();
+        let mut write = Transaction::new();
+        write.put_u64("p", "k", 7);
+        storage.write(WriteId(1), write, false);
+        assert_eq!(storage.show_next(), Some(WriteId(1)));
+        std::fs::rename(storage.keep_copy().unwrap(), other.path().join("store.db")).unwrap();
+        let copy = mon_rocksdb::open(other.path(), TableFormat::Reef).unwrap();
+        assert_eq!(copy.read_u64("p", "k"), Ok(Some(7)));
+        assert_eq!(storage.advance(), Ok(false), "the core hears of a write once");
+    }
+}
