@@ -55,3 +55,33 @@ impl std::fmt::Debug for Snapshot {
         f.debug_tuple("Snapshot").field(self.held.borrow_owner()).finish()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use mon_store::{KvStore, View};
+    use mon_types::kv::Transaction;
+    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
+
+    use super::*;
+
+    #[test]
+    fn a_scan_does_not_pass_over_erased_keys_behind_its_last() {
+        let data = tempfile::tempdir().unwrap();
+        let store = Arc::new(crate::create(data.path(), crate::TableFormat::Reef).unwrap());
+        let (mut put, mut erase) = (Transaction::new(), Transaction::new());
+        put.put_u64("p", "a", 1);
+        (0..100).for_each(|n| erase.erase("p", format!("b{n}")));
+        store.apply(&[put.clone(), erase], false).unwrap();
+        let mut view = View::new(Snapshot::of(store));
+        view.note_write(1, put.into(), false);
+        assert_eq!(view.show_next(), Some(1));
+        set_perf_stats(PerfStatsLevel::EnableCount);
+        let passed = [1, 2].map(|limit| {
+            let mut counts = PerfContext::default();
+            counts.reset();
+            assert_eq!(view.scan("p", "", limit).unwrap().len(), 1);
+            counts.metric(PerfMetric::InternalDeleteSkippedCount)
+        });
+        assert_eq!(passed, [0, 100]);
+    }
+}

@@ -171,7 +171,10 @@ pub(crate) fn scan(
             why: "the key is not UTF-8".into(),
         })?;
         found.push((key.into(), Bytes::copy_from_slice(value)));
-        cursor.next();
+        // One step passes over any number of erased keys.
+        if found.len() < limit {
+            cursor.next();
+        }
     }
     cursor.status().map_err(|error| failed(&format!("{prefix}/"), &error))?;
     Ok(found)

@@ -83,21 +83,18 @@ impl Overlay {
             }
         }
         let range_of = |key: &String| ranges.iter().find(|range| *range.start <= *key && *key < *range.end);
-        let (mut found, mut next) = (Vec::new(), Some(start.to_owned()));
+        let exists = |key: &String| changed.get(key).map_or_else(|| range_of(key).is_none(), Option::is_some);
+        let (mut found, mut next) = (BTreeMap::new(), Some(start.to_owned()));
         while let Some(from) = next.filter(|_| found.len() < limit) {
             let page = below.scan(prefix, &from, limit)?;
             let last = page.last().filter(|_| page.len() == limit);
             next = last
                 .map(|(key, _)| range_of(key).map_or_else(|| format!("{key}\0"), |range| range.end.clone()));
-            found.extend(
-                page.into_iter().filter(|(key, _)| !changed.contains_key(key) && range_of(key).is_none()),
-            );
+            found.extend(page.into_iter().filter(|(key, _)| exists(key)));
         }
         found.extend(
             changed.into_iter().filter_map(|(key, value)| Some((key.clone(), value?.clone()))).take(limit),
         );
-        found.sort_by(|a, b| a.0.cmp(&b.0));
-        found.truncate(limit);
-        Ok(found)
+        Ok(found.into_iter().take(limit).collect())
     }
 }

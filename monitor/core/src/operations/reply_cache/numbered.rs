@@ -60,7 +60,7 @@ impl Segment {
         [Some(self.index), older].into_iter().flatten()
     }
 
-    /// Whether any result of a sender is kept.
+    /// Whether any result of a sender is kept. The search ends at [`SEGMENT_KEY`] at the latest, which follows all results.
     pub(super) fn has_sender(&self, store: &dyn KvRead, sender: &str) -> Result<bool, StoreError> {
         for start in self.kept().map(|segment| key(segment, format_args!("{sender}/"))) {
             if store.scan(OWN_PREFIX, &start, 1)?.iter().any(|(key, _)| key.starts_with(&start)) {
