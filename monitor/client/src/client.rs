@@ -178,7 +178,7 @@ impl Client {
 
 /// A request that waits for its answer.
 struct Pending {
-    message: Envelope,
+    message: Box<Envelope>,
     answer: Answer,
 }
 
@@ -286,7 +286,7 @@ impl Task {
             }
         };
         self.last_tid += 1;
-        let message = message.with_tid(self.last_tid);
+        let message = Box::new(message.with_tid(self.last_tid));
         let sent = link.send(&message);
         self.pending.insert(self.last_tid, Pending { message, answer });
         sent

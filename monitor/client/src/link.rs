@@ -1,6 +1,7 @@
 //! One connection to one monitor, from the dial to its end.
 
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,7 @@ use mon_wire::{
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::Sleep;
 
 use crate::error::LinkError;
 use crate::target::Target;
@@ -31,6 +33,8 @@ pub(crate) struct Link {
     clock: Clock,
     received: BytesMut,
     outgoing: Bytes,
+    /// Rings no later than the session wants to know the time. To set it anew for each message would cost as much as that.
+    timer: Pin<Box<Sleep>>,
 }
 
 /// Time since the link was begun, as the state machines want it.
@@ -112,7 +116,8 @@ impl Link {
         let global_seq = GlobalSeq::starting_at(0);
         let mut session = Session::new(Policy::Client, identity, AddrVec::msgr2(monitor), limits, global_seq);
         session.attach_outgoing(connection, rand::random());
-        let mut link = Self { monitor, stream, session, clock, received, outgoing: Bytes::new() };
+        let timer = Box::pin(tokio::time::sleep(Duration::ZERO));
+        let mut link = Self { monitor, stream, session, clock, received, outgoing: Bytes::new(), timer };
         link.wait_opened().await?;
         Ok((link, auth))
     }
@@ -171,6 +176,9 @@ impl Link {
             self.outgoing = self.session.poll_transmit(self.clock.now()).unwrap_or_default();
         }
         let due = self.session.poll_timeout().map(|due| tokio::time::Instant::from_std(self.clock.0 + due));
+        if let Some(due) = due.filter(|due| self.timer.is_elapsed() || *due < self.timer.deadline()) {
+            self.timer.as_mut().reset(due);
+        }
         let (mut reader, mut writer) = self.stream.split();
         let result = tokio::select! {
             written = writer.write(&self.outgoing), if !self.outgoing.is_empty() => {
@@ -187,7 +195,7 @@ impl Link {
                 }
                 Err(error) => Err(error),
             },
-            () = sleep_until(due) => {
+            () = &mut self.timer, if due.is_some() => {
                 self.session.handle_timeout(self.clock.now());
                 Ok(())
             }
@@ -197,13 +205,6 @@ impl Link {
 
     fn protocol(&self, error: ConnectionError) -> LinkError {
         LinkError::Protocol { monitor: self.monitor, error: Box::new(error) }
-    }
-}
-
-async fn sleep_until(due: Option<tokio::time::Instant>) {
-    match due {
-        Some(due) => tokio::time::sleep_until(due).await,
-        None => std::future::pending().await,
     }
 }
 
