@@ -62,8 +62,8 @@ pub(crate) fn pretty(value: &impl Serialize) -> String {
 }
 
 /// On one line with a space after commas and colons, as Python writes the commands that the stock CLI sends.
-pub(crate) fn spaced(value: &Value) -> String {
-    let mut out = Vec::new();
+pub(crate) fn spaced(value: &impl Serialize) -> String {
+    let mut out = Vec::with_capacity(128);
     // Values of JSON always serialize, and to text.
     let _ = value.serialize(&mut Serializer::with_formatter(&mut out, Spaced));
     String::from_utf8(out).unwrap_or_default()

@@ -12,14 +12,19 @@
 //! neither argument of `config-key set`, and both of its twin `config-key put`; here both commands come without the value.
 //! Keys of entities are in no command's arguments.
 
+use std::borrow::Cow;
+use std::fmt::{self, Write};
+
 use mon_types::log::{CHANNEL_AUDIT, Priority};
 use mon_types::message::Message;
 use mon_types::release::Release;
-use serde_json::Value;
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
 
 use super::Operations;
 use super::operation::Operation;
 use crate::command::format;
+use crate::command::table::parse;
 use crate::cx::Cx;
 use crate::effect::Asker;
 use crate::service::log;
@@ -27,22 +32,25 @@ use crate::service::request::{Call, Requester};
 
 /// An operation as the audit channel shows it.
 #[derive(Debug)]
-pub(super) struct Audited {
-    from: String,
-    command: String,
+pub(super) struct Audited<'a> {
+    from: Sender<'a>,
+    command: Cow<'a, str>,
     /// Stock says no more than that they are done, and they are the many.
     only_the_end: bool,
 }
 
-impl Audited {
+impl<'a> Audited<'a> {
     /// None for what is no command.
-    pub(super) fn of(operation: &Operation) -> Option<Self> {
+    pub(super) fn of(operation: &'a Operation) -> Option<Self> {
         let (Some(call), Message::MonCommand(message)) = (&operation.call, &operation.message) else {
             return None;
         };
         Some(Self {
-            from: from(&operation.requester),
-            command: shown(call, &message.cmd.concat()),
+            from: Sender(&operation.requester),
+            command: operation
+                .shown
+                .as_deref()
+                .map_or_else(|| shown(call, &message.cmd.concat()).into(), Cow::from),
             only_the_end: call.command.is_frequent,
         })
     }
@@ -70,7 +78,10 @@ impl Operations {
             self.note_in_audit(cx, text);
         }
         if changed {
-            self.note_in_audit(cx, format!("{} cmd='[{}]': finished", audited.from, audited.command));
+            let mut text = String::with_capacity(LINE_BYTES + audited.command.len());
+            // Writing to a string does not fail.
+            let _ = write!(text, "{} cmd='[{}]': finished", audited.from, audited.command);
+            self.note_in_audit(cx, text);
         }
     }
 
@@ -89,7 +100,7 @@ impl Operations {
         let from = match asker {
             Asker::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
             Asker::Client { session, .. } => match self.state.sessions.find(session) {
-                Some(session) => from(&session.requester),
+                Some(session) => Sender(&session.requester).to_string(),
                 None => return,
             },
         };
@@ -101,8 +112,14 @@ impl Operations {
     }
 }
 
-fn from(requester: &Requester) -> String {
-    format!("from='{} {}' entity='{}'", requester.instance(), requester.addrs, requester.entity)
+/// Who asked.
+#[derive(Debug)]
+struct Sender<'a>(&'a Requester);
+
+impl fmt::Display for Sender<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "from='{} {}' entity='{}'", self.0.instance(), self.0.addrs, self.0.entity)
+    }
 }
 
 fn reveals(operation: &Operation) -> bool {
@@ -111,12 +128,12 @@ fn reveals(operation: &Operation) -> bool {
 
 /// What a client sent, in its order: what the command's signature knows, without what may be secret, and not too long.
 pub(super) fn shown(call: &Call, sent: &str) -> String {
-    let Ok(Value::Object(mut object)) = serde_json::from_str(sent) else { return String::new() };
-    object.retain(|name, _| {
-        let known = matches!(name.as_str(), "prefix" | "target" | "format") || call.arguments.has(name);
-        known && !call.command.secret.contains(&name.as_str())
-    });
-    let mut text = format::spaced(&Value::Object(object));
+    parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
+}
+
+/// The same for a text that is parsed already.
+pub(super) fn shown_parsed(call: &Call, sent: &Map<String, Value>) -> String {
+    let mut text = format::spaced(&Shown { call, sent });
     if text.len() > SHOWN_MAX {
         text.truncate(text.floor_char_boundary(SHOWN_MAX));
         text.push_str("...");
@@ -124,6 +141,23 @@ pub(super) fn shown(call: &Call, sent: &str) -> String {
     text
 }
 
+struct Shown<'a> {
+    call: &'a Call,
+    sent: &'a Map<String, Value>,
+}
+
+impl Serialize for Shown<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Call { command, arguments, .. } = self.call;
+        serializer.collect_map(self.sent.iter().filter(|(name, _)| {
+            let known = matches!(name.as_str(), "prefix" | "target" | "format") || arguments.has(name);
+            known && !command.secret.contains(&name.as_str())
+        }))
+    }
+}
+
+/// What a line takes besides its command, mostly.
+const LINE_BYTES: usize = 128;
 /// Bytes of a command that are shown.
 const SHOWN_MAX: usize = 1024;
 

@@ -22,6 +22,8 @@ pub(super) struct History {
     /// By duration, then number.
     longest: BTreeMap<(Duration, u64), Ended>,
     slow: VecDeque<Ended>,
+    /// None of them arrived earlier.
+    oldest: Duration,
 }
 
 /// An operation that has ended, without its input.
@@ -49,7 +51,7 @@ impl History {
         self.last += 1;
         let number = self.last;
         let duration = now.mono.saturating_sub(operation.arrived);
-        if self.longest.len() >= limits.size {
+        if self.longest.len() >= limits.size && now.mono >= self.oldest + limits.duration {
             self.forget_old(now, limits);
         }
         let is_full = self.longest.len() >= limits.size;
@@ -62,6 +64,7 @@ impl History {
             return;
         }
         let ended = Ended { arrived: operation.arrived, number, shown: Shown::of(now, operation) };
+        self.oldest = self.oldest.min(ended.arrived);
         if is_slow {
             self.slow.push_back(ended.clone());
             while self.slow.len() > limits.slow_size {
@@ -80,6 +83,8 @@ impl History {
         let is_recent = |ended: &Ended| now.mono < ended.arrived + limits.duration;
         self.longest.retain(|_, ended| is_recent(ended));
         self.slow.retain(is_recent);
+        self.oldest =
+            self.longest.values().chain(&self.slow).map(|ended| ended.arrived).min().unwrap_or(now.mono);
     }
 
     /// `dump_historic_ops`, in the order in which they came, or the longest first.

@@ -32,6 +32,8 @@ pub(super) struct Operation {
     pub(super) message: Message,
     /// The parsed command, if the message is one.
     pub(super) call: Option<Call>,
+    /// The command as logs show it, if that was made in advance.
+    pub(super) shown: Option<String>,
     /// Monotonic time of arrival.
     pub(super) arrived: Duration,
     /// The number under which this monitor forwarded it; 0 if it did not.
@@ -48,7 +50,7 @@ impl Operation {
         message: Message,
         arrived: Duration,
     ) -> Self {
-        Self { origin, requester, tid, message, call: None, arrived, forwarded: 0, hold: None }
+        Self { origin, requester, tid, message, call: None, shown: None, arrived, forwarded: 0, hold: None }
     }
 
     /// Size of the input.

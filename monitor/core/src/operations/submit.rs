@@ -10,9 +10,8 @@ use crate::service::{Treatment, takes};
 impl Operations {
     /// Parses a new operation and submits it, or answers at once if it is refused.
     pub(super) fn begin(&mut self, cx: &mut Cx<'_>, mut operation: Operation) -> Result<(), Halt> {
-        match self.understand(cx, &operation)? {
-            Ok(call) => {
-                operation.call = call;
+        match self.understand(cx, &mut operation)? {
+            Ok(()) => {
                 self.tell_came(cx, &operation);
                 self.submit(cx, operation);
             }

@@ -11,8 +11,8 @@ use mon_types::mgrmap::MgrMap;
 use mon_types::release::Release;
 use serde_json::{Map, Value};
 
-use super::Operations;
 use super::operation::Operation;
+use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
 use crate::command::table::{CommandDesc, Flags, Form, parse};
@@ -29,15 +29,18 @@ impl Operations {
     pub(super) fn understand(
         &self,
         cx: &Cx<'_>,
-        operation: &Operation,
-    ) -> Result<Result<Option<Call>, Answer>, Halt> {
+        operation: &mut Operation,
+    ) -> Result<Result<(), Answer>, Halt> {
         let requester = &operation.requester;
-        let Message::MonCommand(command) = &operation.message else { return Ok(Ok(None)) };
-        let sent = parse(&command.cmd.concat());
+        let Message::MonCommand(command) = &operation.message else { return Ok(Ok(())) };
+        let sent = match &command.cmd[..] {
+            [whole] => parse(whole),
+            parts => parse(&parts.concat()),
+        };
         if sent.as_ref().is_ok_and(is_descriptions) {
             return Ok(Err(Answer::Command(self.descriptions(Features(requester.features)))));
         }
-        let call = match self.read_command(requester, command.fsid, sent, command.input.clone()) {
+        let (call, sent) = match self.read_command(requester, command.fsid, sent, command.input.clone()) {
             Ok(call) => call,
             Err(refusal) => return Ok(Err(Answer::Command(refusal))),
         };
@@ -45,7 +48,11 @@ impl Operations {
             let reply = answered(run(&self.state.read(cx), &call), |refusal| refusal)?;
             return Ok(Err(Answer::Command(xml::reply(&call.arguments, call.xml_root(), reply))));
         }
-        Ok(Ok(Some(call)))
+        // For the audit channel, while the text is parsed anyway.
+        operation.shown =
+            (self.we_lead() && !call.command.only_reads()).then(|| audit::shown_parsed(&call, &sent));
+        operation.call = Some(call);
+        Ok(Ok(()))
     }
 
     fn read_command(
@@ -54,7 +61,7 @@ impl Operations {
         fsid: Fsid,
         sent: Result<Map<String, Value>, CommandError>,
         input: Bytes,
-    ) -> Result<Call, CommandReply> {
+    ) -> Result<(Call, Map<String, Value>), CommandReply> {
         let own_fsid = self.state.identity.fsid;
         if fsid != Fsid::default() && fsid != own_fsid {
             let text = format!("wrong fsid: this is cluster {own_fsid}");
@@ -68,11 +75,11 @@ impl Operations {
         };
         let sent = sent.map_err(refusal)?;
         let (desc, arguments) = self.table.check(&sent).map_err(refusal)?;
-        let name = desc.signature.prefix();
+        let name = sent.get("prefix").and_then(Value::as_str).unwrap_or_default();
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
             && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.we_lead || requester.release == 0);
-        if !is_allowed(requester, desc, &name, &sent) && !left_to_others {
+        if !is_allowed(requester, desc, name, &sent) && !left_to_others {
             let text = format!("access denied: {} has no caps for '{name}'", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }
@@ -80,17 +87,17 @@ impl Operations {
             let text = format!("'{name}' is obsolete and does nothing any more");
             return Err(CommandReply::refused(Errno::EOPNOTSUPP, text));
         }
-        let Some(command) = find(&name) else {
+        let Some(command) = find(name) else {
             if desc.flags.contains(Flags::TELL) {
                 let text = format!("'{name}' is a command for one daemon: run 'ceph tell mon.X {name}'");
                 return Err(CommandReply::refused(Errno::EINVAL, text));
             }
             return Err(match desc.flags.contains(Flags::MGR) {
-                true => missing::managers(&name, self.manager_map()),
-                false => missing::refusal(&name),
+                true => missing::managers(name, self.manager_map()),
+                false => missing::refusal(name),
             });
         };
-        Ok(Call { command, arguments, input, requester: requester.clone() })
+        Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }
 
     /// The list of commands from which the CLI learns how to parse its command line.
@@ -139,12 +146,13 @@ pub(super) fn is_allowed(
     sent: &Map<String, Value>,
 ) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
-    requester.caps.allows(&Request {
-        entity: &requester.entity,
-        service: &desc.module,
-        command: name,
-        args: &caps::arguments(sent),
-        need,
-        addr: requester.ip(),
-    })
+    requester.caps.is_unlimited()
+        || requester.caps.allows(&Request {
+            entity: &requester.entity,
+            service: &desc.module,
+            command: name,
+            args: &caps::arguments(sent),
+            need,
+            addr: requester.ip(),
+        })
 }

@@ -11,6 +11,7 @@
 //! deleted. So the latest `Settings::results_kept_bytes` of results are always there.
 
 use std::collections::BTreeMap;
+use std::fmt::Write;
 
 use bytes::Bytes;
 use mon_types::encode::Encode;
@@ -103,5 +104,8 @@ impl Segment {
 }
 
 fn key(segment: u64, id: impl std::fmt::Display) -> String {
-    format!("done/{segment:08x}/{id}")
+    let mut key = String::with_capacity(48);
+    // Writing to a string does not fail.
+    let _ = write!(key, "done/{segment:08x}/{id}");
+    key
 }
