@@ -77,11 +77,11 @@ impl Engine {
             let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
             let deadline = of_core.into_iter().chain(self.storage.wake_at()).min();
             match events.next(deadline).await {
-                Some(event @ Event::Persisted(_)) => match self.storage.advance() {
-                    Ok(true) => self.feed(event),
-                    Ok(false) => {}
-                    Err(error) => return Halt::StoreDamaged(error),
-                },
+                Some(Event::Persisted(id)) => {
+                    if self.storage.advance(id) {
+                        self.feed(Event::Persisted(id));
+                    }
+                }
                 Some(event) => self.feed(event),
                 None if deadline == of_core => self.feed(Event::Deadline),
                 None => self.storage.wake_writer(),

@@ -1,13 +1,12 @@
-//! The event loop's side of the store: writes go to the writer's thread, and snapshots come back from it.
+//! The event loop's side of the store: writes go to the writer's thread, and can be read when the core is told of them.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
-use mon_rocksdb::{RocksStore, Snapshot};
+use mon_rocksdb::RocksStore;
 use mon_store::{KvStore, Round, View, WriteFailed, Writer};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use tokio::time::Instant;
@@ -21,12 +20,9 @@ use crate::queue::EventSender;
 pub(crate) struct Storage {
     writer: Writer,
     store: Arc<RocksStore>,
-    /// Not the store itself: the writer may be trimming, at this moment, versions that the core still takes for present.
-    view: View<Snapshot>,
-    /// One for each `Event::Persisted` of the writer, sent before it, with the id of its last write.
-    snapshots: Receiver<(u64, Snapshot)>,
-    /// Those that were received before their event.
-    early: VecDeque<(u64, Snapshot)>,
+    view: View<RocksStore>,
+    /// The last write of each round, sent before its `Event::Persisted`.
+    recorded: Receiver<u64>,
     last_queued: u64,
     last_stored: u64,
     wake_at: Option<Instant>,
@@ -43,10 +39,10 @@ impl Storage {
         events: EventSender,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failed> {
-        let (written, (sender, snapshots)) = (store.clone(), channel());
+        let (sender, recorded) = channel();
         let report = move |round: Result<Round, WriteFailed>| match round {
             Ok(round) => {
-                let _stopping = sender.send((round.last, Snapshot::of(written.clone())));
+                let _stopping = sender.send(round.last);
                 if round.synced {
                     metrics.observe_fsync(round.took);
                 }
@@ -61,17 +57,8 @@ impl Storage {
         };
         let writer = Writer::start(store.clone(), report)
             .map_err(|error| Failed::new(Exit::Failure, format!("cannot start the store writer: {error}")))?;
-        let view = View::new(Snapshot::of(store.clone()));
-        Ok(Self {
-            writer,
-            store,
-            view,
-            snapshots,
-            early: VecDeque::new(),
-            last_queued: 0,
-            last_stored: 0,
-            wake_at: None,
-        })
+        let view = View::new(store.clone());
+        Ok(Self { writer, store, view, recorded, last_queued: 0, last_stored: 0, wake_at: None })
     }
 
     pub(crate) fn view(&self) -> &dyn KvRead {
@@ -106,30 +93,24 @@ impl Storage {
         self.view.show_next().map(WriteId)
     }
 
-    /// Takes the snapshot that belongs to an event of the writer. Returns whether that is news to the core.
-    pub(crate) fn advance(&mut self) -> Result<bool, StoreError> {
-        let (last, snapshot) = self.early.pop_front().map_or_else(|| self.receive(), Ok)?;
-        Ok(self.view.advance(last, snapshot))
+    /// Takes the round that an event of the writer reports. Returns whether that is news to the core.
+    pub(crate) fn advance(&mut self, last: WriteId) -> bool {
+        self.last_stored = self.recorded.try_iter().last().unwrap_or(self.last_stored);
+        self.view.advance(last.0)
     }
 
     /// Waits for all writes, then does [`KvStore::keep_copy`].
     pub(crate) fn keep_copy(&mut self) -> Result<String, StoreError> {
         self.wake_writer();
         while self.last_stored < self.last_queued {
-            let snapshot = self.receive()?;
-            self.early.push_back(snapshot);
+            let next = self.recorded.recv();
+            self.last_stored = next.map_err(|_| StoreError::Backend("its writer has ended".into()))?;
         }
         self.store.keep_copy()
     }
 
     pub(crate) fn compact(&self, done: Box<dyn FnOnce() + Send>) {
         self.store.compact(done);
-    }
-
-    fn receive(&mut self) -> Result<(u64, Snapshot), StoreError> {
-        let next = self.snapshots.recv().map_err(|_| StoreError::Backend("its writer has ended".into()))?;
-        self.last_stored = next.0;
-        Ok(next)
     }
 }
 
@@ -152,6 +133,6 @@ mod tests {
         std::fs::rename(storage.keep_copy().unwrap(), other.path().join("store.db")).unwrap();
         let copy = mon_rocksdb::open(other.path(), TableFormat::Reef).unwrap();
         assert_eq!(copy.read_u64("p", "k"), Ok(Some(7)));
-        assert_eq!(storage.advance(), Ok(false), "the core hears of a write once");
+        assert!(!storage.advance(WriteId(1)), "the core hears of a write once");
     }
 }

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use rocksdb::{CompactOptions, DB};
+use rocksdb::CompactOptions;
 
-/// First raw key and the one behind the last.
-pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
+use crate::content::Content;
+use crate::raw::KeyRange;
 
 /// Limit of waiting hints. Others are dropped, as RocksDB compacts by itself later.
 const WAITING_MAX: usize = 64;
@@ -25,18 +25,24 @@ pub(crate) struct Compactor {
     thread: Option<JoinHandle<()>>,
     waiters: Waiters,
     last_hint: Mutex<Instant>,
-    db: Arc<DB>,
+    content: Arc<Content>,
 }
 
 impl Compactor {
-    pub(crate) fn start(db: Arc<DB>) -> std::io::Result<Self> {
+    pub(crate) fn start(content: Arc<Content>) -> std::io::Result<Self> {
         let (hints, waiting) = sync_channel(WAITING_MAX);
         let waiters = Waiters::default();
-        let (worker, ordered) = (Arc::clone(&db), Arc::clone(&waiters));
+        let (worker, ordered) = (Arc::clone(&content), Arc::clone(&waiters));
         let thread = std::thread::Builder::new()
             .name("compaction".into())
             .spawn(move || run(&worker, &waiting, &ordered))?;
-        Ok(Self { hints: Some(hints), thread: Some(thread), waiters, last_hint: Instant::now().into(), db })
+        Ok(Self {
+            hints: Some(hints),
+            thread: Some(thread),
+            waiters,
+            last_hint: Instant::now().into(),
+            content,
+        })
     }
 
     /// Whether the last hint was long ago.
@@ -65,7 +71,7 @@ impl Drop for Compactor {
     fn drop(&mut self) {
         self.hints = None;
         // Ends a compaction that is under way; what it did not finish is done another time.
-        self.db.cancel_all_background_work(true);
+        self.content.db.cancel_all_background_work(true);
         if let Some(thread) = self.thread.take() {
             // A panic there has been reported by the panic hook; closing goes on.
             let _ = thread.join();
@@ -73,15 +79,17 @@ impl Drop for Compactor {
     }
 }
 
-fn run(db: &DB, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
+fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
     let mut options = CompactOptions::default();
     // Otherwise flushes of the memtable would wait for it, and writes for them.
     options.set_exclusive_manual_compaction(false);
     while let Ok(first) = waiting.recv() {
         let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
+        // What was erased lately is not known to RocksDB yet.
+        content.flush();
         if !served.is_empty() {
-            db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
+            content.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
             served.into_iter().for_each(|done| done());
             continue;
         }
@@ -90,7 +98,7 @@ fn run(db: &DB, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         // An empty range only woke us for somebody who was served before.
         ranges.retain(|(_, end)| !end.is_empty());
         for (start, end) in merged(ranges) {
-            db.compact_range_opt(Some(start), Some(end), &options);
+            content.db.compact_range_opt(Some(start), Some(end), &options);
         }
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));

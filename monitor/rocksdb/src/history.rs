@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! changes   1 ................. 700 | 701 ... 912 | 913 ... 1004 | (torn)
-//!           tables, says MANIFEST     7.log         9.log
+//!           tables, say MANIFEST      7.log         9.log
+//!           or SYNCED
 //!                                              SYNCED says: at least up to 950
 //! ```
 //! RocksDB checks each file alone: it treats an invalid record as the end of a log or manifest, and does not notice a
@@ -18,6 +19,7 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::batch::Batch;
 use crate::log_file::{Foreign, LogFile};
 use crate::manifest::Manifest;
 use crate::mark::Synced;
@@ -89,7 +91,8 @@ pub(crate) fn synced_length(file: &File) -> io::Result<u64> {
     Ok(length)
 }
 
-fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+/// In the order of their numbers.
+pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut logs = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
@@ -108,7 +111,7 @@ fn judge(
     synced: Option<Synced>,
 ) -> Result<History, Foreign> {
     let broken = |why: String| Ok(History::Broken(why));
-    let edits = LogFile::scan(content)?;
+    let edits = LogFile::scan(content, number)?;
     if let Some(synced) = synced {
         if number < synced.manifest {
             return broken(format!("CURRENT names manifest {number}, but {} is newer", synced.manifest));
@@ -126,28 +129,30 @@ fn judge(
         torn.push(Tail { path, length: edits.end as u64 });
     }
     let manifest = Manifest::of(&edits.records)?;
+    let in_tables = manifest.last_sequence.max(synced.map_or(0, |synced| synced.retired));
     let mut last = manifest.last_sequence;
     let mut expected = None;
     let mut ended = false;
     let mut gap = None;
     for (number, path, content) in logs.iter().filter(|(number, ..)| *number >= manifest.log_number) {
-        let log = LogFile::scan(content)?;
+        let log = LogFile::scan(content, *number)?;
         let mut end = if ended { 0 } else { log.end };
         for (place, record) in log.records.iter().enumerate() {
             if ended {
                 break;
             }
-            let Some((first, count)) = batch(record) else {
+            let Some((first, count)) = Batch::span(record) else {
                 return broken(format!("{number:06}.log holds what is no batch of changes"));
             };
             let fits = match expected {
-                None => first <= manifest.last_sequence + 1,
+                // Only the mark knows where the journal's numbers begin.
+                None => first <= in_tables + 1 || (log.is_numbered && synced.is_none()),
                 Some(expected) => first == expected,
             };
             // Logs are synced together. After a power cut the end of one may be lost, and the next one, which was begun
             // meanwhile, may not be. Neither was acknowledged; otherwise the mark shows it below.
             if !fits {
-                let before = expected.unwrap_or(manifest.last_sequence + 1);
+                let before = expected.unwrap_or(in_tables + 1);
                 let why = format!("changes {before} to {} are missing before {number:06}.log", first - 1);
                 if place > 0 || synced.is_none() {
                     return broken(why);
@@ -168,6 +173,10 @@ fn judge(
             torn.push(Tail { path: path.clone(), length: end as u64 });
         }
     }
+    // Where a log is replayed at all, it overrides the tables.
+    if expected.is_none() {
+        last = in_tables;
+    }
     match synced {
         Some(synced) if last < synced.sequence => {
             let end =
@@ -178,13 +187,6 @@ fn judge(
         None => Ok(History::Whole { torn: Vec::new() }),
         Some(_) => Ok(History::Whole { torn }),
     }
-}
-
-/// The number of a batch's first change and how many it has (RocksDB's `db/write_batch.cc`: le64, le32).
-fn batch(record: &[u8]) -> Option<(u64, u64)> {
-    let (first, rest) = record.split_first_chunk::<8>()?;
-    let count = rest.first_chunk::<4>()?;
-    Some((u64::from_le_bytes(*first), u64::from(u32::from_le_bytes(*count))))
 }
 
 #[cfg(test)]
@@ -208,7 +210,7 @@ mod tests {
     }
 
     fn synced(sequence: u64) -> Option<Synced> {
-        Some(Synced { sequence, manifest: MANIFEST, manifest_bytes: manifest().len() as u64 })
+        Some(Synced { sequence, manifest: MANIFEST, manifest_bytes: manifest().len() as u64, retired: 0 })
     }
 
     fn judged(manifest: &[u8], logs: &[(u64, Vec<u8>)], synced: Option<Synced>) -> History {
@@ -232,6 +234,19 @@ mod tests {
         // Changes that are in tables as well as in a log, after a power cut in mid-flush.
         assert_eq!(judged(&manifest(), &[(7, log(&[(690, 11)]))], synced(700)), whole);
         assert!(is_broken(&judged(&manifest(), &logs, synced(707)), "ends with change 706"));
+    }
+
+    #[test]
+    fn logs_are_needed_from_where_the_mark_says() {
+        let mark = |sequence, retired| synced(sequence).map(|synced| Synced { retired, ..synced });
+        let logs = [(7, log(&[(5001, 3), (5004, 2)])), (8, log(&[(5006, 2)]))];
+        let whole = History::Whole { torn: Vec::new() };
+        assert_eq!(judged(&manifest(), &logs, mark(5007, 5000)), whole);
+        assert_eq!(judged(&manifest(), &logs[1..], mark(5007, 5005)), whole);
+        assert_eq!(judged(&manifest(), &[], mark(5005, 5005)), whole);
+        assert!(is_broken(&judged(&manifest(), &logs[1..], mark(5007, 5000)), "5001 to 5005 are missing"));
+        let part = [(7, log(&[(5001, 3)]))];
+        assert!(is_broken(&judged(&manifest(), &part, mark(5005, 5005)), "ends with change 5003"));
     }
 
     #[test]

@@ -6,26 +6,32 @@
 //! <mon data>/store.db/      RocksDB, default column family, bytewise order, LZ4
 //!     key = prefix | NUL | key
 //! <mon data>/store.db/SYNCED  up to where it is on disk, see mark.rs
+//! <mon data>/store.db/SPARE   a log that will be written over, see journal.rs
 //! ```
 //!
 //! Other files of the data directory (`keyring`, `min_mon_release` ...) belong to the daemon.
 
-mod snapshot;
 mod store;
 
+mod batch;
 mod compaction;
+mod content;
+mod flusher;
 mod history;
 mod in_use;
+mod journal;
 mod log_file;
+mod log_writer;
 mod manifest;
 mod mark;
 mod open;
 mod open_error;
 mod options;
+mod raw;
+mod recent;
 
 pub use mark::SYNCED_FILE;
 pub use open::{ReadOnlyStore, create, is_made, open, peek};
 pub use open_error::OpenError;
 pub use options::TableFormat;
-pub use snapshot::Snapshot;
 pub use store::RocksStore;

@@ -4,12 +4,14 @@
 //! 32 KiB blocks | record | record | ... | fewer than 7 bytes: zeros |
 //! record         masked CRC-32C (le32) | length (le16) | type (u8) | payload
 //! type           1 whole; 2 first, 3 middle, 4 last part of one that crosses blocks
+//!                5 to 8 the same with the log's number (le32) after the type, for a file that held another log before
 //! ```
 //! Source: RocksDB's wiki, "Write Ahead Log File Format". RocksDB itself ends a log at the first invalid record and
 //! skips records that begin with zeros, so the checks here need their own reader.
 
-const BLOCK: usize = 32 << 10;
+pub(crate) const BLOCK: usize = 32 << 10;
 const HEADER: usize = 7;
+pub(crate) const NUMBERED_HEADER: usize = HEADER + 4;
 
 /// The valid part of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,28 +22,31 @@ pub(crate) struct LogFile {
     pub(crate) end: usize,
     /// The file's length; more than `end` when there is something behind it that is no record.
     pub(crate) length: usize,
+    /// Whether its records carry its number, as those of the journal do.
+    pub(crate) is_numbered: bool,
 }
 
-/// A kind of record that this program does not write and cannot check (recycled or compressed logs).
+/// A kind of record that this program does not write and cannot check (compressed logs).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Foreign;
 
 impl LogFile {
-    pub(crate) fn scan(content: &[u8]) -> Result<Self, Foreign> {
-        let mut log = Self { records: Vec::new(), end: 0, length: content.len() };
+    pub(crate) fn scan(content: &[u8], number: u64) -> Result<Self, Foreign> {
+        let mut log = Self { records: Vec::new(), end: 0, length: content.len(), is_numbered: false };
         let mut at = 0;
         let mut parts: Option<Vec<u8>> = None;
         loop {
             let left_in_block = BLOCK - at % BLOCK;
-            if left_in_block < HEADER {
+            if left_in_block < if log.is_numbered { NUMBERED_HEADER } else { HEADER } {
                 at += left_in_block;
                 continue;
             }
             let Some(part) = content.get(at..).and_then(Part::read) else { return Ok(log) };
-            if part.payload.len() + HEADER > left_in_block {
+            if part.length() > left_in_block || part.log.is_some_and(|log| log != number as u32) {
                 return Ok(log);
             }
-            at += HEADER + part.payload.len();
+            at += part.length();
+            log.is_numbered |= part.log.is_some();
             match (part.kind, &mut parts) {
                 (1, None) => log.records.push(part.payload.to_vec()),
                 (2, None) => parts = Some(part.payload.to_vec()),
@@ -61,7 +66,7 @@ impl LogFile {
         }
     }
 
-    /// Whether something follows the last valid record: a write that a power cut tore, or damage.
+    /// Whether something follows the last valid record: a write that a power cut tore, room for more, or damage.
     pub(crate) fn is_torn(&self) -> bool {
         // The filling at the end of a block is written with the record that follows.
         self.end < self.length
@@ -70,7 +75,9 @@ impl LogFile {
 
 /// One physical record.
 struct Part<'a> {
+    /// 1 to 4 also where it carries a number.
     kind: u8,
+    log: Option<u32>,
     payload: &'a [u8],
 }
 
@@ -79,10 +86,35 @@ impl<'a> Part<'a> {
         let (header, rest) = bytes.split_first_chunk::<HEADER>()?;
         let [c0, c1, c2, c3, l0, l1, kind] = *header;
         let length = usize::from(u16::from_le_bytes([l0, l1]));
-        let payload = rest.get(..length)?;
-        let sum = crc32c::crc32c_append(crc32c::crc32c(&[kind]), payload);
-        (mask(sum) == u32::from_le_bytes([c0, c1, c2, c3])).then_some(Self { kind, payload })
+        let part = match kind {
+            5..=8 => {
+                let (log, rest) = rest.split_first_chunk()?;
+                Self { kind: kind - 4, log: Some(u32::from_le_bytes(*log)), payload: rest.get(..length)? }
+            }
+            _ => Self { kind, log: None, payload: rest.get(..length)? },
+        };
+        let sum = crc32c::crc32c(&bytes[HEADER - 1..part.length()]);
+        (mask(sum) == u32::from_le_bytes([c0, c1, c2, c3])).then_some(part)
     }
+
+    fn length(&self) -> usize {
+        self.payload.len() + if self.log.is_some() { NUMBERED_HEADER } else { HEADER }
+    }
+}
+
+/// Fills in the header at the start of a part of a record.
+pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, is_last: bool) {
+    let length = (part.len() - NUMBERED_HEADER) as u16;
+    part[4..6].copy_from_slice(&length.to_le_bytes());
+    part[6] = match (is_first, is_last) {
+        (true, true) => 5,
+        (true, false) => 6,
+        (false, false) => 7,
+        (false, true) => 8,
+    };
+    part[HEADER..NUMBERED_HEADER].copy_from_slice(&log.to_le_bytes());
+    let sum = mask(crc32c::crc32c(&part[HEADER - 1..]));
+    part[..4].copy_from_slice(&sum.to_le_bytes());
 }
 
 /// RocksDB's guard against checksums of checksums.
@@ -134,8 +166,8 @@ pub(crate) mod tests {
         let records: Vec<Vec<u8>> = sizes.iter().map(|size| vec![*size as u8; *size]).collect();
         let parts: Vec<&[u8]> = records.iter().map(Vec::as_slice).collect();
         let content = written(&parts);
-        let log = LogFile::scan(&content).unwrap();
-        assert_eq!(log, LogFile { records, end: content.len(), length: content.len() });
+        let log = LogFile::scan(&content, 1).unwrap();
+        assert_eq!(log, LogFile { records, end: content.len(), length: content.len(), is_numbered: false });
         assert!(!log.is_torn());
     }
 
@@ -146,11 +178,11 @@ pub(crate) mod tests {
         for at in second..second + 10 {
             let mut damaged = content.clone();
             damaged[at] ^= 4;
-            let log = LogFile::scan(&damaged).unwrap();
+            let log = LogFile::scan(&damaged, 1).unwrap();
             assert_eq!((log.records.len(), log.end, log.is_torn()), (1, second, true), "byte {at}");
         }
         for length in 0..content.len() {
-            let log = LogFile::scan(&content[..length]).unwrap();
+            let log = LogFile::scan(&content[..length], 1).unwrap();
             assert!(log.end <= length && log.is_torn() == (log.end < length));
         }
     }
@@ -158,9 +190,9 @@ pub(crate) mod tests {
     #[test]
     fn records_of_other_kinds_are_not_judged() {
         let mut content = written(&[b"one"]);
-        content[6] = 5;
-        let sum = mask(crc32c::crc32c_append(crc32c::crc32c(&[5]), b"one"));
+        content[6] = 9;
+        let sum = mask(crc32c::crc32c_append(crc32c::crc32c(&[9]), b"one"));
         content[..4].copy_from_slice(&sum.to_le_bytes());
-        assert_eq!(LogFile::scan(&content), Err(Foreign));
+        assert_eq!(LogFile::scan(&content, 1), Err(Foreign));
     }
 }

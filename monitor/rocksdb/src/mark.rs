@@ -10,7 +10,8 @@
 //! after the sync. So it cannot detect damage from the last seconds before a power cut. After a process was killed it
 //! is exact.
 //!
-//! It also has the number of the manifest and its synced length, for the same reason: see [`crate::history`].
+//! It also has the number of the manifest and its synced length, for the same reason, and from which change on the logs
+//! are needed: see [`crate::history`].
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -30,6 +31,8 @@ pub(crate) struct Synced {
     /// The manifest's number.
     pub(crate) manifest: u64,
     pub(crate) manifest_bytes: u64,
+    /// Changes up to this one need no log any more. Tables count theirs in another way.
+    pub(crate) retired: u64,
 }
 
 /// The open file.
@@ -41,14 +44,18 @@ pub(crate) struct SyncedMark {
 }
 
 impl SyncedMark {
-    /// Opens or makes the file of a store that was just opened; all up to `sequence` is on disk.
+    /// Opens or makes the file of a store that was just opened; its logs will begin after `sequence`.
     pub(crate) fn open(folder: &Path, sequence: u64) -> io::Result<Self> {
         let (number, manifest) = current_manifest(folder)?.ok_or(io::ErrorKind::NotFound)?;
         let manifest = File::open(manifest)?;
         let path = folder.join(SYNCED_FILE);
         // Not truncated: the old text is valid until the new one is written.
         let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o644).open(path)?;
-        let mut mark = Self { file, synced: Synced { manifest: number, ..Synced::default() }, manifest };
+        let mut mark = Self {
+            file,
+            synced: Synced { manifest: number, retired: sequence, ..Synced::default() },
+            manifest,
+        };
         mark.advance(sequence)?;
         // Before the first write: without a mark, an end that a power cut took is not told from damage.
         mark.file.sync_all()?;
@@ -58,7 +65,16 @@ impl SyncedMark {
 
     /// All up to `sequence` is on disk now.
     pub(crate) fn advance(&mut self, sequence: u64) -> io::Result<()> {
-        let mut synced = Synced { sequence, ..self.synced };
+        self.write(Synced { sequence, ..self.synced })
+    }
+
+    /// Tables have all up to `sequence`. That is on disk when this returns, so that its log can go.
+    pub(crate) fn retire(&mut self, sequence: u64) -> io::Result<()> {
+        self.write(Synced { retired: sequence, ..self.synced })?;
+        self.file.sync_data()
+    }
+
+    fn write(&mut self, mut synced: Synced) -> io::Result<()> {
         // The manifest only grows when a table is added, which is rare, and by an edit that RocksDB syncs as well.
         if self.manifest.metadata()?.len() != synced.manifest_bytes {
             synced.manifest_bytes = synced_length(&self.manifest)?;
@@ -91,22 +107,44 @@ impl Drop for SyncedMark {
 impl Synced {
     /// Numbers in full width with a checksum: the text fits one sector, and damage shows.
     fn text(&self) -> String {
-        let Self { sequence, manifest, manifest_bytes } = self;
-        let numbers = format!("{sequence:020} {manifest:020} {manifest_bytes:020}");
-        format!("{numbers} {:08x}\n", crc32c::crc32c(numbers.as_bytes()))
+        let Self { sequence, manifest, manifest_bytes, retired } = self;
+        // `{:020}` pads character by character, and an acceptance waits for this.
+        let padded = |number: &u64| {
+            let digits = number.to_string();
+            ["00000000000000000000".split_at(digits.len()).1, &digits].concat()
+        };
+        with_checksum(&[sequence, manifest, manifest_bytes, retired].map(padded).join(" "))
     }
 
+    /// In store format 1 the last number is missing.
     fn parse(content: &[u8]) -> Option<Self> {
         let content = std::str::from_utf8(content).ok()?;
-        let number = |at: usize| content.get(at..at + 20)?.parse().ok();
-        let synced = Self { sequence: number(0)?, manifest: number(21)?, manifest_bytes: number(42)? };
-        (synced.text() == content).then_some(synced)
+        let (numbers, _) =
+            content.rsplit_once(' ').filter(|(numbers, _)| with_checksum(numbers) == content)?;
+        let mut numbers = numbers.split(' ').map(|number| number.parse().ok());
+        Some(Self {
+            sequence: numbers.next()??,
+            manifest: numbers.next()??,
+            manifest_bytes: numbers.next()??,
+            retired: numbers.next().unwrap_or(Some(0))?,
+        })
     }
+}
+
+fn with_checksum(numbers: &str) -> String {
+    format!("{numbers} {:08x}\n", crc32c::crc32c(numbers.as_bytes()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mark_of_format_1_is_read() {
+        let text = with_checksum("00000000000000000007 00000000000000000012 00000000000000000003");
+        let said = Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 0 };
+        assert_eq!(Synced::parse(text.as_bytes()), Some(said));
+    }
 
     #[test]
     fn says_what_was_written_last_or_nothing() {
@@ -118,14 +156,15 @@ mod tests {
         std::fs::write(folder.path().join("MANIFEST-000012"), "abc").unwrap();
         let mut mark = SyncedMark::open(folder.path(), 7).unwrap();
         let said = SyncedMark::read(folder.path()).unwrap();
-        assert_eq!(said, Some(Synced { sequence: 7, manifest: 12, manifest_bytes: 3 }));
+        assert_eq!(said, Some(Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 7 }));
         mark.advance(u64::MAX).unwrap();
         assert_eq!(sequence(), Some(u64::MAX));
         std::fs::write(folder.path().join("MANIFEST-000012"), "abcd").unwrap();
         mark.advance(8).unwrap();
+        mark.retire(8).unwrap();
         drop(mark);
         let content = std::fs::read(folder.path().join(SYNCED_FILE)).unwrap();
-        let said = Synced { sequence: 8, manifest: 12, manifest_bytes: 4 };
+        let said = Synced { sequence: 8, manifest: 12, manifest_bytes: 4, retired: 8 };
         assert_eq!(Synced::parse(&content), Some(said));
         for at in 0..content.len() {
             for bit in 0..8 {

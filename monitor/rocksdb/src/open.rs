@@ -10,12 +10,13 @@ use mon_types::kv::{KvRead, StoreError};
 use rocksdb::{DB, Options};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-use crate::history::{History, Tail};
+use crate::history::{History, Tail, log_files};
 use crate::in_use::InUse;
 use crate::mark::{Synced, SyncedMark};
 use crate::open_error::OpenError;
 use crate::options::{Setup, TableFormat, setup};
-use crate::store::{self, RocksStore};
+use crate::raw;
+use crate::store::RocksStore;
 
 const BACKEND_FILE: &str = "kv_backend";
 const BACKEND: &str = "rocksdb";
@@ -89,7 +90,7 @@ fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
         .map_err(|error| OpenError::from_rocksdb(folder, &error))?;
     let synced = SyncedMark::read(folder).map_err(|error| OpenError::from_io(folder, &error))?;
     let last = db.latest_sequence_number();
-    match synced.filter(|synced| synced.sequence > last) {
+    match synced.filter(|synced| synced.sequence > last.max(synced.retired)) {
         Some(Synced { sequence, .. }) => {
             let why = format!("it ends with change {last}, but change {sequence} was on disk already");
             Err(OpenError::Damaged { path: folder.into(), why })
@@ -111,11 +112,11 @@ fn check_history(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
 
 impl KvRead for ReadOnlyStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        store::read(&self.db, &Default::default(), prefix, key)
+        raw::read(&self.db, prefix, key)
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-        store::scan(&self.db, Default::default(), prefix, start, limit)
+        raw::scan(&self.db, prefix, start, limit)
     }
 }
 
@@ -205,9 +206,22 @@ fn open_database(
             None => drop(open_read_only(folder)?),
         }
     }
-    let Setup { mut options, families } = setup(format, folder, &data.join("store.db.options"))?;
-    options.create_if_missing(create);
-    let db = DB::open_cf_descriptors(&options, folder, families)
-        .map_err(|error| OpenError::from_rocksdb(folder, &error))?;
-    RocksStore::new(db, folder.into(), in_use).map_err(|error| OpenError::from_io(folder, &error))
+    let io = |error| OpenError::from_io(folder, &error);
+    // After a torn log RocksDB writes a note into its new one, and would begin another above ours: see journal.rs.
+    for _ in 0..2 {
+        let Setup { mut options, families } = setup(format, folder, &data.join("store.db.options"))?;
+        options.create_if_missing(create);
+        let db = DB::open_cf_descriptors(&options, folder, families)
+            .map_err(|error| OpenError::from_rocksdb(folder, &error))?;
+        if is_last_log_empty(folder).map_err(io)? {
+            return RocksStore::new(db, folder.into(), in_use).map_err(io);
+        }
+    }
+    let why = "this RocksDB writes to its log when it opens a store; use another version of it".into();
+    Err(OpenError::Failed { path: folder.into(), why })
+}
+
+fn is_last_log_empty(folder: &Path) -> io::Result<bool> {
+    let (_, last) = log_files(folder)?.pop().ok_or_else(|| io::Error::other("RocksDB has begun no log"))?;
+    Ok(last.metadata()?.len() == 0)
 }

@@ -35,9 +35,9 @@ impl TableFormat {
 
 /// * `PointInTime`: when a power cut took un-synced writes, all up to some point are there and none after.
 /// * `max_open_files`: all files are opened with the store, so that a missing one is noticed then.
-/// * `write_buffer_size`: two of them can be in memory; Ceph's 32 MiB would be most of what we may take.
+/// * `write_buffer_size`: the content of a log fits. It is there only for the moment of a flush.
 /// * `compression`: a cluster's log is most of what is written, and shrinks to a fraction. Stock Ceph reads it.
-/// * `memtable_*`, `filter_policy`: most reads ask for keys that do not exist, which filters answer without a search.
+/// * `filter_policy`: most reads ask for keys that do not exist, which filters answer without a search.
 /// * `level0_*`, `*_base`: each compaction of new tables writes the whole first level again, so that must be small too.
 /// * `block_size_deviation`: a counter shares no block with a map of megabytes, which each read would have to unpack.
 /// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's own log.
@@ -57,11 +57,11 @@ const OPTIONS: &str = r#"[Version]
   max_log_file_size=1048576
 [CFOptions "default"]
   compression=kLZ4Compression
-  write_buffer_size=8388608
-  memtable_whole_key_filtering=true
-  memtable_prefix_bloom_size_ratio=0.02
+  write_buffer_size=33554432
   level_compaction_dynamic_level_bytes=true
-  level0_file_num_compaction_trigger=8
+  level0_file_num_compaction_trigger=16
+  level0_slowdown_writes_trigger=32
+  level0_stop_writes_trigger=48
   max_bytes_for_level_base=33554432
   target_file_size_base=8388608
   table_factory=BlockBasedTable

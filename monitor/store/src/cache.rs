@@ -1,17 +1,18 @@
 //! Small values that were read lately. After each commit every service reads its counters, and most have not changed.
 
 use bytes::Bytes;
+use mon_types::kv::Key;
 
 use crate::overlay::{ANY_KEY, Layer, hash, outcome};
 
-/// Each key has one slot, which it shares with others.
+/// Each key has one slot, which it shares with others. A slot has the hash of its key.
 #[derive(Debug)]
-pub(crate) struct Cache(Vec<Option<Box<Entry>>>);
+pub(crate) struct Cache(Vec<(u32, Option<Box<Entry>>)>);
 
 #[derive(Debug)]
 struct Entry {
-    prefix: String,
-    key: String,
+    prefix: Key,
+    key: Key,
     value: Option<Bytes>,
 }
 
@@ -21,28 +22,39 @@ const ENTRY_BYTES_MAX: usize = 4096;
 
 impl Cache {
     pub(crate) fn new() -> Self {
-        Self(std::iter::repeat_with(|| None).take(SLOTS).collect())
+        Self(std::iter::repeat_with(|| (ANY_KEY, None)).take(SLOTS).collect())
     }
 
     pub(crate) fn find(&self, prefix: &str, key: &str) -> Option<Option<&Bytes>> {
-        let entry = self.0[hash(prefix, key) as usize % SLOTS].as_ref()?;
+        let entry = self.0[hash(prefix, key) as usize % SLOTS].1.as_ref()?;
         (entry.key == key && entry.prefix == prefix).then_some(entry.value.as_ref())
     }
 
     pub(crate) fn keep(&mut self, prefix: &str, key: &str, value: Option<&Bytes>) {
-        if key.len() + value.map_or(0, Bytes::len) <= ENTRY_BYTES_MAX {
+        if is_small(key, value) {
             let entry = Entry { prefix: prefix.into(), key: key.into(), value: value.cloned() };
-            self.0[hash(prefix, key) as usize % SLOTS] = Some(Box::new(entry));
+            let hash = hash(prefix, key);
+            self.0[hash as usize % SLOTS] = (hash, Some(Box::new(entry)));
         }
     }
 
-    /// Drops the keys that a write changes.
-    pub(crate) fn forget(&mut self, layer: &Layer) {
+    /// Follows a write.
+    pub(crate) fn update(&mut self, layer: &Layer) {
         for (hash, op) in layer.hashes.iter().zip(layer.write.ops()) {
             let slot = *hash as usize % SLOTS;
-            for entry in &mut self.0[if *hash == ANY_KEY { 0..SLOTS } else { slot..slot + 1 }] {
-                entry.take_if(|entry| outcome(op, &entry.prefix, &entry.key).is_some());
+            // The hashes lie side by side, and the entries all over the memory.
+            let slots = self.0[if *hash == ANY_KEY { 0..SLOTS } else { slot..slot + 1 }].iter_mut();
+            for (_, entry) in slots.filter(|(of_entry, _)| [*of_entry, ANY_KEY].contains(hash)) {
+                entry.take_if(|entry| {
+                    let Some(value) = outcome(op, &entry.prefix, &entry.key) else { return false };
+                    entry.value = value.cloned();
+                    !is_small(&entry.key, value)
+                });
             }
         }
     }
+}
+
+fn is_small(key: &str, value: Option<&Bytes>) -> bool {
+    key.len() + value.map_or(0, Bytes::len) <= ENTRY_BYTES_MAX
 }

@@ -7,6 +7,7 @@
 mod store;
 
 mod cache;
+mod changes;
 mod disk;
 mod memory;
 mod overlay;
@@ -15,6 +16,7 @@ mod writer;
 
 pub mod conformance;
 
+pub use changes::{Changes, Page};
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
 pub use store::{Digest, KvStore};

@@ -126,18 +126,18 @@ impl State {
         match op {
             Op::Put { prefix, key, value } => {
                 // Most keys exist, and most changes are synced: then no new key is allocated.
-                let before = self.change(prefix, |keys| match keys.get_mut(key) {
+                let before = self.change(prefix, |keys| match keys.get_mut(key.as_str()) {
                     Some(held) => Some(std::mem::replace(held, value.clone())),
-                    None => keys.insert(key.clone(), value.clone()),
+                    None => keys.insert(key.to_string(), value.clone()),
                 });
                 if let Some(undo) = undo {
-                    undo.push(((prefix.clone(), key.clone()), before));
+                    undo.push(((prefix.to_string(), key.to_string()), before));
                 }
             }
             Op::Erase { prefix, key } => {
-                let before = self.change(prefix, |keys| keys.remove(key));
+                let before = self.change(prefix, |keys| keys.remove(key.as_str()));
                 if let (Some(undo), Some(before)) = (undo, before) {
-                    undo.push(((prefix.clone(), key.clone()), Some(before)));
+                    undo.push(((prefix.to_string(), key.to_string()), Some(before)));
                 }
             }
             Op::EraseRange { prefix, start, end } => {
@@ -146,8 +146,8 @@ impl State {
                     return;
                 }
                 let erased: Undo = self.change(prefix, |keys| {
-                    let doomed = keys.extract_if(start.clone()..end.clone(), |_, _| true);
-                    doomed.map(|(key, before)| ((prefix.clone(), key), Some(before))).collect()
+                    let doomed = keys.extract_if(start.to_string()..end.to_string(), |_, _| true);
+                    doomed.map(|(key, before)| ((prefix.to_string(), key), Some(before))).collect()
                 });
                 if let Some(undo) = undo {
                     undo.extend(erased);

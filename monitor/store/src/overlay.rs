@@ -1,10 +1,14 @@
-//! Writes that can be read before a snapshot has them.
+//! Writes that can be read before the store shows them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use foldhash::fast::FixedState;
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+
+use crate::changes::{Changes, Page};
 
 /// A write, prepared for looking up keys.
 #[derive(Debug)]
@@ -23,7 +27,9 @@ pub(crate) struct Overlay(pub(crate) VecDeque<Layer>);
 pub(crate) const ANY_KEY: u32 = 0;
 
 pub(crate) fn hash(prefix: &str, key: &str) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(prefix.as_bytes()), key.as_bytes()).max(1)
+    // Tests have few hashes, so that keys share them.
+    let mask = if cfg!(test) { 7 } else { u32::MAX };
+    (FixedState::default().hash_one((prefix, key)) as u32 & mask).max(1)
 }
 
 /// What an op leaves in a key, if it concerns that key.
@@ -66,35 +72,15 @@ impl Overlay {
         prefix: &str,
         start: &str,
         limit: usize,
-    ) -> Result<Vec<(String, Bytes)>, StoreError> {
-        let (mut changed, mut ranges) = (BTreeMap::new(), Vec::new());
-        for op in self.0.iter().flat_map(|layer| layer.write.ops()) {
-            match op {
-                Op::Put { prefix: p, key, .. } | Op::Erase { prefix: p, key }
-                    if p == prefix && **key >= *start =>
-                {
-                    changed.insert(key, outcome(op, prefix, key).flatten());
-                }
-                Op::EraseRange { prefix: p, start, end } if p == prefix => {
-                    changed.retain(|key, _| !(start..end).contains(key));
-                    ranges.push(start..end);
-                }
-                Op::Put { .. } | Op::Erase { .. } | Op::EraseRange { .. } | Op::Compact { .. } => {}
-            }
-        }
-        let range_of = |key: &String| ranges.iter().find(|range| *range.start <= *key && *key < *range.end);
-        let exists = |key: &String| changed.get(key).map_or_else(|| range_of(key).is_none(), Option::is_some);
-        let (mut found, mut next) = (BTreeMap::new(), Some(start.to_owned()));
-        while let Some(from) = next.filter(|_| found.len() < limit) {
-            let page = below.scan(prefix, &from, limit)?;
-            let last = page.last().filter(|_| page.len() == limit);
-            next = last
-                .map(|(key, _)| range_of(key).map_or_else(|| format!("{key}\0"), |range| range.end.clone()));
-            found.extend(page.into_iter().filter(|(key, _)| exists(key)));
-        }
-        found.extend(
-            changed.into_iter().filter_map(|(key, value)| Some((key.clone(), value?.clone()))).take(limit),
-        );
-        Ok(found.into_iter().take(limit).collect())
+    ) -> Result<Page, StoreError> {
+        let mut changes = Changes::default();
+        let ops = self.0.iter().flat_map(|layer| layer.write.ops());
+        let matters = |op: &&Op| match op {
+            Op::Put { prefix: p, key, .. } | Op::Erase { prefix: p, key } => p == prefix && **key >= *start,
+            Op::EraseRange { prefix: p, .. } => p == prefix,
+            Op::Compact { .. } => false,
+        };
+        ops.filter(matters).for_each(|op| changes.apply(op.clone()));
+        changes.scan(prefix, start, limit, |from| below.scan(prefix, from, limit))
     }
 }

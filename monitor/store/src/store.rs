@@ -17,13 +17,17 @@ pub trait KvStore: KvRead + Send + Sync {
     /// not try again but stop the process: a page that failed to be written may read back as written.
     fn apply(&self, batch: &[Transaction], sync: bool) -> Result<(), StoreError>;
 
-    /// [`KvStore::apply`] for transactions that others read meanwhile.
+    /// The half of [`KvStore::apply`] that waits for the disk. A backend that daemons run on does not show the batch to
+    /// readers before [`KvStore::reveal`]. For one thread at a time.
     ///
     /// # Errors
     /// The same.
-    fn apply_shared(&self, batch: &[Arc<Transaction>], sync: bool) -> Result<(), StoreError> {
-        self.apply(&batch.iter().map(|write| Transaction::clone(write)).collect::<Vec<_>>(), sync)
+    fn record(&self, batch: Vec<Arc<Transaction>>, sync: bool) -> Result<(), StoreError> {
+        self.apply(&batch.into_iter().map(Arc::unwrap_or_clone).collect::<Vec<_>>(), sync)
     }
+
+    /// The other half, for the oldest batch that was recorded and not revealed. So a reader chooses when its store changes.
+    fn reveal(&self) {}
 
     /// About how many bytes the store takes where it is kept.
     fn size_bytes(&self) -> u64;

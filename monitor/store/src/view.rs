@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   writes   ... 4 | 5   6   | 7 (synced)   8
-//!         snapshot | overlay | hidden
+//!            store | overlay | hidden
 //! ```
 //! A write without a sync promises only that it can be read. So it is shown from memory as soon as all writes before it
 //! are shown, and nobody waits for the writer's thread.
@@ -16,11 +16,12 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::cache::Cache;
 use crate::overlay::{Layer, Overlay};
+use crate::store::KvStore;
 
-/// A snapshot with later writes on top. It must be told of every write.
+/// A store with later writes on top. It must be told of every write, and the store changes by [`View::advance`] alone.
 #[derive(Debug)]
 pub struct View<S> {
-    snapshot: S,
+    store: Arc<S>,
     overlay: Overlay,
     /// With whether each is synced.
     hidden: VecDeque<(Layer, bool)>,
@@ -30,10 +31,10 @@ pub struct View<S> {
 /// More writes wait for the store, so that a slow disk slows down those who write instead of filling the memory.
 const OVERLAY_WRITES_MAX: usize = 4;
 
-impl<S> View<S> {
-    /// Over a snapshot that shows all writes so far.
-    pub fn new(snapshot: S) -> Self {
-        Self { snapshot, overlay: Overlay::default(), hidden: VecDeque::new(), cache: Cache::new().into() }
+impl<S: KvStore> View<S> {
+    /// Over a store that shows all writes so far.
+    pub fn new(store: Arc<S>) -> Self {
+        Self { store, overlay: Overlay::default(), hidden: VecDeque::new(), cache: Cache::new().into() }
     }
 
     /// A write is on its way to the store; ids must rise.
@@ -46,24 +47,29 @@ impl<S> View<S> {
         self.overlay.0.len() + self.hidden.len() >= OVERLAY_WRITES_MAX
     }
 
+    /// Whether the next write need not wait for the store.
+    pub fn can_show_next(&self) -> bool {
+        self.overlay.0.len() < OVERLAY_WRITES_MAX && self.hidden.front().is_some_and(|(_, sync)| !sync)
+    }
+
     /// Shows the next write if that need not wait for the store, and returns its id.
     pub fn show_next(&mut self) -> Option<u64> {
-        let has_room = self.overlay.0.len() < OVERLAY_WRITES_MAX;
-        let (layer, _) = self.hidden.pop_front_if(|(_, sync)| has_room && !*sync)?;
+        let can_show = self.can_show_next();
+        let (layer, _) = self.hidden.pop_front_if(|_| can_show)?;
         let id = layer.id;
-        self.cache.get_mut().forget(&layer);
+        self.cache.get_mut().update(&layer);
         self.overlay.0.push_back(layer);
         Some(id)
     }
 
-    /// Goes on with a snapshot that has the writes up to `last`, and no later one. Returns whether more is shown now.
-    pub fn advance(&mut self, last: u64, snapshot: S) -> bool {
-        self.snapshot = snapshot;
+    /// Has the store reveal its next batch, which ends with write `last`. Returns whether more is shown now.
+    pub fn advance(&mut self, last: u64) -> bool {
         self.overlay.0.retain(|layer| layer.id > last);
         let hidden = self.hidden.len();
         while let Some((layer, _)) = self.hidden.pop_front_if(|(layer, _)| layer.id <= last) {
-            self.cache.get_mut().forget(&layer);
+            self.cache.get_mut().update(&layer);
         }
+        self.store.reveal();
         self.hidden.len() < hidden
     }
 }
@@ -71,16 +77,21 @@ impl<S> View<S> {
 impl<S: KvRead> KvRead for View<S> {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
         let mut cache = self.cache.borrow_mut();
-        if let Some(known) = cache.find(prefix, key).or_else(|| self.overlay.find(prefix, key)) {
+        if let Some(known) = cache.find(prefix, key) {
             return Ok(known.cloned());
         }
-        let value = self.snapshot.read(prefix, key)?;
+        let value = match self.overlay.find(prefix, key) {
+            // A version is read once, when it is new, and would push the counters out. They have eight or sixteen bytes.
+            Some(Some(value)) if value.len() > 16 => return Ok(Some(value.clone())),
+            Some(value) => value.cloned(),
+            None => self.store.read(prefix, key)?,
+        };
         cache.keep(prefix, key, value.as_ref());
         Ok(value)
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-        self.overlay.scan(&self.snapshot, prefix, start, limit)
+        self.overlay.scan(&*self.store, prefix, start, limit)
     }
 }
 
@@ -90,31 +101,15 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::{KvStore, MemoryStore};
-
-    const PREFIXES: [&str; 2] = ["p", "pa"];
-    /// `p` with `ab` has the hash of `pa` with `b`.
-    const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
-
-    fn any_write(rng: &mut ChaCha8Rng) -> Transaction {
-        let mut write = Transaction::new();
-        for _ in 0..rng.random_range(0..5) {
-            let prefix = PREFIXES[rng.random_range(0..PREFIXES.len())];
-            let [key, end] = [(); 2].map(|()| KEYS[rng.random_range(0..KEYS.len())]);
-            match rng.random_range(0..5) {
-                0 => write.erase(prefix, key),
-                1 => write.erase_range(prefix, key, end),
-                _ => write.put_u64(prefix, key, rng.random()),
-            }
-        }
-        write
-    }
+    use crate::MemoryStore;
+    use crate::changes::tests::{KEYS, PREFIXES, any_write};
 
     #[test]
     fn it_shows_the_writes_that_it_has_reported_and_no_synced_one_early() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let store = MemoryStore::new();
-        let mut view = View::new(store.clone());
+        let (below, mut queued) = (Arc::new(MemoryStore::new()), Vec::new());
+        let mut view = View::new(below.clone());
         // By id: the store after a write, and whether that is synced.
         let mut history = vec![(store.clone(), true)];
         let (mut stored, mut shown, mut early) = (0, 0, 0);
@@ -123,12 +118,15 @@ mod tests {
                 0..3 => {
                     let (write, sync) = (any_write(&mut rng), rng.random_ratio(1, 5));
                     store.apply(std::slice::from_ref(&write), true).unwrap();
+                    queued.push(write.clone());
                     view.note_write(history.len() as u64, write.into(), sync);
                     history.push((store.clone(), sync));
                 }
                 3 => {
-                    stored = rng.random_range(stored..history.len());
-                    assert_eq!(view.advance(stored as u64, history[stored].0.clone()), stored > shown);
+                    let count = rng.random_range(0..=queued.len());
+                    below.apply(&queued.drain(..count).collect::<Vec<_>>(), true).unwrap();
+                    stored += count;
+                    assert_eq!(view.advance(stored as u64), stored > shown);
                     shown = shown.max(stored);
                 }
                 _ => {

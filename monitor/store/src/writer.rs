@@ -1,7 +1,7 @@
 //! The writer thread: all writes to the store go through it, in order.
 //!
 //! ```text
-//!   submit(1) submit(2) submit(3)        submit(4) submit(5, sync)
+//!   queue(1)  queue(2)  queue(3)         queue(4)  queue(5, sync)
 //!        \________|________/                   \______/
 //!          round: one batch                one batch, one fsync
 //!        (the first one found waiting)     (what came in meanwhile)
@@ -20,7 +20,7 @@ use mon_types::kv::{StoreError, Transaction};
 
 use crate::store::KvStore;
 
-/// The thread's handle; dropping it finishes what was submitted.
+/// The thread's handle; dropping it finishes what was queued, and all reports have been made by then.
 #[derive(Debug)]
 pub struct Writer {
     /// None once it is being dropped.
@@ -28,7 +28,7 @@ pub struct Writer {
     thread: Option<JoinHandle<()>>,
 }
 
-/// A round that is in the store.
+/// A round that the store has recorded. Whoever reads the store [reveals](KvStore::reveal) it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Round {
     /// The last write of it; all with lower numbers are in the store too.
@@ -82,27 +82,17 @@ impl Writer {
         Ok(Self { queue: Some(queue), thread: Some(thread) })
     }
 
-    /// Queues a write; ids must rise. After a failure it is dropped, as the report of the failure said.
-    pub fn submit(&self, id: u64, transaction: impl Into<Arc<Transaction>>, sync: bool) {
-        self.queue(id, transaction.into(), sync);
-        self.wake();
-    }
-
     /// Has all queued writes written.
     pub fn wake(&self) {
         self.thread.iter().for_each(|thread| thread.thread().unpark());
     }
 
-    /// As [`Writer::submit`], but the write may wait for the next one or for [`Writer::wake`], to share its round.
+    /// Queues a write until [`Writer::wake`] at the latest; ids must rise. After a failure it is dropped, as the report of the
+    /// failure said.
     pub fn queue(&self, id: u64, transaction: Arc<Transaction>, sync: bool) {
         if let Some(queue) = &self.queue {
             let _ = queue.send(Pending { id, transaction, sync });
         }
-    }
-
-    /// Finishes what was submitted and ends the thread; all reports have been made when it returns.
-    pub fn stop(self) {
-        drop(self);
     }
 }
 
@@ -128,8 +118,8 @@ fn next_write(waiting: &Receiver<Pending>) -> Option<Pending> {
 }
 
 fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(Result<Round, WriteFailed>)) {
-    let mut batch = Vec::new();
     while let Some(first) = next_write(waiting) {
+        let mut batch = Vec::new();
         let mut round = Round { last: first.id, writes: 0, bytes: 0, synced: false, took: Duration::ZERO };
         let first_id = first.id;
         let mut next = Some(first);
@@ -142,9 +132,8 @@ fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(
             next = if round.bytes < ROUND_BYTES_MAX { waiting.try_recv().ok() } else { None };
         }
         let start = Instant::now();
-        let applied = store.apply_shared(&batch, round.synced);
+        let applied = store.record(batch, round.synced);
         round.took = start.elapsed();
-        batch.clear();
         match applied {
             Ok(()) => report(Ok(round)),
             Err(cause) => {
@@ -171,6 +160,11 @@ mod tests {
         transaction.put_u64("p", "counter", value);
         transaction.put_u64("p", value.to_string(), value);
         transaction
+    }
+
+    fn submit(writer: &Writer, id: u64, write: Transaction, sync: bool) {
+        writer.queue(id, write.into(), sync);
+        writer.wake();
     }
 
     /// A store whose writes wait until the test lets them go on.
@@ -212,10 +206,10 @@ mod tests {
         let writer =
             Writer::start(store.clone(), move |round| reports.send(round.unwrap()).unwrap()).unwrap();
 
-        writer.submit(1, put(1), false);
+        submit(&writer, 1, put(1), false);
         assert_eq!(entries.recv(), Ok(1));
         for id in 2..=5 {
-            writer.submit(id, put(id), id == 4);
+            submit(&writer, id, put(id), id == 4);
         }
         go.send(()).unwrap();
         let first = reported.recv().unwrap();
@@ -234,8 +228,8 @@ mod tests {
         let (reports, reported) = channel();
         let writer =
             Writer::start(store.clone(), move |round| reports.send(round.unwrap().last).unwrap()).unwrap();
-        (1..=1000).for_each(|id| writer.submit(id, put(id), id % 7 == 0));
-        writer.stop();
+        (1..=1000).for_each(|id| submit(&writer, id, put(id), id % 7 == 0));
+        drop(writer);
         let lasts: Vec<u64> = reported.iter().collect();
         assert!(lasts.is_sorted());
         assert_eq!(lasts.last(), Some(&1000));
@@ -248,8 +242,8 @@ mod tests {
         store.fail_writes("no space left on device");
         let (reports, reported) = channel();
         let writer = Writer::start(store.clone(), move |round| reports.send(round).unwrap()).unwrap();
-        (7..=20).for_each(|id| writer.submit(id, put(id), true));
-        writer.stop();
+        (7..=20).for_each(|id| submit(&writer, id, put(id), true));
+        drop(writer);
         let all: Vec<_> = reported.iter().collect();
         let cause = StoreError::Backend("no space left on device".into());
         assert_eq!(all, [Err(WriteFailed { first: 7, cause })]);

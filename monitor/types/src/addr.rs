@@ -263,6 +263,10 @@ impl Decode for AddrVec {
             1 => Ok(Self([EntityAddr::decode(input)?].into())),
             2 => {
                 u8::decode(input)?;
+                // Most have one address, which needs no list in between.
+                if u32::decode(&mut input.clone())? == 1 {
+                    return Ok(Self([<(u32, EntityAddr)>::decode(input)?.1].into()));
+                }
                 Ok(Self(Vec::decode(input)?.into()))
             }
             other => Err(DecodeError::Invalid { what: "entity_addrvec_t marker", value: other.into() }),

@@ -127,6 +127,7 @@ impl<'a> Reader<'a> {
 
     /// How many bytes are left.
     #[must_use]
+    #[inline]
     pub fn remaining(&self) -> usize {
         self.bytes.len()
     }
@@ -135,6 +136,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`DecodeError::Truncated`] when there are fewer.
+    #[inline]
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let Some((head, tail)) = self.bytes.split_at_checked(count) else {
             return Err(DecodeError::Truncated { wanted: count, left: self.bytes.len() });
@@ -162,10 +164,20 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`DecodeError::TooMany`] when the length exceeds the input.
+    #[inline]
     pub fn slice(&mut self) -> Result<&'a [u8], DecodeError> {
         let count = u32::decode(self)?;
         self.check_count(u64::from(count), 1)?;
         self.take(count as usize)
+    }
+
+    /// Takes a string without copying.
+    ///
+    /// # Errors
+    /// As [`Reader::slice`], and [`DecodeError::NotUtf8`].
+    #[inline]
+    pub fn text(&mut self) -> Result<&'a str, DecodeError> {
+        std::str::from_utf8(self.slice()?).map_err(|_| DecodeError::NotUtf8)
     }
 
     /// Reads a u32 element count, checked against the least size that the elements can have.
@@ -178,6 +190,7 @@ impl<'a> Reader<'a> {
         Ok(count as usize)
     }
 
+    #[inline]
     fn check_count(&self, count: u64, element_size_min: usize) -> Result<(), DecodeError> {
         if count.saturating_mul(element_size_min.max(1) as u64) > self.bytes.len() as u64 {
             return Err(DecodeError::TooMany { count, left: self.bytes.len() });
@@ -234,6 +247,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`DecodeError::TooDeep`] past [`DEPTH_MAX`], and as [`Reader::slice`].
+    #[inline]
     pub fn nested(&mut self) -> Result<Self, DecodeError> {
         let depth = self.depth + 1;
         if depth > DEPTH_MAX {
@@ -263,6 +277,7 @@ pub fn prefixed(out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
 
 /// Ceph's lengths are 32 bit. What we encode is bounded far below by the message and value limits, so
 /// exceeding it is a broken invariant of ours.
+#[inline]
 fn length_u32(length: usize) -> u32 {
     assert!(u32::try_from(length).is_ok(), "encoded part of {length} bytes exceeds a u32 length");
     length as u32
@@ -277,6 +292,7 @@ macro_rules! integers {
             }
         }
         impl Decode for $int {
+            #[inline]
             fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 Ok(Self::from_le_bytes(input.array()?))
             }
@@ -300,7 +316,10 @@ impl Decode for bool {
 }
 
 impl Encode for [u8] {
+    #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
+        // Or the few fields that follow a large one would have all of it moved.
+        out.reserve(self.len() + if self.len() > 1024 { 64 } else { 4 });
         length_u32(self.len()).encode(out);
         out.extend_from_slice(self);
     }
@@ -320,6 +339,7 @@ impl Decode for Bytes {
 }
 
 impl Encode for str {
+    #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
         self.as_bytes().encode(out);
     }
@@ -333,7 +353,7 @@ impl Encode for String {
 
 impl Decode for String {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        std::str::from_utf8(input.slice()?).map(Into::into).map_err(|_| DecodeError::NotUtf8)
+        input.text().map(Into::into)
     }
     const SIZE_MIN: usize = 4;
 }
@@ -374,10 +394,17 @@ impl<T: Decode> Decode for Arc<T> {
 impl<T: Decode> Decode for Vec<T> {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let count = input.count(T::SIZE_MIN)?;
-        (0..count).map(|_| T::decode(input)).collect()
+        let mut all = Self::with_capacity(count.min(RESERVED_BYTES_MAX / size_of::<T>().max(1)));
+        for _ in 0..count {
+            all.push(T::decode(input)?);
+        }
+        Ok(all)
     }
     const SIZE_MIN: usize = 4;
 }
+
+/// Most room that is made for a list on the word of its count: an element may be much larger than its byte form.
+const RESERVED_BYTES_MAX: usize = 32 << 10;
 
 impl<T: Encode + Ord> Encode for BTreeSet<T> {
     fn encode(&self, out: &mut Vec<u8>) {

@@ -12,33 +12,38 @@ use bytes::Bytes;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::id::Version;
 
+/// A prefix or a key. Nearly all are short enough to need no allocation.
+pub type Key = compact_str::CompactString;
+
+pub use compact_str::format_compact as format_key;
+
 /// One change to the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
     /// Sets a key.
     Put {
         /// The prefix (a service's name, mostly).
-        prefix: String,
+        prefix: Key,
         /// The key inside the prefix.
-        key: String,
+        key: Key,
         /// What it holds from then on.
         value: Bytes,
     },
     /// Removes a key; removing an absent one is not an error.
-    Erase { prefix: String, key: String },
+    Erase { prefix: Key, key: Key },
     /// Asks the store to compact a prefix, or a range of it; a hint without meaning for the content.
     Compact {
-        prefix: String,
+        prefix: Key,
         /// First and last key, none for the whole prefix.
-        range: Option<(String, String)>,
+        range: Option<(Key, Key)>,
     },
     /// Removes all keys in `start..end`.
     EraseRange {
-        prefix: String,
+        prefix: Key,
         /// First key to go.
-        start: String,
+        start: Key,
         /// First key to stay.
-        end: String,
+        end: Key,
     },
 }
 
@@ -96,27 +101,27 @@ impl Transaction {
     }
 
     /// Adds a put.
-    pub fn put(&mut self, prefix: &str, key: impl Into<String>, value: impl Into<Bytes>) {
+    pub fn put(&mut self, prefix: &str, key: impl Into<Key>, value: impl Into<Bytes>) {
         self.push(Op::Put { prefix: prefix.into(), key: key.into(), value: value.into() });
     }
 
     /// Adds a put of a raw little-endian integer, the form of all counters in the store.
-    pub fn put_u64(&mut self, prefix: &str, key: impl Into<String>, value: u64) {
-        self.put(prefix, key, value.to_le_bytes().to_vec());
+    pub fn put_u64(&mut self, prefix: &str, key: impl Into<Key>, value: u64) {
+        self.put(prefix, key, Bytes::copy_from_slice(&value.to_le_bytes()));
     }
 
     /// Adds a put of a value under its version number in decimal.
     pub fn put_version(&mut self, prefix: &str, version: Version, value: impl Into<Bytes>) {
-        self.put(prefix, version.to_string(), value);
+        self.put(prefix, format_key!("{version}"), value);
     }
 
     /// Adds an erase.
-    pub fn erase(&mut self, prefix: &str, key: impl Into<String>) {
+    pub fn erase(&mut self, prefix: &str, key: impl Into<Key>) {
         self.push(Op::Erase { prefix: prefix.into(), key: key.into() });
     }
 
     /// Adds an erase of `start..end`.
-    pub fn erase_range(&mut self, prefix: &str, start: impl Into<String>, end: impl Into<String>) {
+    pub fn erase_range(&mut self, prefix: &str, start: impl Into<Key>, end: impl Into<Key>) {
         self.push(Op::EraseRange { prefix: prefix.into(), start: start.into(), end: end.into() });
     }
 
@@ -226,13 +231,12 @@ impl Op {
 
 impl Encode for Op {
     fn encode(&self, out: &mut Vec<u8>) {
-        let empty = Bytes::new();
         let (prefix, key) = self.prefix_and_key();
         let (code, value, end) = match self {
-            Self::Put { value, .. } => (OP_PUT, value, ""),
-            Self::Erase { .. } => (OP_ERASE, &empty, ""),
-            Self::Compact { range, .. } => (OP_COMPACT, &empty, range.as_ref().map_or("", |(_, end)| end)),
-            Self::EraseRange { end, .. } => (OP_ERASE_RANGE, &empty, end.as_str()),
+            Self::Put { value, .. } => (OP_PUT, &value[..], ""),
+            Self::Erase { .. } => (OP_ERASE, &[][..], ""),
+            Self::Compact { range, .. } => (OP_COMPACT, &[][..], range.as_ref().map_or("", |(_, end)| end)),
+            Self::EraseRange { end, .. } => (OP_ERASE_RANGE, &[][..], end.as_str()),
         };
         envelope(out, 2, 1, |out| {
             code.encode(out);
@@ -244,14 +248,18 @@ impl Encode for Op {
     }
 }
 
+fn text(input: &mut Reader<'_>) -> Result<Key, DecodeError> {
+    input.text().map(Key::new)
+}
+
 impl Decode for Op {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("transaction op", 2, |_, input| {
             let code = u8::decode(input)?;
-            let prefix = String::decode(input)?;
-            let key = String::decode(input)?;
+            let prefix = text(input)?;
+            let key = text(input)?;
             let value = Bytes::decode(input)?;
-            let end = String::decode(input)?;
+            let end = text(input)?;
             Ok(match code {
                 OP_PUT => Self::Put { prefix, key, value },
                 OP_ERASE => Self::Erase { prefix, key },

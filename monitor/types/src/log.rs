@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::addr::AddrVec;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::{EntityInstanceName, EntityName};
+use crate::kv::{Key, format_key};
 use crate::tail::Tail;
 use crate::time::UTime;
 
@@ -122,8 +123,8 @@ impl LogIncremental {
 impl LogCounters {
     /// The key below prefix `logm` that an entry with this number has.
     #[must_use]
-    pub fn entry_key(channel: &str, number: u64) -> String {
-        format!("{channel}/{number:08x}")
+    pub fn entry_key(channel: &str, number: u64) -> Key {
+        format_key!("{channel}/{number:08x}")
     }
 }
 

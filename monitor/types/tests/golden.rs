@@ -154,7 +154,7 @@ fn values_inside_paxos_values_are_byte_identical() {
                 if let Op::Put { prefix, key, value } = op
                     && check(&format!("{release} {name} {prefix}/{key}"), prefix, key, value)
                 {
-                    *seen.entry(prefix.clone()).or_default() += 1;
+                    *seen.entry(prefix.to_string()).or_default() += 1;
                 }
             }
         }

@@ -261,11 +261,21 @@ fn monmap() -> impl Strategy<Value = MonMap> {
 
 fn transaction() -> impl Strategy<Value = Transaction> {
     let op = prop_oneof![
-        (text(), text(), blob()).prop_map(|(prefix, key, value)| Op::Put { prefix, key, value }),
-        (text(), text()).prop_map(|(prefix, key)| Op::Erase { prefix, key }),
-        (text(), prop::option::of(("[a-z]{1,5}", text())))
-            .prop_map(|(prefix, range)| Op::Compact { prefix, range }),
-        (text(), text(), text()).prop_map(|(prefix, start, end)| Op::EraseRange { prefix, start, end }),
+        (text(), text(), blob()).prop_map(|(prefix, key, value)| Op::Put {
+            prefix: prefix.into(),
+            key: key.into(),
+            value
+        }),
+        (text(), text()).prop_map(|(prefix, key)| Op::Erase { prefix: prefix.into(), key: key.into() }),
+        (text(), prop::option::of(("[a-z]{1,5}", text()))).prop_map(|(prefix, range)| Op::Compact {
+            prefix: prefix.into(),
+            range: range.map(|(start, end)| (start.into(), end.into()))
+        }),
+        (text(), text(), text()).prop_map(|(prefix, start, end)| Op::EraseRange {
+            prefix: prefix.into(),
+            start: start.into(),
+            end: end.into()
+        }),
     ];
     vec(op, 0..5).prop_map(|ops| {
         ops.into_iter().fold(Transaction::new(), |mut transaction, op| {

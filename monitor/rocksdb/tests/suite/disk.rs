@@ -8,6 +8,8 @@ use std::process::Command;
 use mon_rocksdb::{OpenError, TableFormat, create, open};
 use mon_store::KvStore;
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 
 /// A mounted tmpfs of 40 MB, unmounted at the end.
 struct SmallDisk(tempfile::TempDir);
@@ -40,7 +42,10 @@ fn mount(arguments: &[&str], on: &Path) -> bool {
 
 fn put(key: u64) -> [Transaction; 1] {
     let mut transaction = Transaction::new();
-    transaction.put("p", key.to_string(), vec![key as u8; 100_000]);
+    // What no compression makes smaller.
+    let mut value = vec![0; 100_000];
+    ChaCha8Rng::seed_from_u64(key).fill_bytes(&mut value);
+    transaction.put("p", key.to_string(), value);
     [transaction]
 }
 

@@ -7,6 +7,9 @@ use mon_store::KvStore;
 use mon_types::kv::{KvRead, Transaction};
 
 const ACKNOWLEDGED: u64 = 6;
+/// What each of these writes takes in the log. All but its first few bytes are filling.
+const RECORD: usize = 4096;
+const RECORDS: usize = ACKNOWLEDGED as usize + 1;
 
 fn put(store: &impl KvStore, key: u64, sync: bool) {
     let mut transaction = Transaction::new();
@@ -41,7 +44,9 @@ fn copy(from: &Path, to: &Path) {
 
 fn log(data: &Path) -> PathBuf {
     let entries = std::fs::read_dir(data.join("store.db")).unwrap().map(|entry| entry.unwrap().path());
-    let mut logs = entries.filter(|path| path.extension().is_some_and(|ending| ending == "log"));
+    let mut logs = entries.filter(|path| {
+        path.extension().is_some_and(|ending| ending == "log") && path.metadata().unwrap().len() > 0
+    });
     let log = logs.next().unwrap();
     assert!(logs.next().is_none());
     log
@@ -83,27 +88,31 @@ fn acknowledged_writes_never_vanish_without_a_word() {
     let original = tempfile::tempdir().unwrap();
     killed(original.path());
     let content = std::fs::read(log(original.path())).unwrap();
-    let mut refusals = 0;
-    for at in (0..content.len()).step_by(3) {
+    let places =
+        |step| (0..content.len()).filter(move |at| at % if at % RECORD < 48 { step } else { 997 } == 0);
+    let is_acknowledged = |at| at < RECORD * (RECORDS - 1);
+    for at in places(3) {
         let data = tempfile::tempdir().unwrap();
         copy(original.path(), data.path());
         let mut flipped = content.clone();
         flipped[at] ^= 1 << (at % 8);
         std::fs::write(log(data.path()), &flipped).unwrap();
-        if refused(data.path(), &format!("bit of byte {at} flipped")) {
-            refusals += 1;
+        assert_eq!(
+            refused(data.path(), &format!("bit of byte {at} flipped")),
+            is_acknowledged(at),
+            "byte {at}"
+        );
+        if is_acknowledged(at) {
             assert_eq!(std::fs::read(log(data.path())).unwrap(), flipped, "a refused store stays as it is");
         }
     }
-    let records = usize::try_from(ACKNOWLEDGED + 1).unwrap();
-    assert!(refusals >= content.len() / records * (records - 1) / 3, "{refusals} of {}", content.len());
 
-    for length in (0..content.len()).step_by(5) {
+    for length in places(5).chain((1..=RECORDS).flat_map(|count| [count * RECORD - 1, count * RECORD])) {
         let data = tempfile::tempdir().unwrap();
         copy(original.path(), data.path());
         std::fs::write(log(data.path()), &content[..length]).unwrap();
         let cut = refused(data.path(), &format!("cut to {length} bytes"));
-        assert_eq!(cut, length < content.len() / records * (records - 1), "cut to {length} bytes");
+        assert_eq!(cut, is_acknowledged(length), "cut to {length} bytes");
     }
 
     let data = tempfile::tempdir().unwrap();
@@ -129,8 +138,7 @@ fn a_write_that_was_not_synced_may_be_torn() {
     killed(data.path());
     let path = log(data.path());
     let mut content = std::fs::read(&path).unwrap();
-    let last = content.len() - 1;
-    content[last] ^= 0x40;
+    content[RECORDS * RECORD - 1] ^= 0x40;
     std::fs::write(&path, content).unwrap();
     assert!(!refused(data.path(), "its end is torn"));
     // What comes after is complete again.

@@ -6,6 +6,7 @@ mod crash;
 mod disk;
 mod faults;
 mod folder;
+mod journal;
 mod log_damage;
 mod released;
 mod stock;

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use mon_rocksdb::{TableFormat, create, open, peek};
-use mon_store::KvStore;
+use mon_store::{KvStore, MemoryStore};
 use mon_types::kv::{KvRead, Op, Transaction};
+
+use crate::journal;
 
 /// A root of stock Ceph with a folder of our own in its `/tmp`.
 struct Stock {
@@ -91,6 +93,32 @@ fn stock_tools_read_our_store() {
         stock.run("ceph-kvstore-tool rocksdb store.db compact");
         let store = open(data, format).unwrap();
         assert_eq!(store.read("paxos", "stock").unwrap().unwrap(), "value 543 ".repeat(100));
+    }
+}
+
+/// As a killed monitor leaves them: an old log behind the last record, and a finished one that no table has.
+#[test]
+fn stock_tools_replay_logs_that_were_written_over() {
+    for release in [16, 18, 20] {
+        let Some(stock) = Stock::of(release) else { continue };
+        let store =
+            create(stock.folder.path(), TableFormat::for_release(release)).unwrap().with_log_pages(16);
+        let model = MemoryStore::new();
+        journal::play(&store, &model, 0..200);
+        for n in 200..216 {
+            store.record(vec![journal::write(n).into()], true).unwrap();
+            model.apply(&[journal::write(n)], true).unwrap();
+            if !n.is_multiple_of(3) {
+                continue;
+            }
+            let copy = store.keep_copy().unwrap();
+            let name = copy.rsplit('/').next().unwrap();
+            stock.run(&format!("ceph-kvstore-tool rocksdb {name} compact"));
+            let other = tempfile::tempdir_in(stock.folder.path()).unwrap();
+            std::fs::rename(&copy, other.path().join("store.db")).unwrap();
+            let replayed = open(other.path(), TableFormat::for_release(release)).unwrap();
+            assert!(journal::content(&replayed) == journal::content(&model), "release {release}, write {n}");
+        }
     }
 }
 

@@ -45,17 +45,18 @@ fn files(data: &Path, ending: &str) -> Vec<std::path::PathBuf> {
 }
 
 #[test]
-fn a_snapshot_keeps_what_is_trimmed_after_it() {
+fn what_is_trimmed_is_read_until_that_is_revealed() {
     let data = tempfile::tempdir().unwrap();
-    let store = std::sync::Arc::new(create(data.path(), TableFormat::Reef).unwrap());
+    let store = create(data.path(), TableFormat::Reef).unwrap();
     put(&store, "1", "old", false);
-    let snapshot = mon_rocksdb::Snapshot::of(store.clone());
     let mut trim = Transaction::new();
     trim.erase("p", "1");
     trim.put("p", "2", "new");
-    store.apply(&[trim], false).unwrap();
-    assert_eq!((snapshot.read("p", "1").unwrap(), store.read("p", "1").unwrap()), (Some("old".into()), None));
-    assert_eq!(snapshot.scan("p", "", 9).unwrap(), [("1".into(), "old".into())]);
+    store.record(vec![trim.into()], true).unwrap();
+    assert_eq!(store.read("p", "1").unwrap(), Some("old".into()));
+    assert_eq!(store.scan("p", "", 9).unwrap(), [("1".into(), "old".into())]);
+    store.reveal();
+    assert_eq!(store.scan("p", "", 9).unwrap(), [("2".into(), "new".into())]);
 }
 
 #[test]

@@ -151,7 +151,7 @@ impl CommittedValue {
             match op {
                 Op::Put { prefix, key, value } => chosen.take(prefix, key, value)?,
                 Op::Erase { prefix, key } if prefix == "mon_config_key" => {
-                    chosen.touched.insert(key.clone());
+                    chosen.touched.insert(key.to_string());
                 }
                 Op::Erase { .. } | Op::EraseRange { .. } | Op::Compact { .. } => {}
             }

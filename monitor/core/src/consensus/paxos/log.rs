@@ -300,7 +300,7 @@ impl Log {
             trim.erase(PREFIX, version.to_string());
         }
         trim.put_u64(PREFIX, FIRST_COMMITTED, end);
-        let range = Some((self.first.previous().to_string(), end.to_string()));
+        let range = Some((self.first.previous().to_string().into(), end.to_string().into()));
         trim.push(Op::Compact { prefix: PREFIX.into(), range });
         Some(trim)
     }

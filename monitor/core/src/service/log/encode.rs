@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
 use mon_types::log::{LogCounters, LogEntry, LogIncremental};
@@ -27,11 +28,21 @@ pub(super) fn encode(view: View<'_>, mut entries: Vec<LogEntry>, value: &mut Tra
     }
     let next = last.next();
     let incremental = if counted {
-        let mut channels = log.summary.counters.clone().unwrap_or_default().channels;
-        for entry in &entries {
-            let (_, end) = channels.entry(entry.channel.clone()).or_default();
-            value.put(Log::NAME, LogCounters::entry_key(&entry.channel, *end), entry.to_bytes());
-            *end += 1;
+        let mut channels =
+            log.summary.counters.as_ref().map(|counters| counters.channels.clone()).unwrap_or_default();
+        let mut encoded = Vec::new();
+        for of_channel in entries.chunk_by(|a, b| a.channel == b.channel) {
+            let (_, end) = channels.entry(of_channel[0].channel.clone()).or_default();
+            for entry in of_channel {
+                encoded.clear();
+                entry.encode(&mut encoded);
+                value.put(
+                    Log::NAME,
+                    LogCounters::entry_key(&entry.channel, *end),
+                    Bytes::copy_from_slice(&encoded),
+                );
+                *end += 1;
+            }
         }
         let pruned_to = prune(&channels, view.settings.log_entries_max, value);
         LogIncremental::Keyed { entries, pruned_to }
@@ -101,7 +112,7 @@ mod tests {
             assert_eq!(prune(&[("audit".into(), (begin, end))].into(), 10, &mut value)["audit"], end - 10);
             let store = MemoryStore::new();
             store.apply(&[value], true).unwrap();
-            let mut newest: Vec<String> = (end - 10..end).map(key).collect();
+            let mut newest: Vec<String> = (end - 10..end).map(|number| key(number).into()).collect();
             newest.sort();
             assert_eq!(store.dump().into_iter().map(|(_, key, _)| key).collect::<Vec<_>>(), newest);
         }

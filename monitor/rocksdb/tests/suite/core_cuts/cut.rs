@@ -57,13 +57,16 @@ pub(crate) struct Torn {
 
 /// Where a write to a log can be torn.
 pub(crate) fn tears(before: &Files, after: &Files) -> Vec<Torn> {
-    let length = |files: &Files, path: &str| files.get(path).and_then(Option::as_ref).map_or(0, Vec::len);
-    let Some(path) = after.keys().find(|path| {
-        path.ends_with(".log") && before.contains_key(*path) && length(after, path) > length(before, path)
-    }) else {
+    // A write goes over zeros that were written ahead, or makes the file longer.
+    let changed = |path: &String| {
+        let (old, new) = (before.get(path)?.as_ref()?, after.get(path)?.as_ref()?);
+        let differs = |at: &usize| new[*at] != old.get(*at).copied().unwrap_or(0);
+        Some(((0..new.len()).find(differs)?, (0..new.len()).rfind(differs)? + 1))
+    };
+    let logs = after.keys().filter(|path| path.ends_with(".log"));
+    let Some((path, (from, to))) = logs.filter_map(|path| Some((path, changed(path)?))).next() else {
         return Vec::new();
     };
-    let (from, to) = (length(before, path), length(after, path));
     let boundaries: Vec<usize> = (from + 1..to).filter(|at| at % SECTOR == 0).collect();
     let each = boundaries.len().div_ceil(TEARS_MAX).max(1);
     let content = after.get(path).and_then(Option::as_ref);

@@ -87,8 +87,8 @@ impl Machine {
         self.writes += 1;
         self.model.apply(std::slice::from_ref(transaction), sync).unwrap();
         self.prefixes.extend(transaction.ops().iter().map(|op| match op {
-            Op::Put { prefix, .. } | Op::Erase { prefix, .. } => prefix.clone(),
-            Op::Compact { prefix, .. } | Op::EraseRange { prefix, .. } => prefix.clone(),
+            Op::Put { prefix, .. } | Op::Erase { prefix, .. } => prefix.to_string(),
+            Op::Compact { prefix, .. } | Op::EraseRange { prefix, .. } => prefix.to_string(),
         }));
     }
 

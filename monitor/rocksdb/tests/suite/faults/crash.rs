@@ -81,16 +81,18 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
         }
         // A fresh store that ends well, one that dies, one that finds what the dead one left, and the end.
         let (a, b, c) = (writes / 4, writes / 2, writes * 3 / 4);
-        let mut cutter = Cutter::new(points);
+        let (mut cutter, mut reused) = (Cutter::new(points), 0);
         for (from, to, ends) in [(1, a, "well"), (a, b, "dead"), (b, c, "dead"), (c, writes + 1, "well")] {
             let mut child = Command::new(std::env::current_exe().unwrap());
             child.args(["--exact", "faults::crash::child", "--nocapture"]);
             child.env(CHILD, format!("{}|{from}|{to}|{ends}", data.display()));
             for call in recording::record(&data, &child, ends == "well") {
+                reused += u64::from(matches!(&call, Call::Rename { from, .. } if from.ends_with("SPARE")));
                 cutter.play(&call);
             }
             assert_eq!(cutter.disk.all(), folder::take(&data).unwrap(), "the play is not what happened");
         }
+        assert!(reused > 0, "no log was written over");
         assert_eq!(cutter.acknowledged, writes - writes % 3);
     });
     let failures = counts.failures.into_inner().unwrap();

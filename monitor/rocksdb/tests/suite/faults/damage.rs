@@ -140,7 +140,7 @@ fn fill(data: &Path, shape: Shape) -> Content {
             write = plain;
         }
         if shape == Shape::Flushed && n > WRITES - 20 {
-            // More than the memory that RocksDB gives to a table in the making.
+            // More than a log holds.
             write.put("p", format!("filler{}", n % 3), vec![n as u8; 500_000]);
         }
         expected.apply(std::slice::from_ref(&write), true).unwrap();

@@ -12,6 +12,9 @@ use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 /// Says what is durable, on standard output.
 const SAYS: &str = "durable ";
 
+/// So few that each life of the store finishes logs, and writes over them.
+const LOG_PAGES: u64 = 16;
+
 /// Write number `n`: counters, small and large values, removals of one key and of ranges, hints to compact.
 pub(crate) fn write(n: u64) -> Transaction {
     let mut write = Transaction::new();
@@ -49,21 +52,23 @@ fn text(n: u64, length: usize) -> Vec<u8> {
 /// Does writes `from..to` as the daemon does, and ends well or all of a sudden.
 pub(crate) fn run(data: &Path, from: u64, to: u64, ends_well: bool) {
     let store = if is_made(data) { open(data, TableFormat::Reef) } else { create(data, TableFormat::Reef) };
-    let store = Arc::new(store.unwrap());
+    let store = Arc::new(store.unwrap().with_log_pages(LOG_PAGES));
     let (reports, reported) = channel();
-    let writer = Writer::start(store, move |round| reports.send(round.unwrap()).unwrap()).unwrap();
+    let writer = Writer::start(store.clone(), move |round| reports.send(round.unwrap()).unwrap()).unwrap();
     let mut n = from;
     let mut applied = from - 1;
     while n < to {
         // Rounds of one to four writes.
         for _ in 0..=(n / 3 % 4) {
             if n < to {
-                writer.submit(n, write(n), is_synced(n));
+                writer.queue(n, write(n).into(), is_synced(n));
+                writer.wake();
                 n += 1;
             }
         }
         while applied < n - 1 {
             let round = reported.recv().unwrap();
+            store.reveal();
             applied = round.last;
             if round.synced {
                 println!("{SAYS}{applied}");
@@ -71,7 +76,7 @@ pub(crate) fn run(data: &Path, from: u64, to: u64, ends_well: bool) {
         }
     }
     if ends_well {
-        writer.stop();
+        drop((writer, store));
     } else {
         // Nothing is closed, and RocksDB's threads do not see its statics go, as they would in an orderly exit. But no call
         // is cut short: strace cannot tell whether such a one was carried out.

@@ -1,0 +1,94 @@
+//! Reading RocksDB itself, whose keys are prefix, NUL and key.
+
+use bytes::Bytes;
+use mon_store::Page;
+use mon_types::kv::{Key, StoreError};
+use rocksdb::{DB, ErrorKind, ReadOptions};
+
+/// First raw key and the one behind the last.
+pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
+
+pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
+    match db.get_pinned(raw_key(prefix, key)) {
+        Ok(value) => Ok(value.map(|bytes| Bytes::copy_from_slice(&bytes))),
+        Err(error) => Err(failed(&format!("{prefix}/{key}"), &error)),
+    }
+}
+
+pub(crate) fn scan(db: &DB, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    let first = raw_key(prefix, start);
+    let mut options = ReadOptions::default();
+    options.set_iterate_upper_bound(after_prefix(prefix));
+    let mut cursor = db.raw_iterator_opt(options);
+    let mut found = Vec::new();
+    cursor.seek(&first);
+    while found.len() < limit {
+        let Some((raw, value)) = cursor.item() else { break };
+        let key = std::str::from_utf8(&raw[prefix.len() + 1..]).map_err(|_| StoreError::Damaged {
+            what: format!("{prefix}/{}", raw[prefix.len() + 1..].escape_ascii()),
+            why: "the key is not UTF-8".into(),
+        })?;
+        found.push((key.into(), Bytes::copy_from_slice(value)));
+        // One step passes over any number of erased keys.
+        if found.len() < limit {
+            cursor.next();
+        }
+    }
+    cursor.status().map_err(|error| failed(&format!("{prefix}/"), &error))?;
+    Ok(found)
+}
+
+fn raw_key(prefix: &str, key: &str) -> Vec<u8> {
+    let mut raw = Vec::with_capacity(prefix.len() + 1 + key.len());
+    raw.extend_from_slice(prefix.as_bytes());
+    raw.push(0);
+    raw.extend_from_slice(key.as_bytes());
+    raw
+}
+
+/// The smallest raw key behind all keys of a prefix.
+fn after_prefix(prefix: &str) -> Vec<u8> {
+    let mut raw = prefix.as_bytes().to_vec();
+    raw.push(1);
+    raw
+}
+
+pub(crate) fn key_range(prefix: &str, range: Option<&(Key, Key)>) -> KeyRange {
+    match range {
+        Some((start, end)) => (raw_key(prefix, start), raw_key(prefix, end)),
+        None => (raw_key(prefix, ""), after_prefix(prefix)),
+    }
+}
+
+/// Tells content that cannot be trusted from a backend that does not work.
+pub(crate) fn failed(what: &str, error: &rocksdb::Error) -> StoreError {
+    match error.kind() {
+        ErrorKind::Corruption => StoreError::Damaged { what: what.into(), why: error.to_string() },
+        _ => StoreError::Backend(format!("{what}: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
+
+    use super::*;
+
+    #[test]
+    fn a_scan_does_not_pass_over_erased_keys_behind_its_last() {
+        let data = tempfile::tempdir().unwrap();
+        let db = DB::open_default(data.path()).unwrap();
+        db.put(raw_key("p", "a"), "1").unwrap();
+        (0..100).for_each(|n| db.delete(raw_key("p", &format!("b{n}"))).unwrap());
+        let mut changes = mon_store::Changes::default();
+        changes.apply(mon_types::kv::Op::Put { prefix: "p".into(), key: "a".into(), value: "2".into() });
+        set_perf_stats(PerfStatsLevel::EnableCount);
+        let passed = [1, 2].map(|limit| {
+            let mut counts = PerfContext::default();
+            counts.reset();
+            assert_eq!(changes.scan("p", "", limit, |from| scan(&db, "p", from, limit)).unwrap().len(), 1);
+            counts.metric(PerfMetric::InternalDeleteSkippedCount)
+        });
+        assert_eq!(passed, [0, 100]);
+    }
+}

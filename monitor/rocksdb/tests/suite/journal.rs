@@ -1,0 +1,92 @@
+//! Logs that are finished, flushed and written over, with readers beside them.
+
+use std::path::Path;
+
+use mon_rocksdb::{RocksStore, SYNCED_FILE, TableFormat, create, open};
+use mon_store::{KvStore, MemoryStore};
+use mon_types::kv::{KvRead, Transaction};
+
+/// Writes that overwrite and erase what earlier logs have.
+pub(crate) fn write(n: u64) -> Transaction {
+    let mut write = Transaction::new();
+    write.put_u64("p", "last", n);
+    write.put("p", format!("k{:03}", n * 7 % 150), vec![n as u8; (n * 613 % 9000) as usize]);
+    write.erase("p", format!("k{:03}", n * 11 % 150));
+    if n.is_multiple_of(40) {
+        write.erase_range("p", format!("k{:03}", n % 150), format!("k{:03}", n % 150 + 20));
+    }
+    write
+}
+
+pub(crate) fn content(store: &dyn KvRead) -> Vec<(String, bytes::Bytes)> {
+    store.scan("p", "", usize::MAX).unwrap()
+}
+
+/// Applies the same writes to both, and compares them after each.
+pub(crate) fn play(store: &RocksStore, model: &MemoryStore, writes: std::ops::Range<u64>) {
+    for n in writes {
+        store.apply(&[write(n)], n.is_multiple_of(4)).unwrap();
+        model.apply(&[write(n)], true).unwrap();
+        let key = format!("k{:03}", n * 13 % 150);
+        assert_eq!(store.read("p", &key), model.read("p", &key), "write {n}");
+        assert_eq!(store.scan("p", &key, 5), model.scan("p", &key, 5), "write {n}");
+    }
+}
+
+/// The numbers of the logs, RocksDB's own first.
+fn logs(data: &Path) -> Vec<u64> {
+    let names = std::fs::read_dir(data.join("store.db")).unwrap().map(|entry| entry.unwrap().file_name());
+    let mut numbers: Vec<_> =
+        names.filter_map(|name| name.to_str()?.strip_suffix(".log")?.parse().ok()).collect();
+    numbers.sort_unstable();
+    numbers
+}
+
+#[test]
+fn many_logs_leave_what_was_written_and_no_more_than_two_of_them() {
+    let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
+    for life in 0..3 {
+        let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
+        assert!(content(&store) == content(&model));
+        let before = logs(data.path());
+        play(&store, &model, life * 600..(life + 1) * 600);
+        drop(store);
+        let after = logs(data.path());
+        assert_eq!(after[0], before[0], "RocksDB has begun a log, and would ignore ours");
+        assert!(after.len() <= 3 && after[after.len() - 1] > before[1] + 2, "{before:?} {after:?}");
+    }
+}
+
+#[test]
+fn a_copy_stays_as_it_is_when_the_logs_are_written_over() {
+    let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
+    let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
+    play(&store, &model, 0..200);
+    let (copy, then) = (store.keep_copy().unwrap(), content(&model));
+    play(&store, &model, 200..400);
+    let other = tempfile::tempdir().unwrap();
+    std::fs::rename(copy, other.path().join("store.db")).unwrap();
+    assert!(content(&open(other.path(), TableFormat::Reef).unwrap()) == then);
+}
+
+/// Without a mark the torn end is left to RocksDB, which then writes into a log of its own.
+#[test]
+fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
+    let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
+    play(&create(data.path(), TableFormat::Reef).unwrap(), &model, 0..10);
+    let folder = data.path().join("store.db");
+    let log = folder.join(format!("{:06}.log", logs(data.path())[1]));
+    let whole = std::fs::read(&log).unwrap();
+    let mut torn = whole[..4096].to_vec();
+    torn[100] ^= 1;
+    std::fs::write(&log, [whole, torn].concat()).unwrap();
+    std::fs::remove_file(folder.join(SYNCED_FILE)).unwrap();
+    let store = open(data.path(), TableFormat::Reef).unwrap();
+    play(&store, &model, 10..20);
+    let (ends, ended) = std::sync::mpsc::channel();
+    store.compact(Box::new(move || ends.send(()).unwrap()));
+    ended.recv().unwrap();
+    play(&store, &model, 20..30);
+    drop(store);
+    assert!(content(&open(data.path(), TableFormat::Reef).unwrap()) == content(&model));
+}

@@ -1,0 +1,174 @@
+//! What a number of writes leave behind, whatever their order was: the last value of each key, and the ranges that went.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+
+use bytes::Bytes;
+use mon_types::kv::{Key, Op, StoreError};
+
+/// Keys with their values, in order.
+pub type Page = Vec<(String, Bytes)>;
+
+/// Changes on top of a store.
+#[derive(Debug, Default)]
+pub struct Changes(BTreeMap<Key, OfPrefix>);
+
+#[derive(Debug, Default)]
+struct OfPrefix {
+    /// Start to end, none touching another. They count for the store below, not for `keys`.
+    erased: BTreeMap<Key, Key>,
+    keys: BTreeMap<Key, Option<Bytes>>,
+}
+
+impl Changes {
+    /// Whether they would leave every store as it is.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds a change after all earlier ones.
+    pub fn apply(&mut self, op: Op) {
+        match op {
+            Op::Put { prefix, key, value } => drop(self.of(prefix).keys.insert(key, Some(value))),
+            Op::Erase { prefix, key } => drop(self.of(prefix).keys.insert(key, None)),
+            Op::EraseRange { prefix, start, end } if start < end => self.of(prefix).erase(start, end),
+            Op::EraseRange { .. } | Op::Compact { .. } => {}
+        }
+    }
+
+    fn of(&mut self, prefix: Key) -> &mut OfPrefix {
+        self.0.entry(prefix).or_default()
+    }
+
+    /// What they leave in a key, if they concern it.
+    #[must_use]
+    pub fn find(&self, prefix: &str, key: &str) -> Option<Option<&Bytes>> {
+        self.0.get(prefix)?.find(key)
+    }
+
+    /// A scan of a prefix with the changes applied. `below` scans the store, from a key on and up to the same limit.
+    ///
+    /// # Errors
+    /// Those of `below`.
+    pub fn scan(
+        &self,
+        prefix: &str,
+        start: &str,
+        limit: usize,
+        below: impl Fn(&str) -> Result<Page, StoreError>,
+    ) -> Result<Page, StoreError> {
+        let Some(own) = self.0.get(prefix) else { return below(start) };
+        let values = own.keys.range::<str, _>((Included(start), Unbounded));
+        let values = values.filter_map(|(key, value)| Some((key.to_string(), value.clone()?)));
+        let mut found: BTreeMap<String, Bytes> = values.take(limit).collect();
+        let (mut kept, mut next) = (0, Some(start.to_owned()));
+        while let Some(from) = next.filter(|_| kept < limit) {
+            let page = below(own.end_of_range(&from).unwrap_or(&from))?;
+            next = page.last().filter(|_| page.len() == limit).map(|(key, _)| format!("{key}\0"));
+            for (key, value) in page {
+                match own.find(&key) {
+                    None => drop(found.insert(key, value)),
+                    Some(Some(_)) => {}
+                    Some(None) => continue,
+                }
+                kept += 1;
+            }
+        }
+        Ok(found.into_iter().take(limit).collect())
+    }
+
+    /// Prefix, start and end of the ranges that go. They must be applied before [`Changes::keys`].
+    pub fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
+        self.0.iter().flat_map(|(prefix, own)| {
+            own.erased.iter().map(move |(start, end)| (prefix.as_str(), start.as_str(), end.as_str()))
+        })
+    }
+
+    /// Prefix, key and value, in order; none for a key that goes.
+    pub fn keys(&self) -> impl Iterator<Item = (&str, &str, Option<&Bytes>)> {
+        self.0.iter().flat_map(|(prefix, own)| {
+            own.keys.iter().map(move |(key, value)| (prefix.as_str(), key.as_str(), value.as_ref()))
+        })
+    }
+}
+
+impl OfPrefix {
+    fn find(&self, key: &str) -> Option<Option<&Bytes>> {
+        self.keys.get(key).map(Option::as_ref).or_else(|| self.end_of_range(key).map(|_| None))
+    }
+
+    /// The end of the erased range that a key lies in.
+    fn end_of_range(&self, key: &str) -> Option<&str> {
+        let (_, end) = self.erased.range::<str, _>((Unbounded, Included(key))).next_back()?;
+        (key < end.as_str()).then_some(end)
+    }
+
+    fn erase(&mut self, mut start: Key, mut end: Key) {
+        self.keys.extract_if(start.clone()..end.clone(), |_, _| true).for_each(drop);
+        while let Some((first, _)) =
+            self.erased.range::<Key, _>(..=&end).next_back().filter(|(_, to)| **to >= start)
+            && let Some((first, last)) = self.erased.remove_entry(&first.clone())
+        {
+            (start, end) = (start.min(first), end.max(last));
+        }
+        self.erased.insert(start, end);
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use mon_types::kv::{KvRead, Transaction};
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
+
+    use super::*;
+    use crate::{KvStore, MemoryStore};
+
+    pub(crate) const PREFIXES: [&str; 2] = ["p", "pa"];
+    pub(crate) const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
+
+    pub(crate) fn any_write(rng: &mut ChaCha8Rng) -> Transaction {
+        let mut write = Transaction::new();
+        for _ in 0..rng.random_range(0..5) {
+            let prefix = PREFIXES[rng.random_range(0..PREFIXES.len())];
+            let [key, end] = [(); 2].map(|()| KEYS[rng.random_range(0..KEYS.len())]);
+            match rng.random_range(0..5) {
+                0 => write.erase(prefix, key),
+                1 => write.erase_range(prefix, key, end),
+                _ => write.put_u64(prefix, key, rng.random()),
+            }
+        }
+        write
+    }
+
+    #[test]
+    fn they_read_and_apply_as_the_writes_that_they_are_made_of() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let (below, expected) = (MemoryStore::new(), MemoryStore::new());
+        for _ in 0..500 {
+            let mut changes = Changes::default();
+            for _ in 0..rng.random_range(0..12) {
+                let write = any_write(&mut rng);
+                write.ops().iter().for_each(|op| changes.apply(op.clone()));
+                expected.apply(&[write], true).unwrap();
+            }
+            for (prefix, key) in PREFIXES.into_iter().flat_map(|prefix| KEYS.map(|key| (prefix, key))) {
+                let found = changes.find(prefix, key).map(Option::<&Bytes>::cloned);
+                assert_eq!(found.map_or_else(|| below.read(prefix, key), Ok), expected.read(prefix, key));
+                for limit in [0, 1, 2, 3, usize::MAX] {
+                    let page = changes.scan(prefix, key, limit, |from| below.scan(prefix, from, limit));
+                    assert_eq!(page, expected.scan(prefix, key, limit));
+                }
+            }
+            let mut all = Transaction::new();
+            changes.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
+            changes.keys().for_each(|(prefix, key, value)| match value {
+                Some(value) => all.put(prefix, key, value.clone()),
+                None => all.erase(prefix, key),
+            });
+            below.apply(&[all], true).unwrap();
+            assert_eq!(below.dump(), expected.dump());
+        }
+    }
+}
