@@ -11,6 +11,7 @@ use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::id::{GlobalId, Rank};
 use mon_types::kv::Transaction;
+use mon_types::kv_delta::StoredKvDelta;
 use mon_types::message::{Envelope, MCommandReply};
 
 use crate::event::{RequestId, SessionId};
@@ -81,9 +82,9 @@ pub enum Effect {
     /// The state that the HTTP endpoint shows has changed.
     PublishStatus(Arc<Status>),
     /// New committed entries of the cluster log.
-    ClusterLog(Vec<mon_types::log::LogEntry>),
+    ClusterLog(Vec<Arc<mon_types::log::LogEntry>>),
     /// New committed changes of config keys, for watchers over HTTP.
-    KvChanged(Vec<KvChange>),
+    KvChanged(Vec<KvVersion>),
     /// A line for the monitor's log.
     Log(Level, String),
     /// Stop the process. No effect follows.
@@ -118,6 +119,24 @@ impl From<CommandReply> for MCommandReply {
     fn from(reply: CommandReply) -> Self {
         let CommandReply { code, message, output } = reply;
         Self { code, message, output }
+    }
+}
+
+/// What a version of the key/value service has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KvVersion {
+    pub version: mon_types::id::Version,
+    pub delta: StoredKvDelta,
+}
+
+impl KvVersion {
+    /// The changes of keys that begin with a text.
+    pub fn changes(&self, prefix: &str) -> impl Iterator<Item = KvChange> {
+        self.delta.iter().filter(move |(key, _)| key.starts_with(prefix)).map(|(key, value)| KvChange {
+            version: self.version,
+            key: key.into(),
+            value: value.map(Bytes::copy_from_slice),
+        })
     }
 }
 

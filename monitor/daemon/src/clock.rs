@@ -21,7 +21,12 @@ impl Clock {
         // A time before 1970 counts as 1970. Nothing computed from it would be right anyway, and the check for clock
         // skew reports it.
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Now { mono: self.start.elapsed(), wall: UTime::from_duration(wall) }
+        Now { mono: self.mono(), wall: UTime::from_duration(wall) }
+    }
+
+    /// The monotonic reading alone.
+    pub(crate) fn mono(&self) -> Duration {
+        self.start.elapsed()
     }
 
     /// The instant of a monotonic reading.

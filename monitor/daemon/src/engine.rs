@@ -12,7 +12,7 @@ use std::time::Instant;
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::driver::{Driver, DurabilityQueue};
-use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvChange, Level};
+use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvVersion, Level};
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
@@ -22,10 +22,10 @@ use tokio::sync::watch;
 use tracing::{debug, error, info, warn};
 
 use crate::clock::Clock;
+use crate::cluster_log::ClusterLogQueue;
 use crate::feed::Feed;
 use crate::jobs::Jobs;
 use crate::latency::Latencies;
-use crate::logging::Logs;
 use crate::net::NetHandle;
 use crate::process::{self, Process, Readings};
 use crate::queue::EventReceiver;
@@ -51,9 +51,9 @@ pub(crate) struct Engine {
 pub(crate) struct Outlets {
     pub(crate) auth: Arc<ArcSwap<AuthView>>,
     pub(crate) status: watch::Sender<Arc<Status>>,
-    pub(crate) kv: Arc<Feed<KvChange>>,
+    pub(crate) kv: Arc<Feed<KvVersion>>,
     pub(crate) log: Arc<Feed<LogEntry>>,
-    pub(crate) logs: Logs,
+    pub(crate) log_file: ClusterLogQueue,
 }
 
 impl Engine {
@@ -70,12 +70,19 @@ impl Engine {
             if let Some(halt) = self.halt.take() {
                 return halt;
             }
-            if let Some(id) = self.storage.show_next() {
-                self.feed(Event::Persisted(id));
+            if self.storage.can_show_next() {
+                // A commit mostly comes with the next value. The disk takes that while the services read the commit.
+                if let Some(event) = events.of_peer() {
+                    self.feed(event);
+                }
+                if let Some(id) = self.storage.show_next() {
+                    self.feed(Event::Persisted(id));
+                }
                 continue;
             }
             let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
-            let deadline = of_core.into_iter().chain(self.storage.wake_at()).min();
+            let deadline =
+                [of_core, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
             match events.next(deadline).await {
                 Some(Event::Persisted(id)) => {
                     if self.storage.advance(id) {
@@ -84,7 +91,10 @@ impl Engine {
                 }
                 Some(event) => self.feed(event),
                 None if deadline == of_core => self.feed(Event::Deadline),
-                None => self.storage.wake_writer(),
+                None => {
+                    self.storage.wake_writer();
+                    self.outlets.log_file.flush();
+                }
             }
         }
     }
@@ -123,10 +133,10 @@ impl Driver for Engine {
         match effect {
             Effect::Persist { id, transaction, sync } => self.storage.write(id, transaction, sync),
             Effect::Compute(job) => self.jobs.submit(job),
-            Effect::Send { to, message, .. } => self.net.send(&to, *message),
+            Effect::Send { to, message, .. } => self.net.send(&to, message),
             Effect::Reply { session, message, .. } => {
                 self.latencies.said(session, &message);
-                self.net.reply(session, *message);
+                self.net.reply(session, message);
             }
             Effect::CloseSession { session } => self.net.close(session),
             Effect::Peers { rank, peers } => self.net.set_peers(rank, &peers),
@@ -135,6 +145,8 @@ impl Driver for Engine {
             Effect::AdminReply { request, reply } => self.requests.answer_command(request, reply),
             Effect::ProcessCommand { asker, command: process::COMPACT, .. } => self.compact(asker),
             Effect::ProcessCommand { asker, command, arguments } => {
+                // `log flush` and `log reopen` count on it.
+                self.outlets.log_file.flush();
                 let status = self.outlets.status.borrow().clone();
                 let readings = Readings { status, connections: self.net.counts() };
                 let reply = self.process.answer(command, &arguments, &readings);
@@ -145,10 +157,10 @@ impl Driver for Engine {
                 self.outlets.status.send_replace(status);
             }
             Effect::ClusterLog(entries) => {
-                self.outlets.logs.write_cluster_log(&entries);
+                self.outlets.log_file.add(&entries);
                 self.outlets.log.push_lines(entries);
             }
-            Effect::KvChanged(changes) => self.outlets.kv.push_changes(changes),
+            Effect::KvChanged(versions) => self.outlets.kv.push_versions(versions),
             Effect::Log(Level::Debug, text) => debug!("{text}"),
             Effect::Log(Level::Info, text) => info!("{text}"),
             Effect::Log(Level::Warn, text) => warn!("{text}"),

@@ -7,8 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::Bytes;
-use mon_core::effect::KvChange;
+use mon_core::effect::KvVersion;
 use mon_types::log::LogEntry;
 use tokio::sync::watch;
 
@@ -49,7 +48,7 @@ impl<T> Feed<T> {
     /// Adds entries as (number, bytes, entry). Numbers must not fall, and all entries of one number come in one call.
     /// If a number is skipped, this process has missed it, too (because of a sync). Then everything before is dropped,
     /// so that readers learn of the gap.
-    pub(crate) fn push(&self, entries: impl IntoIterator<Item = (u64, usize, T)>) {
+    pub(crate) fn push(&self, entries: impl IntoIterator<Item = (u64, usize, impl Into<Arc<T>>)>) {
         let mut kept = self.kept();
         let mut newest = *self.newest.borrow();
         for (number, bytes, entry) in entries {
@@ -62,7 +61,7 @@ impl<T> Feed<T> {
                 kept.complete_after = Some(number.saturating_sub(1));
             }
             kept.bytes += bytes;
-            kept.entries.push_back(((number, Arc::new(entry)), bytes));
+            kept.entries.push_back(((number, entry.into()), bytes));
             newest = number;
         }
         while kept.entries.len() > self.entries_max || kept.bytes > self.bytes_max {
@@ -115,19 +114,20 @@ impl<T> Feed<T> {
     }
 }
 
-impl Feed<KvChange> {
+impl Feed<KvVersion> {
     /// Adds the changes of one or more commits.
-    pub(crate) fn push_changes(&self, changes: Vec<KvChange>) {
-        let bytes = |change: &KvChange| change.key.len() + change.value.as_ref().map_or(0, Bytes::len) + 64;
-        self.push(changes.into_iter().map(|change| (change.version.0, bytes(&change), change)));
+    pub(crate) fn push_versions(&self, versions: Vec<KvVersion>) {
+        self.push(versions.into_iter().map(|it| (it.version.0, it.delta.size_bytes() + 128, it)));
     }
 }
 
 impl Feed<LogEntry> {
-    /// Adds log lines under the next numbers.
-    pub(crate) fn push_lines(&self, entries: Vec<LogEntry>) {
-        let numbered = (self.newest() + 1..).zip(entries);
-        self.push(numbered.map(|(number, entry)| (number, entry.message.len() + 256, entry)));
+    /// Adds log lines under the next numbers, if anybody reads them: a reader of the log never asks for earlier ones.
+    pub(crate) fn push_lines(&self, entries: Vec<Arc<LogEntry>>) {
+        if self.newest.receiver_count() > 0 {
+            let numbered = (self.newest() + 1..).zip(entries);
+            self.push(numbered.map(|(number, entry)| (number, entry.message.len() + 256, entry)));
+        }
     }
 }
 
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_reader_that_missed_something_learns_it() {
-        let feed = Feed::new(2, 1000);
+        let feed = Feed::<&'static str>::new(2, 1000);
         feed.push([(3, 1, "a"), (4, 1, "b"), (5, 1, "c")]);
         assert_eq!(numbers(&feed, 2, 9), Err(Gone { after: 2, newest: 5 }));
         assert_eq!(numbers(&feed, 3, 9), Ok(vec![(4, "b"), (5, "c")]));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mon_core::effect::{CommandReply, KvChange};
+use mon_core::effect::{CommandReply, KvVersion};
 use mon_core::event::AdminCommand;
 use mon_core::status::Status;
 use mon_types::log::LogEntry;
@@ -30,7 +30,7 @@ pub(crate) struct Published {
     /// The last `Effect::PublishStatus`.
     pub(crate) status: watch::Receiver<Arc<Status>>,
     /// Committed changes of config keys by service version, from `Effect::KvChanged`.
-    pub(crate) kv: Arc<Feed<KvChange>>,
+    pub(crate) kv: Arc<Feed<KvVersion>>,
     /// Committed entries of the cluster log from `Effect::ClusterLog`, with numbers of this process.
     pub(crate) log: Arc<Feed<LogEntry>>,
 }

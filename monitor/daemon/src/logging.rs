@@ -4,6 +4,8 @@
 //! A log file that cannot be opened does not end the monitor, as in Ceph: after a reboot its folder may be missing on
 //! all hosts at once. The lines go to standard error until `SIGHUP` finds the file writable.
 
+use std::borrow::Borrow;
+use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -132,12 +134,12 @@ impl Logs {
     }
 
     /// Writes entries of the cluster log.
-    pub(crate) fn write_cluster_log(&self, entries: &[LogEntry]) {
+    pub(crate) fn write_cluster_log(&self, entries: &[impl Borrow<LogEntry>]) {
         let ClusterLog { file, to_stderr, level } = self.cluster().clone();
         if file.is_none() && !to_stderr {
             return;
         }
-        let lines = cluster_lines(entries.iter().filter(|entry| entry.priority >= level));
+        let lines = cluster_lines(entries.iter().map(Borrow::borrow).filter(|entry| entry.priority >= level));
         if let Some(file) = &file
             && let Some(file) = file.lock().as_mut()
         {
@@ -175,7 +177,9 @@ fn cluster_lines<'a>(entries: impl Iterator<Item = &'a LogEntry>) -> String {
             let time = jiff::Timestamp::from_microsecond(micros).unwrap_or_default();
             start = format!("{} {name} ({rank}) ", time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"));
         }
-        lines.extend([&start, &seq.to_string(), " : ", channel, " ", priority.tag(), " ", message, "\n"]);
+        // Writing to a string does not fail.
+        let _ = write!(lines, "{start}{seq}");
+        lines.extend([" : ", channel, " ", priority.tag(), " ", message, "\n"]);
     }
     lines
 }

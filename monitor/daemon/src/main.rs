@@ -6,6 +6,7 @@
 mod args;
 mod config;
 
+mod alarm;
 mod clock;
 mod net;
 mod queue;
@@ -34,6 +35,7 @@ mod panics;
 mod start;
 mod user;
 
+mod cluster_log;
 mod detach;
 mod endpoints;
 mod engine;
@@ -50,7 +52,8 @@ mod docs;
 
 use std::process::ExitCode;
 
-/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that.
+/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that. RocksDB
+/// uses it, too: that of the C library gives the memory of each flush back to the system, and has to ask for it again.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -24,7 +24,7 @@ mod socket;
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
@@ -133,21 +133,13 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
     }
 }
 
-/// Waits for a monotonic time; for ever without one.
-async fn sleep_until(clock: &Clock, mono: Option<Duration>) {
-    match mono {
-        Some(mono) => tokio::time::sleep_until(clock.instant(mono)).await,
-        None => std::future::pending().await,
-    }
-}
-
 impl NetHandle {
-    pub(crate) fn send(&self, to: &AddrVec, message: Envelope) {
-        peer::send(&self.shared, to, message);
+    pub(crate) fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>) {
+        peer::send(&self.shared, to, message.into());
     }
 
-    pub(crate) fn reply(&self, session: SessionId, message: Envelope) {
-        self.shared.registry.reply(session, message);
+    pub(crate) fn reply(&self, session: SessionId, message: impl Into<Box<Envelope>>) {
+        self.shared.registry.reply(session, message.into());
     }
 
     pub(crate) fn close(&self, session: SessionId) {

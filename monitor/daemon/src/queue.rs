@@ -9,6 +9,8 @@ use std::sync::Arc;
 use mon_core::event::Event;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
+use crate::alarm::Alarm;
+
 /// The sending end, for connections and the store's writer.
 #[derive(Debug, Clone)]
 pub(crate) struct EventSender {
@@ -31,6 +33,7 @@ pub(crate) struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
     peers: mpsc::Receiver<Weighed>,
     clients: mpsc::Receiver<Weighed>,
+    alarm: Alarm,
 }
 
 /// An event with its part of the bytes that may wait.
@@ -50,7 +53,7 @@ pub(crate) fn channel(peers_max: usize, clients_max: usize) -> (EventSender, Eve
     let (clients_tx, clients) = Lane::new(clients_max);
     (
         EventSender { internal: internal_tx, peers: peers_tx, clients: clients_tx },
-        EventReceiver { internal, peers, clients },
+        EventReceiver { internal, peers, clients, alarm: Alarm::default() },
     )
 }
 
@@ -115,20 +118,19 @@ impl EventSender {
 }
 
 impl EventReceiver {
+    /// An event of another monitor that waits already.
+    pub(crate) fn of_peer(&mut self) -> Option<Event> {
+        self.peers.try_recv().ok().map(|(event, _permit)| event)
+    }
+
     /// The next event in order of priority; none if the deadline comes first.
     pub(crate) async fn next(&mut self, deadline: Option<tokio::time::Instant>) -> Option<Event> {
-        let expiry = async {
-            match deadline {
-                Some(at) => tokio::time::sleep_until(at).await,
-                None => std::future::pending().await,
-            }
-        };
         tokio::select! {
             biased;
             Some(event) = self.internal.recv() => Some(event),
             // This releases the bytes: the core has its own limits.
             Some((event, _permit)) = self.peers.recv() => Some(event),
-            () = expiry => None,
+            () = self.alarm.until(deadline) => None,
             Some((event, _permit)) = self.clients.recv() => Some(event),
         }
     }

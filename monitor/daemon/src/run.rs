@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!  main thread:     Engine (owns the core)
-//!  store-writer:    writes and syncs
+//!  store-writer:    writes and syncs the journal
+//!  store-flusher:   sorts what it has into RocksDB
 //!  mon-job:         work on whole maps
 //!  worker threads:  network, HTTP, admin socket, measurements; on few CPUs the main thread does these, too
 //! ```
@@ -31,6 +32,7 @@ use tokio::sync::watch;
 use tracing::{error, info, warn};
 
 use crate::clock::Clock;
+use crate::cluster_log::ClusterLogQueue;
 use crate::config::Settings;
 use crate::engine::{Engine, Outlets};
 use crate::exit::{Exit, Failed};
@@ -149,7 +151,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         Box::new(apply),
     );
     let process = Process::new(options, logs.clone());
-    let outlets = Outlets { auth, status, kv, log, logs };
+    let outlets = Outlets { auth, status, kv, log, log_file: ClusterLogQueue::new(logs) };
     let engine = Engine {
         monitor,
         storage,

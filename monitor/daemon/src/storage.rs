@@ -88,6 +88,11 @@ impl Storage {
         self.writer.wake();
     }
 
+    /// Whether [`Storage::show_next`] has a write.
+    pub(crate) fn can_show_next(&self) -> bool {
+        self.view.can_show_next()
+    }
+
     /// The next write that counts as persisted without the writer. The core must be told before it reads again.
     pub(crate) fn show_next(&mut self) -> Option<WriteId> {
         self.view.show_next().map(WriteId)

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_core::effect::CommandReply;
+use mon_core::effect::{KvChange, KvVersion};
 use mon_core::event::{AdminCommand, Event};
 use mon_core::status::Status;
 use mon_types::addr::AddrVec;
 use mon_types::entity::{EntityInstanceName, EntityName, EntityType};
+use mon_types::kv_delta::KvDelta;
 use mon_types::log::{LogEntry, Priority};
 use mon_types::tail::Tail;
 use mon_types::time::UTime;
@@ -112,5 +114,17 @@ impl Core {
             }
         });
         (handle, receiver)
+    }
+}
+
+impl Feed<KvVersion> {
+    /// Adds changes that are in the order of their versions.
+    pub(crate) fn push_changes(&self, changes: Vec<KvChange>) {
+        let version = |changes: &[KvChange]| {
+            let delta =
+                KvDelta(changes.iter().map(|change| (change.key.clone(), change.value.clone())).collect());
+            KvVersion { version: changes[0].version, delta: (&delta).into() }
+        };
+        self.push_versions(changes.chunk_by(|a, b| a.version == b.version).map(version).collect());
     }
 }

@@ -8,8 +8,66 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::encode::{Decode, Encode};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 
 /// Changed keys and what they hold since; `None` for removed ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct KvDelta(pub BTreeMap<String, Option<Bytes>>);
+
+/// A [`KvDelta`] as the store has it, known to be well formed. Every commit is shown to several readers, and most want
+/// few of its keys or none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredKvDelta(Bytes);
+
+impl StoredKvDelta {
+    /// # Errors
+    /// As [`KvDelta::from_bytes`].
+    pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
+        let mut input = Reader::new(&bytes);
+        for _ in 0..u32::decode(&mut input)? {
+            change(&mut input)?;
+        }
+        match input.remaining() {
+            0 => Ok(Self(bytes)),
+            count => Err(DecodeError::Trailing { count }),
+        }
+    }
+
+    /// The keys with what they hold since.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
+        let mut input = Reader::new(&self.0[size_of::<u32>()..]);
+        std::iter::from_fn(move || change(&mut input).ok())
+    }
+
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        self.0.len()
+    }
+}
+
+impl From<&KvDelta> for StoredKvDelta {
+    fn from(delta: &KvDelta) -> Self {
+        Self(delta.to_bytes())
+    }
+}
+
+fn change<'a>(input: &mut Reader<'a>) -> Result<(&'a str, Option<&'a [u8]>), DecodeError> {
+    Ok((input.text()?, bool::decode(input)?.then(|| input.slice()).transpose()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_has_the_same_changes_and_no_part_of_it_passes() {
+        let delta = KvDelta(
+            [("a".into(), Some("1".into())), ("b".into(), None), ("c".into(), Some("".into()))].into(),
+        );
+        let bytes = delta.to_bytes();
+        let stored = StoredKvDelta::new(bytes.clone()).unwrap();
+        assert!(stored.iter().eq([("a", Some(&b"1"[..])), ("b", None), ("c", Some(&b""[..]))]));
+        assert!((0..bytes.len()).all(|length| StoredKvDelta::new(bytes.slice(..length)).is_err()));
+        assert!(StoredKvDelta::new([&bytes[..], &[0]].concat().into()).is_err());
+    }
+}

@@ -199,6 +199,12 @@ impl Session {
         (self.queue.len(), self.queue.bytes())
     }
 
+    /// Whether a message waits to be written.
+    #[must_use]
+    pub fn has_unsent(&self) -> bool {
+        self.queue.has_unsent()
+    }
+
     /// How many bytes were received that are no whole frame yet.
     #[must_use]
     pub fn incomplete_bytes(&self) -> usize {

@@ -146,8 +146,8 @@ fn stored_since(
         return Ok(Some(stored).filter(|stored| *stored != *map.stored));
     };
     let mut stored = None;
-    for change in changes {
-        let Some(key) = change.key.strip_prefix(PREFIX) else { continue };
+    for change in changes.iter().flat_map(|version| version.changes(PREFIX)) {
+        let key = &change.key[PREFIX.len()..];
         let stored = stored.get_or_insert_with(|| BTreeMap::clone(&map.stored));
         match change.value {
             Some(value) => stored.insert(key.into(), text(&value)),

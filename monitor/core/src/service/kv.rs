@@ -18,16 +18,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_types::id::Version;
-use mon_types::kv::{KvRead, StoreError, Transaction};
-use mon_types::kv_delta::KvDelta;
+use mon_types::kv::{Key, KvRead, StoreError, Transaction, format_key};
+use mon_types::kv_delta::{KvDelta, StoredKvDelta};
 
 use super::command::Command;
 use super::topic::Topic;
-use super::versions::{OWN_PREFIX, Versions, stored_optional};
+use super::versions::{OWN_PREFIX, Versions};
 use super::{Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
-use crate::effect::{Effect, Halt, KvChange};
+use crate::effect::{Effect, Halt, KvVersion};
 
 /// Prefix of config keys in the store.
 const DATA_PREFIX: &str = "mon_config_key";
@@ -90,13 +90,13 @@ impl Service for Kv {
         for (key, change) in &changes {
             match change {
                 Some(bytes) => {
-                    value.put(DATA_PREFIX, key.clone(), bytes.clone());
+                    value.put(DATA_PREFIX, key.as_str(), bytes.clone());
                     let record =
                         [&version.0.to_le_bytes()[..], &crc32c::crc32c(bytes).to_le_bytes()].concat();
                     revisions.put(OWN_PREFIX, revision_key(key), record);
                 }
                 None => {
-                    value.erase(DATA_PREFIX, key.clone());
+                    value.erase(DATA_PREFIX, key.as_str());
                     revisions.erase(OWN_PREFIX, revision_key(key));
                 }
             }
@@ -119,18 +119,23 @@ pub(crate) fn changes_since(
     store: &dyn KvRead,
     seen: Version,
     versions: Versions,
-) -> Result<Option<Vec<KvChange>>, Halt> {
+) -> Result<Option<Vec<KvVersion>>, Halt> {
     if seen.next() < versions.first || seen > versions.last {
         return Ok(None);
     }
     let mut changes = Vec::new();
     for version in seen.0 + 1..=versions.last.0 {
-        let delta: Option<KvDelta> = stored_optional(store, Kv::NAME, &version.to_string())?;
-        for (key, value) in delta.unwrap_or_default().0 {
-            changes.push(KvChange { version: Version(version), key, value });
-        }
+        changes
+            .extend(stored_version(store, Version(version))?.filter(|it| it.delta.iter().next().is_some()));
     }
     Ok(Some(changes))
+}
+
+fn stored_version(store: &dyn KvRead, version: Version) -> Result<Option<KvVersion>, StoreError> {
+    let key = format_key!("{version}");
+    let Some(bytes) = store.read(Kv::NAME, &key)? else { return Ok(None) };
+    let delta = StoredKvDelta::new(bytes).map_err(|error| StoreError::undecodable(Kv::NAME, &key, &error))?;
+    Ok(Some(KvVersion { version, delta }))
 }
 
 /// Changes of this round to keys with a prefix.
@@ -163,8 +168,8 @@ pub(crate) fn set(round: &mut Round<'_>, key: &str, value: Option<Bytes>) {
     round.next.kv.values.insert(key.into(), value);
 }
 
-fn revision_key(key: &str) -> String {
-    format!("rev/{key}")
+fn revision_key(key: &str) -> Key {
+    format_key!("rev/{key}")
 }
 
 /// The revision of a key with this value; 0 if there is none.

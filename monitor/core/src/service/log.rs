@@ -50,7 +50,7 @@ pub(crate) struct Committed {
     loaded: bool,
     summary: LogSummary,
     /// The newest entries of all channels, for subscribers and to recognise duplicates.
-    recent: VecDeque<LogEntry>,
+    recent: VecDeque<Arc<LogEntry>>,
 }
 
 /// Entries of this process that are not committed yet.
@@ -238,7 +238,7 @@ impl Committed {
     }
 
     /// Loads one version, and returns its entries.
-    fn apply(&mut self, value: LogIncremental) -> Vec<LogEntry> {
+    fn apply(&mut self, value: LogIncremental) -> Vec<Arc<LogEntry>> {
         let entries = match value {
             LogIncremental::Embedded(entries) => {
                 for entry in &entries {
@@ -256,15 +256,17 @@ impl Committed {
                 for (channel, begin) in pruned_to {
                     counters.channels.entry(channel).or_default().0 = begin;
                 }
-                for entry in &entries {
-                    counters.channels.entry(entry.channel.clone()).or_default().1 += 1;
-                    counters.recent.push(entry.key());
+                for of_channel in entries.chunk_by(|a, b| a.channel == b.channel) {
+                    counters.channels.entry(of_channel[0].channel.clone()).or_default().1 +=
+                        of_channel.len() as u64;
                 }
+                counters.recent.extend(entries.iter().map(LogEntry::key));
                 let surplus = counters.recent.len().saturating_sub(TAIL_MAX);
                 counters.recent.drain(..surplus);
                 entries
             }
         };
+        let entries: Vec<_> = entries.into_iter().map(Arc::new).collect();
         self.recent.extend(entries[entries.len().saturating_sub(2 * TAIL_MAX)..].iter().cloned());
         let surplus = self.recent.len().saturating_sub(2 * TAIL_MAX);
         self.recent.drain(..surplus);

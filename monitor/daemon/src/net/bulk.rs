@@ -21,20 +21,20 @@ type NextTurn = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, Acquire
 
 /// The core's replies to one client, in their order.
 pub(super) struct Replies {
-    from_core: mpsc::Receiver<Envelope>,
+    from_core: mpsc::Receiver<Box<Envelope>>,
     turns: Arc<Semaphore>,
-    waiting: Option<(Envelope, NextTurn)>,
+    waiting: Option<(Box<Envelope>, NextTurn)>,
     /// With the time at which it ends.
     turn: Option<(OwnedSemaphorePermit, Instant)>,
 }
 
 impl Replies {
-    pub(super) fn new(from_core: mpsc::Receiver<Envelope>, turns: Arc<Semaphore>) -> Self {
+    pub(super) fn new(from_core: mpsc::Receiver<Box<Envelope>>, turns: Arc<Semaphore>) -> Self {
         Self { from_core, turns, waiting: None, turn: None }
     }
 
     /// None when the core has closed the session. Nothing is lost when the future is dropped, not even a place in the queue.
-    pub(super) async fn next(&mut self) -> Option<Envelope> {
+    pub(super) async fn next(&mut self) -> Option<Box<Envelope>> {
         if let Some((_, end)) = &self.turn {
             tokio::time::sleep_until(*end).await;
             self.turn = None;
@@ -51,7 +51,7 @@ impl Replies {
     }
 
     /// A further reply that can go into the same write.
-    pub(super) fn next_now(&mut self) -> Option<Envelope> {
+    pub(super) fn next_now(&mut self) -> Option<Box<Envelope>> {
         if self.waiting.is_some() {
             return None;
         }
@@ -64,7 +64,7 @@ impl Replies {
         self.turn = None;
     }
 
-    fn admit(&mut self, reply: Envelope) -> Option<Envelope> {
+    fn admit(&mut self, reply: Box<Envelope>) -> Option<Box<Envelope>> {
         let Message::OsdMap(told) = &reply.message else { return Some(reply) };
         let bytes: usize =
             told.maps.values().chain(told.incremental_maps.values()).map(|map| map.len()).sum();
@@ -94,7 +94,7 @@ mod tests {
         let (core, replies) = mpsc::channel(8);
         for (tid, size) in (0..).zip(sizes) {
             let maps = MOSDMap { maps: [(1, vec![0; *size].into())].into(), ..MOSDMap::default() };
-            core.try_send(Message::from(maps).with_tid(tid)).unwrap();
+            core.try_send(Message::from(maps).with_tid(tid).into()).unwrap();
         }
         Replies::new(replies, turns.clone())
     }

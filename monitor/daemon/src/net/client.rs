@@ -13,11 +13,12 @@ use mon_wire::{Identity, Incoming, Policy, Session, SessionEvent, SessionFrame};
 use tokio::sync::mpsc;
 use tracing::debug;
 
+use super::Shared;
 use super::bulk::Replies;
 use super::complaints::Reason;
 use super::handshake::Established;
 use super::socket::{Socket, Turn};
-use super::{Shared, sleep_until};
+use crate::alarm::Alarm;
 use crate::queue::Stopping;
 
 /// Replies that are taken over from the engine at a time.
@@ -83,8 +84,9 @@ pub(super) async fn serve(
 impl Client<'_> {
     async fn run(&mut self, socket: &mut Socket, mut replies: Replies) -> Result<(), Stopping> {
         let mut share = self.shared.budget.share();
+        let mut alarm = Alarm::default();
         loop {
-            let now = self.shared.clock.now().mono;
+            let now = self.shared.clock.mono();
             while let Some(event) = self.session.poll_event(now) {
                 self.deliver(event).await?;
             }
@@ -106,7 +108,7 @@ impl Client<'_> {
             }
             tokio::select! {
                 turn = socket.turn() => match turn {
-                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.now().mono, &bytes),
+                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.mono(), &bytes),
                     Ok(Turn::Wrote) => {}
                     Err(error) => self.session.handle_lost(now, error.to_string()),
                 },
@@ -123,8 +125,8 @@ impl Client<'_> {
                         }
                     }
                 }
-                () = sleep_until(&self.shared.clock, self.session.poll_timeout()) => {
-                    self.session.handle_timeout(self.shared.clock.now().mono);
+                () = alarm.until(self.session.poll_timeout().map(|at| self.shared.clock.instant(at))) => {
+                    self.session.handle_timeout(self.shared.clock.mono());
                 }
             }
         }

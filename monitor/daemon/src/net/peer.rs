@@ -9,17 +9,18 @@ use std::time::Duration;
 use mon_core::event::Event;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
-use mon_types::message::Envelope;
+use mon_types::message::{Envelope, Message, PaxosOp};
 use mon_wire::{Connection, Identity, Incoming, Policy, Session, SessionEvent, SessionFrame, SessionKey};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
 
+use super::Shared;
 use super::complaints::{self, Reason};
 use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
 use super::socket::{Socket, Turn};
-use super::{Shared, sleep_until};
+use crate::alarm::Alarm;
 use crate::queue::Stopping;
 
 /// Messages to the task of a session. Dropping the sender ends the session.
@@ -53,8 +54,17 @@ const STRANGER_FAILURES_MAX: u32 = 10;
 /// Commands that are taken over from the engine at a time.
 const BATCH: usize = 256;
 
+/// How long a commit waits for the next message.
+const HOLD: Duration = Duration::from_millis(2);
+
+/// No answer to a write waits for the other monitors to hear of its commit, and an answer to a read follows a message that
+/// takes the commit along. While clients write, the next value does: that saves a packet, and waking its receiver.
+fn can_wait(envelope: &Envelope) -> bool {
+    matches!(&envelope.message, Message::Paxos(m) if m.op == PaxosOp::Commit && m.values.len() == 1)
+}
+
 /// Queues a message, and starts a session if there is none.
-pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Envelope) {
+pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>) {
     let Some(key) = SessionKey::of(to) else {
         debug!("no msgr2 address in {to}, message dropped");
         return;
@@ -65,7 +75,7 @@ pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Envelope) {
         error!(kind = message.message.kind(), "dropped a message from this monitor to itself");
         return;
     }
-    command(shared, key, to, PeerCommand::Send(Box::new(message)));
+    command(shared, key, to, PeerCommand::Send(message));
 }
 
 pub(super) fn set(shared: &Arc<Shared>, peers: &[AddrVec]) {
@@ -134,8 +144,16 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
     let generation = shared.registry.next_id();
     let (commands, receiver) = mpsc::unbounded_channel();
     let session = session(shared, addrs);
-    let peer =
-        Peer { shared: shared.clone(), key, session, socket: None, call: None, kept: false, failures: 0 };
+    let peer = Peer {
+        shared: shared.clone(),
+        key,
+        session,
+        socket: None,
+        call: None,
+        kept: false,
+        failures: 0,
+        held_until: None,
+    };
     tokio::spawn(peer.run_to_end(receiver, generation));
     PeerEntry { generation, commands }
 }
@@ -162,6 +180,8 @@ struct Peer {
     /// The monmap has it.
     kept: bool,
     failures: u32,
+    /// All that waits to be written can wait so long for a further message.
+    held_until: Option<Duration>,
 }
 
 impl Peer {
@@ -176,8 +196,9 @@ impl Peer {
 
     async fn run(&mut self, mut commands: mpsc::UnboundedReceiver<PeerCommand>) -> Result<(), Stopping> {
         let mut batch = Vec::with_capacity(BATCH);
+        let mut alarm = Alarm::default();
         loop {
-            let now = self.shared.clock.now().mono;
+            let now = self.shared.clock.mono();
             while let Some(event) = self.session.poll_event(now) {
                 self.deliver(event).await?;
             }
@@ -188,8 +209,10 @@ impl Peer {
                 let to = self.key.addr().socket;
                 self.call = to.map(|to| Box::pin(dial(self.shared.clone(), to)) as Dialing);
             }
+            self.held_until.take_if(|until| *until <= now);
             if let Some(socket) = &mut self.socket
                 && socket.is_written()
+                && self.held_until.is_none()
                 && let Some(bytes) = self.session.poll_transmit(now)
             {
                 socket.write(bytes);
@@ -197,11 +220,12 @@ impl Peer {
             if !self.kept && self.failures >= STRANGER_FAILURES_MAX {
                 return Ok(());
             }
+            let deadline = self.session.poll_timeout().into_iter().chain(self.held_until).min();
             tokio::select! {
                 turn = turn(&mut self.socket) => match turn {
-                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.now().mono, &bytes),
+                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.mono(), &bytes),
                     Ok(Turn::Wrote) => {}
-                    Err(error) => self.session.handle_lost(self.shared.clock.now().mono, error.to_string()),
+                    Err(error) => self.session.handle_lost(self.shared.clock.mono(), error.to_string()),
                 },
                 made = call(&mut self.call) => {
                     self.call = None;
@@ -215,13 +239,13 @@ impl Peer {
                         }
                         return Ok(());
                     }
-                    let now = self.shared.clock.now().mono;
+                    let now = self.shared.clock.mono();
                     for command in batch.drain(..) {
                         self.handle_command(now, command).await?;
                     }
                 }
-                () = sleep_until(&self.shared.clock, self.session.poll_timeout()) => {
-                    self.session.handle_timeout(self.shared.clock.now().mono);
+                () = alarm.until(deadline.map(|at| self.shared.clock.instant(at))) => {
+                    self.session.handle_timeout(self.shared.clock.mono());
                 }
             }
         }
@@ -230,6 +254,7 @@ impl Peer {
     async fn handle_command(&mut self, now: Duration, command: PeerCommand) -> Result<(), Stopping> {
         match command {
             PeerCommand::Send(message) => {
+                self.held_until = (can_wait(&message) && !self.session.has_unsent()).then_some(now + HOLD);
                 if let Err(error) = self.session.send(now, message.to_raw()) {
                     // A lossless session must not have gaps: begin another.
                     warn!("giving up the session with monitor {}: {error}", self.session.peer());
@@ -282,7 +307,7 @@ impl Peer {
             Err(error) => {
                 self.cannot_reach(&error);
                 self.failures = self.failures.saturating_add(1);
-                self.session.handle_dial_failed(self.shared.clock.now().mono);
+                self.session.handle_dial_failed(self.shared.clock.mono());
                 self.down(error.is_refused_connection()).await
             }
         }

@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::peer::PeerCommand;
 
 /// Sends replies to a client's task. Dropping the sender closes the session.
-pub(super) type ClientSender = mpsc::Sender<Envelope>;
+pub(super) type ClientSender = mpsc::Sender<Box<Envelope>>;
 
 /// The task of a monitor's session.
 #[derive(Debug, Clone)]
@@ -93,7 +93,7 @@ impl Registry {
     }
 
     /// Passes a message on to a client's task, if it is still there.
-    pub(super) fn reply(&self, session: SessionId, message: Envelope) {
+    pub(super) fn reply(&self, session: SessionId, message: Box<Envelope>) {
         let mut clients = lock(&self.clients);
         if let Some(sender) = clients.get(&session)
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(message)

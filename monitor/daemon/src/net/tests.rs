@@ -5,6 +5,7 @@ mod unproven;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use bytes::Bytes;
 use mon_cephx::client::ClientHandshake;
@@ -304,7 +305,7 @@ async fn a_client_asks_and_is_answered_in_both_modes() {
                 panic!("then asked")
             };
             assert_eq!((from, &message.message), (session, &Message::MonGetMap(MMonGetMap {})));
-            mon.net.reply(session, MMonMap { monmap: Bytes::from_static(b"map") }.into());
+            mon.net.reply(session, MMonMap { monmap: Bytes::from_static(b"map") });
             let Event::ClientClosed { session: closed } = mon.next().await else { panic!("then closed") };
             assert_eq!(closed, session);
         };
@@ -394,7 +395,7 @@ async fn clients_that_do_not_read_are_closed_when_all_keep_too_much() {
     let map = Bytes::from(vec![7; 1 << 20]);
     for _ in 0..12 {
         for (_, session) in &clients {
-            mon.net.reply(*session, MMonMap { monmap: map.clone() }.into());
+            mon.net.reply(*session, MMonMap { monmap: map.clone() });
         }
     }
     let closed = mon
@@ -404,6 +405,6 @@ async fn clients_that_do_not_read_are_closed_when_all_keep_too_much() {
         })
         .await;
     assert_ne!(closed, reading);
-    mon.net.reply(reading, MMonMap { monmap: Bytes::from_static(b"map") }.into());
+    mon.net.reply(reading, MMonMap { monmap: Bytes::from_static(b"map") });
     let SessionEvent::Message(_) = reader.next().await else { panic!("who reads is served") };
 }

@@ -92,7 +92,8 @@ impl<P: Process> World<P> {
                     self.trace.line(self.now, || format!("{} {level:?}: {text}", name(node)));
                 }
             }
-            Effect::KvChanged(changes) => {
+            Effect::KvChanged(versions) => {
+                let changes: Vec<_> = versions.iter().flat_map(|version| version.changes("")).collect();
                 self.check(|invariants, nodes| invariants.told_watchers(nodes, node, &changes));
             }
             Effect::Reply { .. } | Effect::CloseSession { .. } | Effect::GlobalId { .. } => {

@@ -10,6 +10,7 @@
 //!   minute, or when there are many. Repeated reads by the same client make one entry.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use mon_types::log::LogEntry;
@@ -76,7 +77,7 @@ impl Deferred {
     }
 
     /// Drops entries that are committed.
-    pub(super) fn committed(&mut self, committed: &[LogEntry]) {
+    pub(super) fn committed(&mut self, committed: &[Arc<LogEntry>]) {
         for own in [&mut self.news, &mut self.reads].into_iter().filter(|own| !own.is_empty()) {
             for entry in committed {
                 if let Ok(at) = own.binary_search_by_key(&entry.seq, |own| own.seq)

@@ -32,7 +32,13 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
     let last = log.versions.last;
     let entries: Vec<LogEntry> = if next.0 == 0 {
         // A new subscriber first gets the newest entry, which shows that the subscription works.
-        log.recent.iter().rev().find(|entry| entry.priority >= level).cloned().into_iter().collect()
+        log.recent
+            .iter()
+            .rev()
+            .find(|entry| entry.priority >= level)
+            .map(|entry| LogEntry::clone(entry))
+            .into_iter()
+            .collect()
     } else {
         let mut entries = Vec::new();
         for version in next.max(log.versions.first).0..=last.0 {

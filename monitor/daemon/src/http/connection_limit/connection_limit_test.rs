@@ -155,7 +155,7 @@ async fn a_stream_that_nobody_reads_is_cut_and_its_place_is_free() {
     }
     let answer = ask(endpoint.address, "/v1/status").await;
     assert!(answer.starts_with("HTTP/1.1 503"), "all places are taken: {answer}");
-    let line = log_line("x".repeat(60_000));
+    let line = std::sync::Arc::new(log_line("x".repeat(60_000)));
     let freed = async {
         while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {
             feed.push_lines(vec![line.clone(); 50]);

@@ -48,7 +48,7 @@ pub(super) async fn events(
     let lines = stream(
         published.log.clone(),
         published.log.newest(),
-        |line| Some(log_event(line)),
+        |line| vec![log_event(line)],
         |id| id.to_string(),
     );
     let quorums = quorum_changes(&state);
@@ -67,17 +67,17 @@ pub(super) fn last_event_id(headers: &HeaderMap) -> Result<Option<u64>, Problem>
     }
 }
 
-/// Events from what a feed has after `after`, as it comes. `to_event` may pass entries over. The last event
+/// Events from what a feed has after `after`, as it comes. `to_events` may pass entries over. The last event
 /// of each number carries its id, so that resuming never splits a commit.
 pub(super) fn stream<T: Send + Sync + 'static>(
     feed: Arc<Feed<T>>,
     after: u64,
-    to_event: impl Fn(&Arc<T>) -> Option<Event> + Send + 'static,
+    to_events: impl Fn(&T) -> Vec<Event> + Send + 'static,
     to_id: impl Fn(u64) -> String + Send + 'static,
 ) -> impl Stream<Item = Result<Event, Infallible>> {
     let (sender, receiver) = mpsc::channel(QUEUE);
+    let mut changes = feed.changes();
     tokio::spawn(async move {
-        let mut changes = feed.changes();
         let mut after = after;
         loop {
             changes.mark_unchanged();
@@ -92,16 +92,16 @@ pub(super) fn stream<T: Send + Sync + 'static>(
             let mut entries = entries.iter().peekable();
             while let Some((number, entry)) = entries.next() {
                 let ends_number = entries.peek().is_none_or(|(next, _)| next != number);
-                let event = to_event(entry);
-                let event = match (event, ends_number) {
-                    (Some(event), true) => event.id(to_id(*number)),
-                    (Some(event), false) => event,
-                    // Moves the id on without an event for the application.
-                    (None, true) => Event::default().id(to_id(*number)),
-                    (None, false) => continue,
-                };
-                if sender.send(Ok(event)).await.is_err() {
-                    return;
+                let mut events = to_events(entry);
+                if ends_number {
+                    // An empty one moves the id on without an event for the application.
+                    let last = events.pop().unwrap_or_default();
+                    events.push(last.id(to_id(*number)));
+                }
+                for event in events {
+                    if sender.send(Ok(event)).await.is_err() {
+                        return;
+                    }
                 }
                 after = *number;
             }
@@ -210,13 +210,13 @@ mod tests {
         const BYTES: usize = 1000;
         const FEED_ENTRIES: usize = 250;
         let count = Arc::new(AtomicUsize::new(0));
-        let feed = Arc::new(Feed::new(FEED_ENTRIES, usize::MAX));
+        let feed = Arc::new(Feed::<Kept>::new(FEED_ENTRIES, usize::MAX));
         let push = |numbers: std::ops::Range<u64>| {
             feed.push(numbers.map(|number| (number, BYTES, Kept::new(&count))));
         };
         push(1..251);
         let mut stream =
-            stream(feed.clone(), 0, |_| Some(Event::default().data("x")), |number| number.to_string());
+            stream(feed.clone(), 0, |_| vec![Event::default().data("x")], |number| number.to_string());
         // The stream's task takes what it may, and waits for its reader.
         for _ in 0..100 {
             tokio::task::yield_now().await;

@@ -6,7 +6,6 @@
 //! client that reconnects with `Last-Event-ID` misses nothing, or learns with 410 that it must list anew.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -14,7 +13,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use mon_core::effect::{CommandReply, KvChange};
+use mon_core::effect::{CommandReply, KvChange, KvVersion};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio_stream::Stream;
@@ -245,9 +244,9 @@ pub(super) async fn watch(
         None => feed.newest(),
     };
     feed.after(after, 1, 1).map_err(|gone| Problem::new(StatusCode::GONE, gone.to_string()))?;
-    let to_event =
-        move |change: &Arc<KvChange>| change.key.starts_with(&query.prefix).then(|| kv_event(change));
-    Ok(Sse::new(stream(feed, after, to_event, |version| version.to_string()))
+    let to_events =
+        move |version: &KvVersion| version.changes(&query.prefix).map(|change| kv_event(&change)).collect();
+    Ok(Sse::new(stream(feed, after, to_events, |version| version.to_string()))
         .keep_alive(KeepAlive::default()))
 }
 

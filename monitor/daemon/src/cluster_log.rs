@@ -1,0 +1,53 @@
+//! Entries of the cluster log on their way to its file. Those of many commits share a write, and no answer waits for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use mon_types::log::LogEntry;
+use tokio::time::Instant;
+
+use crate::logging::Logs;
+
+/// What a killed process had not written is missing in the file. The store has it.
+const LINGER: Duration = Duration::from_millis(10);
+const WAITING_MAX: usize = 64;
+
+/// Dropping it writes what waits.
+pub(crate) struct ClusterLogQueue {
+    logs: Logs,
+    waiting: Vec<Arc<LogEntry>>,
+    due: Option<Instant>,
+}
+
+impl ClusterLogQueue {
+    pub(crate) fn new(logs: Logs) -> Self {
+        Self { logs, waiting: Vec::new(), due: None }
+    }
+
+    pub(crate) fn add(&mut self, entries: &[Arc<LogEntry>]) {
+        self.waiting.extend_from_slice(entries);
+        if self.waiting.len() >= WAITING_MAX {
+            self.flush();
+        } else {
+            self.due.get_or_insert_with(|| Instant::now() + LINGER);
+        }
+    }
+
+    /// When [`ClusterLogQueue::flush`] is due.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.due
+    }
+
+    pub(crate) fn flush(&mut self) {
+        self.due = None;
+        if !self.waiting.is_empty() {
+            self.logs.write_cluster_log(&std::mem::take(&mut self.waiting));
+        }
+    }
+}
+
+impl Drop for ClusterLogQueue {
+    fn drop(&mut self) {
+        self.flush();
+    }
+}
