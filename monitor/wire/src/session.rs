@@ -34,6 +34,7 @@ use crate::bug;
 use crate::connection::{Connection, ConnectionError, Event};
 use crate::limits::Limits;
 use crate::session_frame::SessionFrame;
+use error::name;
 use queue::Queue;
 
 pub use error::SessionError;
@@ -482,21 +483,5 @@ impl Session {
         let wanted = self.persistent || self.queue.has_unsent();
         self.state = State::Idle { dial_at: wanted.then_some(now + self.backoff) };
         self.backoff = (self.backoff * 2).min(self.limits.backoff_max);
-    }
-}
-
-fn name(frame: &SessionFrame) -> &'static str {
-    match frame {
-        SessionFrame::ClientIdent(_) => "ClientIdent",
-        SessionFrame::ServerIdent(_) => "ServerIdent",
-        SessionFrame::MissingFeatures(_) => "MissingFeatures",
-        SessionFrame::Reconnect(_) => "Reconnect",
-        SessionFrame::Reset { .. } => "Reset",
-        SessionFrame::Retry { .. } => "Retry",
-        SessionFrame::RetryGlobal { .. } => "RetryGlobal",
-        SessionFrame::ReconnectOk { .. } => "ReconnectOk",
-        SessionFrame::Wait => "Wait",
-        SessionFrame::Message { .. } => "Message",
-        SessionFrame::Ack { .. } => "Ack",
     }
 }

@@ -91,6 +91,8 @@ pub(crate) struct Paxos {
     reads: Reads,
     heartbeats: Heartbeats,
     followers: Followers,
+    /// Peons that have asked for commits without their value, since they last may have missed one.
+    takes_short: BTreeSet<Rank>,
     /// Goes into the first value of a term.
     first_value_extra: Option<Transaction>,
     /// Whether this leader's values of earlier terms are settled: from here on it may answer reads.
@@ -167,6 +169,7 @@ impl Paxos {
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),
             followers: Followers::default(),
+            takes_short: BTreeSet::new(),
             first_value_extra: None,
             settled: false,
             events: Vec::new(),
@@ -312,6 +315,7 @@ impl Paxos {
         self.lease_holders = LeaseHolders::default();
         self.reads.clear();
         self.followers.clear();
+        self.takes_short.clear();
     }
 
     /// A Paxos message of the current epoch.

@@ -19,7 +19,7 @@ use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, Transaction};
-use mon_types::message::{Envelope, Message};
+use mon_types::message::{Envelope, Message, PaxosOp};
 use mon_types::monmap::{MonInfo, MonMap};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -96,6 +96,12 @@ pub(crate) struct Cluster {
     links: BTreeMap<(usize, usize), u64>,
     pub(crate) serial: u64,
     pub(crate) messages: u64,
+    /// Commits that were sent with values, and without.
+    pub(crate) commits: [u64; 2],
+    /// Whether acceptances look like those of the first released version.
+    pub(crate) plays_first_release: bool,
+    /// The next value that is offered to this node gets lost.
+    pub(crate) misses_value: Option<usize>,
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -121,6 +127,9 @@ impl Cluster {
             links: BTreeMap::new(),
             serial: 0,
             messages: 0,
+            commits: [0; 2],
+            plays_first_release: false,
+            misses_value: None,
         }
     }
 
@@ -239,7 +248,17 @@ impl Cluster {
                     if let Some(to) = (0..self.nodes.len()).find(|other| addrs(*other) == to) {
                         assert_ne!(to, node, "{} talks to itself: {message:?}", name(node));
                         // Every message crosses the wire as bytes.
-                        let message = Envelope::decode(&message.to_raw()).unwrap();
+                        let mut message = Envelope::decode(&message.to_raw()).unwrap();
+                        if let Message::Paxos(m) = &mut message.message {
+                            self.commits[usize::from(m.values.is_empty())] +=
+                                u64::from(m.op == PaxosOp::Commit);
+                            m.pn_from *= u64::from(!self.plays_first_release);
+                            if m.op == PaxosOp::Begin
+                                && self.misses_value.take_if(|node| *node == to).is_some()
+                            {
+                                continue;
+                            }
+                        }
                         self.transmit(node, to, message);
                     }
                 }

@@ -10,5 +10,6 @@ mod oracle;
 mod random;
 mod regressions;
 mod scrub;
+mod short_commits;
 mod stock_rule;
 mod sync;

@@ -21,6 +21,8 @@ pub struct Majority {
     newest: Version,
     /// Values that were seen early.
     waiting: BTreeMap<Version, bytes::Bytes>,
+    /// What a commit without a value stands for.
+    offered: BTreeMap<(Version, Pn), bytes::Bytes>,
 }
 
 impl Invariant for Majority {
@@ -39,15 +41,26 @@ impl Invariant for Majority {
 
     fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
         let Message::Paxos(m) = &message.message else { return Ok(()) };
+        if m.op == PaxosOp::Begin {
+            self.offered.retain(|(version, _), _| *version > self.newest);
+            self.offered.extend(m.values.iter().map(|(version, value)| ((*version, m.pn), value.clone())));
+        }
         if m.op != PaxosOp::Commit {
             return Ok(());
         }
+        let mut values = m.values.clone();
+        if values.is_empty() && m.last_committed > self.newest {
+            let offered = self.offered.get(&(m.last_committed, m.pn));
+            let offered = offered
+                .ok_or_else(|| format!("commits {}, and offered none under {}", m.last_committed, m.pn))?;
+            values.insert(m.last_committed, offered.clone());
+        }
         if let Some(value) =
-            m.values.get(&self.newest.next()).filter(|_| m.last_committed == self.newest.next())
+            values.get(&self.newest.next()).filter(|_| m.last_committed == self.newest.next())
         {
             self.accepted_under(at, m.last_committed, m.pn, hash(value))?;
         }
-        for (version, value) in m.values.range(self.newest.next()..) {
+        for (version, value) in values.range(self.newest.next()..) {
             if *version <= m.last_committed {
                 self.waiting.insert(*version, value.clone());
             }

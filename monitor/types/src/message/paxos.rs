@@ -40,7 +40,7 @@ pub struct MMonPaxos {
     pub first_committed: Version,
     /// The newest that it knows to be committed.
     pub last_committed: Version,
-    /// Unused, 0.
+    /// Unused by Ceph, 0. See [`MMonPaxos::TAKES_SHORT_COMMITS`].
     pub pn_from: u64,
     /// The proposal number.
     pub pn: Pn,
@@ -61,6 +61,9 @@ pub struct MMonPaxos {
 }
 
 impl MMonPaxos {
+    /// Our own, as `pn_from` of an accept: a commit need not repeat the value that the sender has accepted under its number.
+    pub const TAKES_SHORT_COMMITS: u64 = 1;
+
     /// A message of this kind without values and stamps.
     #[must_use]
     pub fn new(epoch: Epoch, op: PaxosOp) -> Self {

@@ -1,5 +1,6 @@
 //! Rules of sessions, as far as they can be broken.
 
+use crate::session_frame::SessionFrame;
 use mon_types::addr::EntityAddr;
 
 /// A rule of sessions that was broken.
@@ -35,4 +36,21 @@ pub enum SessionError {
     /// A message beyond the limits.
     #[error("message of {0} bytes is too large to send")]
     MessageTooLarge(usize),
+}
+
+/// For [`SessionError::Unexpected`].
+pub(super) fn name(frame: &SessionFrame) -> &'static str {
+    match frame {
+        SessionFrame::ClientIdent(_) => "ClientIdent",
+        SessionFrame::ServerIdent(_) => "ServerIdent",
+        SessionFrame::MissingFeatures(_) => "MissingFeatures",
+        SessionFrame::Reconnect(_) => "Reconnect",
+        SessionFrame::Reset { .. } => "Reset",
+        SessionFrame::Retry { .. } => "Retry",
+        SessionFrame::RetryGlobal { .. } => "RetryGlobal",
+        SessionFrame::ReconnectOk { .. } => "ReconnectOk",
+        SessionFrame::Wait => "Wait",
+        SessionFrame::Message { .. } => "Message",
+        SessionFrame::Ack { .. } => "Ack",
+    }
 }

@@ -122,7 +122,10 @@ impl Paxos {
         }
         // From here on the value may be chosen without our knowing: under leases, no more reads.
         self.lease.revoke();
-        if let Some(accept) = self.message(cx, PaxosOp::Accept) {
+        if let Some(mut accept) = self.message(cx, PaxosOp::Accept) {
+            if self.term.as_ref().is_some_and(|term| term.rule == Rule::Majority) {
+                accept.pn_from = MMonPaxos::TAKES_SHORT_COMMITS;
+            }
             let after = self.last_sync.filter(|_| !bug::is_on(Bug::AcceptBeforeSync));
             cx.out.send(from, accept, after);
         }
@@ -130,6 +133,9 @@ impl Paxos {
     }
 
     pub(super) fn handle_accept(&mut self, cx: &mut Cx<'_>, from: Rank, m: &MMonPaxos) -> Result<(), Halt> {
+        if m.pn_from == MMonPaxos::TAKES_SHORT_COMMITS {
+            self.takes_short.insert(from);
+        }
         match &mut self.phase {
             Phase::Proposing(p)
                 if (m.pn == p.pn || bug::is_on(Bug::AcceptOfOtherNumber))
@@ -162,7 +168,7 @@ impl Paxos {
         }
         let value = [(proposal.version, proposal.value.clone())].into();
         self.phase = Phase::Applying;
-        self.announce_commit(cx, &value);
+        self.announce_commit(cx, &value, false);
         self.maybe_active(cx)
     }
 
@@ -177,8 +183,9 @@ impl Paxos {
             return Ok(());
         }
         let value = [(proposal.version, proposal.value.clone())].into();
+        let is_under_promise = proposal.pn == self.log.accepted_pn();
         self.phase = Phase::Applying;
-        self.announce_commit(cx, &value);
+        self.announce_commit(cx, &value, is_under_promise);
         self.store_values(cx, &value)?;
         self.maybe_active(cx)
     }

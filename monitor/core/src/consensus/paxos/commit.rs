@@ -8,24 +8,33 @@ use mon_types::id::{Rank, Version};
 use mon_types::kv::StoreError;
 use mon_types::message::{MMonPaxos, PaxosOp};
 
-use super::{Paxos, PaxosEvent, Phase, Rule, Write};
+use super::log::Uncommitted;
+use super::{Paxos, PaxosEvent, Phase, Rule, Term, Write};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
 impl Paxos {
     /// Tells peons and learners of newly chosen values, before our own store has them: they are chosen
-    /// because a majority's disks have them.
-    pub(super) fn announce_commit(&mut self, cx: &mut Cx<'_>, values: &BTreeMap<Version, Bytes>) {
+    /// because a majority's disks have them. `as_proposed`: it is the one value that was offered under our promise.
+    pub(super) fn announce_commit(
+        &mut self,
+        cx: &mut Cx<'_>,
+        values: &BTreeMap<Version, Bytes>,
+        as_proposed: bool,
+    ) {
         let (Some(mut m), Some((last, _))) = (self.message(cx, PaxosOp::Commit), values.last_key_value())
         else {
             return;
         };
         m.last_committed = *last;
-        m.values = values.clone();
-        self.broadcast(cx, &m, None);
+        let whole = || MMonPaxos { values: values.clone(), ..m.clone() };
+        for (rank, addrs) in self.term.iter().flat_map(Term::others) {
+            let is_short = as_proposed && self.takes_short.contains(&rank);
+            cx.out.send(addrs, if is_short { m.clone() } else { whole() }, None);
+        }
         for addrs in self.followers.addrs() {
-            cx.out.send(addrs, m.clone(), None);
+            cx.out.send(addrs, whole(), None);
         }
     }
 
@@ -61,6 +70,10 @@ impl Paxos {
             // What it has already shows it whether we have the same past.
             m.values.extend(self.log.values(cx.store, have, 1)?);
         }
+        // It has ignored the value in flight, and would be behind again when that is committed.
+        if let Some(rank) = self.term.as_ref().and_then(|term| term.rank_of(to)) {
+            self.takes_short.remove(&rank);
+        }
         let up_to = m.last_committed;
         cx.out.send(to, m, None);
         Ok(up_to)
@@ -75,7 +88,12 @@ impl Paxos {
         if self.has_parted(cx, &m.values)? {
             return Ok(());
         }
-        self.store_values(cx, &m.values)?;
+        // A number stands for one value of a version. A peon that has missed it is sent it when it stays behind.
+        let is_meant = |u: &&Uncommitted| u.version == m.last_committed && u.pn == m.pn;
+        match self.log.uncommitted().filter(|_| m.values.is_empty()).filter(is_meant) {
+            Some(u) => self.store_values(cx, &[(u.version, u.value.clone())].into())?,
+            None => self.store_values(cx, &m.values)?,
+        }
         self.ask_for_more(cx, from);
         Ok(())
     }

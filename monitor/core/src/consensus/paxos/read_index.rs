@@ -199,6 +199,8 @@ impl Paxos {
         let rank: Option<Rank> = term.rank_of(peer);
         match (term.is_leader(), rank) {
             (true, Some(rank)) if term.quorum.contains(&rank) => {
+                // It may have missed a value.
+                self.takes_short.remove(&rank);
                 self.resend_collect(cx, Some(rank));
                 self.resend_begin(cx, Some(rank));
                 self.send_heartbeat(cx);
