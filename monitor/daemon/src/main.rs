@@ -52,8 +52,7 @@ mod docs;
 
 use std::process::ExitCode;
 
-/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that. RocksDB
-/// uses it, too: that of the C library gives the memory of each flush back to the system, and has to ask for it again.
+/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
