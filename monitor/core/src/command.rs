@@ -3,6 +3,7 @@
 pub mod arguments;
 pub(crate) mod columns;
 pub(crate) mod format;
+pub mod parsed;
 pub mod signature;
 pub mod socket;
 pub(crate) mod stamp;

@@ -10,7 +10,9 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::id::GlobalId;
 use mon_types::message::Envelope;
+use mon_types::release::Release;
 
+use crate::command::parsed::Parsed;
 use crate::config::Config;
 use crate::effect::WriteId;
 use crate::job::Computed;
@@ -51,11 +53,15 @@ pub enum Event {
     },
     /// A message from another monitor.
     PeerMessage { peer: AddrVec, message: Box<Envelope> },
+    /// The same for a command that [`Event::from_peer`] has parsed.
+    PeerCommand { peer: AddrVec, message: Box<Envelope>, parsed: Box<Parsed> },
 
     /// A client, OSD, MDS or mgr finished its handshake.
     ClientOpened { session: SessionId, client: ClientInfo },
     /// A message from a client session.
     ClientMessage { session: SessionId, message: Box<Envelope> },
+    /// The same for a command that [`Event::from_client`] has parsed.
+    ClientCommand { session: SessionId, message: Box<Envelope>, parsed: Box<Parsed> },
     /// A keepalive. Sessions that are silent for too long are closed.
     ClientAlive { session: SessionId },
     /// A client session ended.
@@ -71,6 +77,26 @@ pub enum Event {
     Settings(Box<Config>),
     /// The process was asked to end. The monitor hands over its leadership and halts.
     Terminate,
+}
+
+impl Event {
+    /// The event for a client's message to a monitor of this release. The caller's thread does what needs no state.
+    #[must_use]
+    pub fn from_client(session: SessionId, message: Box<Envelope>, release: Release) -> Self {
+        match Parsed::ahead(release, &message.message) {
+            Some(parsed) => Self::ClientCommand { session, message, parsed },
+            None => Self::ClientMessage { session, message },
+        }
+    }
+
+    /// The same for a message of another monitor.
+    #[must_use]
+    pub fn from_peer(peer: AddrVec, message: Box<Envelope>, release: Release) -> Self {
+        match Parsed::ahead(release, &message.message) {
+            Some(parsed) => Self::PeerCommand { peer, message, parsed },
+            None => Self::PeerMessage { peer, message },
+        }
+    }
 }
 
 /// What is known about a client after its handshake.

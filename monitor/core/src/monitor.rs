@@ -20,6 +20,7 @@ use mon_types::kv::KvRead;
 use mon_types::message::Envelope;
 use mon_types::release::Release;
 
+use crate::command::parsed::Parsed;
 use crate::command::table::Table;
 use crate::config::Config;
 use crate::config::Identity;
@@ -132,12 +133,18 @@ fn route(
             Ok(())
         }
         Event::PeerDown { peer, refused } => consensus.peer_down(cx, &peer, refused),
-        Event::PeerMessage { peer, message } => route_peer(cx, consensus, operations, &peer, *message),
+        Event::PeerMessage { peer, message } => route_peer(cx, consensus, operations, &peer, *message, None),
+        Event::PeerCommand { peer, message, parsed } => {
+            route_peer(cx, consensus, operations, &peer, *message, Some(parsed))
+        }
         Event::ClientOpened { session, client } => {
             operations.client_opened(cx, session, client);
             Ok(())
         }
-        Event::ClientMessage { session, message } => operations.client_message(cx, session, *message),
+        Event::ClientMessage { session, message } => operations.client_message(cx, session, *message, None),
+        Event::ClientCommand { session, message, parsed } => {
+            operations.client_message(cx, session, *message, Some(parsed))
+        }
         Event::ClientAlive { session } => {
             operations.client_alive(cx, session);
             Ok(())
@@ -170,9 +177,10 @@ fn route_peer(
     operations: &mut Operations,
     peer: &AddrVec,
     message: Envelope,
+    parsed: Option<Box<Parsed>>,
 ) -> Result<(), Halt> {
     let Some(message) = consensus.handle_peer(cx, peer, message)? else { return Ok(()) };
-    if let Some(message) = operations.peer_message(cx, peer, message)? {
+    if let Some(message) = operations.peer_message(cx, peer, message, parsed)? {
         cx.out.log(
             Level::Debug,
             format!("ignored message {} from the monitor at {peer}", message.message.kind()),
@@ -209,6 +217,7 @@ fn run_until_idle(
             operations.note_followers(consensus.following_learners().map(lacks).collect());
         }
         if consensus.can_propose()
+            && !operations.gathers(cx.now)
             && let Some(value) = operations.take_proposal(cx)?
         {
             *proposed = true;

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Writes that arrive while a value is in flight wait in the queue, and are prepared together, in order, for the next
-//! value. A write that turns out to change nothing waits for a confirmed read, like every read.
+//! value (`gather.rs`). A write that turns out to change nothing waits for a confirmed read, like every read.
 //!
 //! An operation is applied at most once, however often a client sends it: the leader stores its result in the same
 //! value (`reply_cache.rs`). When a quorum ends while a value is in flight, a counter in the store tells later whether
@@ -19,6 +19,7 @@ mod audit;
 mod client;
 mod digest;
 mod forward;
+mod gather;
 mod held;
 mod history;
 mod mon_status;
@@ -71,6 +72,7 @@ pub struct Operations {
     table: &'static Table,
     /// On the leader: writes that wait for the next value, in order.
     queue: VecDeque<Operation>,
+    gather: gather::Gather,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when a quorum ended. Whether they were committed is not known yet.
@@ -116,6 +118,7 @@ impl Operations {
             state,
             table: Table::for_release(identity.release),
             queue: VecDeque::new(),
+            gather: gather::Gather::default(),
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
@@ -254,6 +257,8 @@ impl Operations {
 
     /// Does what is due at [`Operations::next_deadline`].
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
+        // A wait must end also when nothing can be proposed.
+        self.gathers(cx.now);
         if cx.now.mono < self.next_tick {
             return;
         }
@@ -282,7 +287,12 @@ impl Operations {
     /// When [`Operations::tick`] is due, on the monotonic clock.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
-        Some(self.next_tick)
+        Some(self.gather.deadline(self.queue.len()).map_or(self.next_tick, |at| at.min(self.next_tick)))
+    }
+
+    /// Whether the next value should wait for more writes, until [`Operations::next_deadline`] at the latest.
+    pub fn gathers(&mut self, now: Now) -> bool {
+        self.gather.waits(now.mono, self.queue.len())
     }
 
     pub fn disk(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {

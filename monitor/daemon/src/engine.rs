@@ -120,9 +120,9 @@ impl Driver for Engine {
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
         self.latencies.heard(&event);
-        let begun = Instant::now();
-        self.monitor.handle(self.clock.now(), self.storage.view(), event);
-        self.latencies.turn(begun.elapsed());
+        let now = self.clock.now();
+        self.monitor.handle(now, self.storage.view(), event);
+        self.latencies.turn(self.clock.mono() - now.mono);
 
         let consensus = self.monitor.consensus();
         self.latencies.paxos(consensus.in_flight(), consensus.last_committed());

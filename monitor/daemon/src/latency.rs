@@ -30,7 +30,8 @@ impl Latencies {
 
     /// An event is about to reach the core.
     pub(crate) fn heard(&mut self, event: &Event) {
-        if let Event::ClientMessage { session, message } = event
+        if let Event::ClientMessage { session, message } | Event::ClientCommand { session, message, .. } =
+            event
             && let Envelope { tid, message: Message::MonCommand(_) } = &**message
             && self.waiting.len() < WAITING_MAX
         {

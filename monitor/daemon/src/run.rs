@@ -253,6 +253,7 @@ fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> 
     config.client_limits = Arc::new(settings.limits.client.clone());
     config.client_bytes_max = settings.limits.client_bytes_max;
     config.peer_limits = Arc::new(settings.limits.peer.clone());
+    config.release = identity.release;
     config.legacy = prepared.legacy;
     let name = || EntityName::new(EntityType::Mon, identity.name.as_str());
     config.unproven = (!settings.auth.cluster_cephx).then(name);

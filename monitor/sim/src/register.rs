@@ -78,12 +78,13 @@ impl Process for Registers {
                     this.consensus.peer_connected(cx, &peer, features)?
                 }
                 Event::PeerDown { peer, refused } => this.consensus.peer_down(cx, &peer, refused)?,
-                Event::PeerMessage { peer, message } => {
+                Event::PeerMessage { peer, message } | Event::PeerCommand { peer, message, .. } => {
                     this.consensus.handle_peer(cx, &peer, *message)?;
                 }
                 Event::Terminate => this.consensus.terminate(cx)?,
                 Event::ClientOpened { .. }
                 | Event::ClientMessage { .. }
+                | Event::ClientCommand { .. }
                 | Event::ClientAlive { .. }
                 | Event::ClientClosed { .. }
                 | Event::GlobalIdWanted { .. }

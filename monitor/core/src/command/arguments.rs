@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use crate::command::signature::{Kind, Param};
+use crate::command::signature::{Kind, Param, Signature};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
 
@@ -82,20 +82,23 @@ impl Arguments {
     /// # Errors
     /// The first argument that does not match.
     pub fn check(desc: &CommandDesc, object: &Map<String, Value>) -> Result<Self, CommandError> {
-        let command = desc.signature.prefix();
+        let command = &desc.signature;
         let strict = !LOOSE.contains(&desc.module.as_str());
         let mut values = BTreeMap::new();
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
             match object.get(&param.name) {
                 Some(Value::Null) | None if param.required => {
-                    return Err(CommandError::Missing { command, name: param.name.clone() });
+                    return Err(CommandError::Missing {
+                        command: command.prefix(),
+                        name: param.name.clone(),
+                    });
                 }
                 Some(Value::Null) | None => {}
                 Some(value) => {
                     let read = if param.repeated {
-                        list(&command, param, value, strict)
+                        list(command, param, value, strict)
                     } else {
-                        one(&command, param, value, strict)
+                        one(command, param, value, strict)
                     };
                     values.insert(param.name.clone(), read?);
                 }
@@ -234,11 +237,11 @@ impl Format {
     }
 }
 
-fn list(command: &str, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+fn list(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
     match value {
         Value::Array(all) => {
             if strict && all.is_empty() && param.required {
-                return Err(CommandError::Missing { command: command.to_owned(), name: param.name.clone() });
+                return Err(CommandError::Missing { command: command.prefix(), name: param.name.clone() });
             }
             all.iter()
                 .map(|value| one(command, param, value, strict))
@@ -250,10 +253,10 @@ fn list(command: &str, param: &Param, value: &Value, strict: bool) -> Result<Arg
 }
 
 /// Parses one value. Old clients send numbers and switches as text.
-fn one(command: &str, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
-    let wrong = |wanted| CommandError::Type { command: command.to_owned(), name: param.name.clone(), wanted };
+fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+    let wrong = |wanted| CommandError::Type { command: command.prefix(), name: param.name.clone(), wanted };
     let outside = |value: &dyn ToString, wanted: String| CommandError::Value {
-        command: command.to_owned(),
+        command: command.prefix(),
         name: param.name.clone(),
         value: value.to_string(),
         wanted,

@@ -211,7 +211,7 @@ impl Table {
         let Some(Value::String(prefix)) = object.get("prefix") else {
             return Err(CommandError::Malformed("no prefix".to_owned()));
         };
-        let mut refusal = CommandError::Unknown(prefix.clone());
+        let mut refusal = None;
         let mut found: Option<(&CommandDesc, Arguments)> = None;
         for position in self.by_prefix.get(prefix).into_iter().flatten() {
             let Some(desc) = self.commands.get(*position) else { continue };
@@ -223,10 +223,10 @@ impl Table {
                     found = Some((desc, arguments));
                 }
                 Ok(_) => {}
-                Err(error) => refusal = error,
+                Err(error) => refusal = Some(error),
             }
         }
-        found.ok_or(refusal)
+        found.ok_or_else(|| refusal.unwrap_or_else(|| CommandError::Unknown(prefix.clone())))
     }
 
     /// The answer to `get_command_descriptions`: the commands that `wanted` accepts, with a line of help for each.

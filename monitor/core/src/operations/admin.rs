@@ -27,7 +27,7 @@ impl Operations {
                 let fsid = self.state.identity.fsid;
                 let message = MMonCommand { fsid, cmd: vec![command], input, ..Default::default() };
                 let (origin, requester) = (Origin::Admin(request), Arc::new(Requester::own()));
-                self.begin(cx, Operation::new(origin, requester, 0, message.into(), cx.now.mono))
+                self.begin(cx, Operation::new(origin, requester, 0, message.into(), cx.now.mono), None)
             }
         }
     }

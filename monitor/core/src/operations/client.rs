@@ -9,6 +9,7 @@ use mon_types::osd::OsdId;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
+use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, SessionId};
@@ -72,6 +73,7 @@ impl Operations {
         cx: &mut Cx<'_>,
         session: SessionId,
         envelope: Envelope,
+        parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
         let Some(found) = self.state.sessions.find_mut(session) else { return Ok(()) };
         found.alive = cx.now.mono;
@@ -93,7 +95,7 @@ impl Operations {
             message if is_operation(&message) => {
                 found.operations += 1;
                 let origin = Origin::Client(session);
-                return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono));
+                return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono), parsed);
             }
             other => {
                 let text = format!("ignored message {} in session {}", other.name(), session.0);

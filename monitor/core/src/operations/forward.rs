@@ -20,6 +20,7 @@ use rand_chacha::rand_core::Rng;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
+use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt, Level};
 use crate::event::IdOrigin;
@@ -90,6 +91,7 @@ impl Operations {
         cx: &mut Cx<'_>,
         from: &AddrVec,
         forward: MForward,
+        parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
         if !self.we_lead() {
             // The peon sends it again when it knows the leader.
@@ -120,7 +122,7 @@ impl Operations {
         };
         let Envelope { tid, message } = envelope;
         let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid };
-        self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono))
+        self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
     /// On a peon: takes the leader's answer.

@@ -7,6 +7,7 @@ use mon_types::message::{Envelope, Message};
 
 use super::Operations;
 use super::operation::{Operation, Origin};
+use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::request::Requester;
@@ -23,10 +24,11 @@ impl Operations {
         cx: &mut Cx<'_>,
         from: &AddrVec,
         envelope: Envelope,
+        parsed: Option<Box<Parsed>>,
     ) -> Result<Option<Envelope>, Halt> {
         let Envelope { tid, message } = envelope;
         match message {
-            Message::Forward(forward) => self.take_forward(cx, from, forward)?,
+            Message::Forward(forward) => self.take_forward(cx, from, forward, parsed)?,
             Message::Route(route) => self.take_route(cx, route),
             message if matches!(message, Message::MonCommand(_)) || takes(&message).is_some() => {
                 self.take_request(cx, from, tid, message);

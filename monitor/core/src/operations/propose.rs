@@ -199,6 +199,9 @@ impl Operations {
     /// The value is committed, and [`Operations::refresh`] has loaded it: answers its operations.
     pub fn committed(&mut self, cx: &mut Cx<'_>) {
         if let Some(in_flight) = self.in_flight.take() {
+            // Daemons do not send another message because one was answered.
+            let commands = in_flight.operations().filter(|operation| operation.call.is_some()).count();
+            self.gather.committed(cx.now.mono, commands, self.queue.len());
             for (operation, answer) in in_flight.waiters {
                 self.deliver(cx, &operation, answer);
             }

@@ -27,16 +27,16 @@ impl Operations {
             self.state.live.health.skews = ClockSkews { skews, latencies, allowed, round: report.round };
             self.state.upkeep_due = true;
         }
-        let mut status =
-            Status { state: consensus.role(), election_epoch: consensus.epoch(), ..Status::default() };
-        let urgent = status.state != self.published.state
-            || status.election_epoch != self.published.election_epoch
+        let urgent = consensus.role() != self.published.state
+            || consensus.epoch() != self.published.election_epoch
             || self.state.quorum.is_some() != self.published.ready
             || self.monmap().epoch != self.published.monmap_epoch
             || self.monmap().size() + self.learners().len() != self.published.members.len();
         if !urgent && cx.now.mono < self.published_at + PUBLISH_INTERVAL {
             return;
         }
+        let mut status =
+            Status { state: consensus.role(), election_epoch: consensus.epoch(), ..Status::default() };
         if status.state == Role::Electing && status.election_epoch != self.published.election_epoch {
             self.count("election_call");
         }

@@ -3,14 +3,20 @@
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
+use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::{Treatment, takes};
 
 impl Operations {
-    /// Parses a new operation and submits it, or answers at once if it is refused.
-    pub(super) fn begin(&mut self, cx: &mut Cx<'_>, mut operation: Operation) -> Result<(), Halt> {
-        match self.understand(cx, &mut operation)? {
+    /// Parses a new operation, unless that is done, and submits it, or answers at once if it is refused.
+    pub(super) fn begin(
+        &mut self,
+        cx: &mut Cx<'_>,
+        mut operation: Operation,
+        parsed: Option<Box<Parsed>>,
+    ) -> Result<(), Halt> {
+        match self.understand(cx, &mut operation, parsed)? {
             Ok(()) => {
                 self.tell_came(cx, &operation);
                 self.submit(cx, operation);

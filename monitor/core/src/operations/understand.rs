@@ -15,7 +15,8 @@ use super::operation::Operation;
 use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
-use crate::command::table::{CommandDesc, Flags, Form, parse};
+use crate::command::parsed::Parsed;
+use crate::command::table::{CommandDesc, Flags, Form};
 use crate::command::xml;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
@@ -30,17 +31,15 @@ impl Operations {
         &self,
         cx: &Cx<'_>,
         operation: &mut Operation,
+        parsed: Option<Box<Parsed>>,
     ) -> Result<Result<(), Answer>, Halt> {
         let requester = &operation.requester;
         let Message::MonCommand(command) = &operation.message else { return Ok(Ok(())) };
-        let sent = match &command.cmd[..] {
-            [whole] => parse(whole),
-            parts => parse(&parts.concat()),
-        };
-        if sent.as_ref().is_ok_and(is_descriptions) {
+        let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
+        if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
             return Ok(Err(Answer::Command(self.descriptions(Features(requester.features)))));
         }
-        let (call, sent) = match self.read_command(requester, command.fsid, sent, command.input.clone()) {
+        let (call, sent) = match self.read_command(requester, command.fsid, parsed, command.input.clone()) {
             Ok(call) => call,
             Err(refusal) => return Ok(Err(Answer::Command(refusal))),
         };
@@ -59,7 +58,7 @@ impl Operations {
         &self,
         requester: &Arc<Requester>,
         fsid: Fsid,
-        sent: Result<Map<String, Value>, CommandError>,
+        parsed: Result<Parsed, CommandError>,
         input: Bytes,
     ) -> Result<(Call, Map<String, Value>), CommandReply> {
         let own_fsid = self.state.identity.fsid;
@@ -73,8 +72,8 @@ impl Operations {
             }
             _ => CommandReply::refused(errno_of(&error), error.to_string()),
         };
-        let sent = sent.map_err(refusal)?;
-        let (desc, arguments) = self.table.check(&sent).map_err(refusal)?;
+        let Parsed { sent, checked } = parsed.map_err(refusal)?;
+        let (desc, arguments) = checked.map_err(refusal)?;
         let name = sent.get("prefix").and_then(Value::as_str).unwrap_or_default();
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')

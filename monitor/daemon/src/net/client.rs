@@ -141,7 +141,7 @@ impl Client<'_> {
             }
             SessionEvent::Message(raw) => match Envelope::decode(&raw) {
                 Ok(message) => {
-                    let event = Event::ClientMessage { session, message: message.into() };
+                    let event = Event::from_client(session, message.into(), self.shared.config.release);
                     return self.shared.events.client_message(event, raw.payload_len()).await;
                 }
                 Err(error) => {

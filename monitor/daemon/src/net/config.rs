@@ -6,6 +6,7 @@ use std::sync::Arc;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityName;
 use mon_types::features::Features;
+use mon_types::release::Release;
 use mon_wire::Limits;
 use mon_wire::auth::Mode;
 
@@ -22,6 +23,8 @@ pub(crate) struct NetConfig {
     pub(crate) unproven: Option<EntityName>,
     /// The wire features that we show.
     pub(crate) features: Features,
+    /// The release whose commands the core knows.
+    pub(crate) release: Release,
     /// Modes between monitors, best first (`ms_mon_cluster_mode`).
     pub(crate) cluster_modes: Vec<Mode>,
     /// Modes that clients and daemons may choose from (`ms_mon_client_mode`, `ms_mon_service_mode`).
@@ -43,6 +46,7 @@ impl NetConfig {
             legacy: None,
             unproven: None,
             features,
+            release: Release::Tentacle,
             cluster_modes: vec![Mode::Secure, Mode::Crc],
             client_modes: vec![Mode::Secure, Mode::Crc],
             client_limits: Arc::new(Limits::client()),

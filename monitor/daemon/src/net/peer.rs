@@ -60,7 +60,7 @@ const HOLD: Duration = Duration::from_millis(2);
 /// No answer to a write waits for the other monitors to hear of its commit, and an answer to a read follows a message that
 /// takes the commit along. While clients write, the next value does: that saves a packet, and waking its receiver.
 fn can_wait(envelope: &Envelope) -> bool {
-    matches!(&envelope.message, Message::Paxos(m) if m.op == PaxosOp::Commit && m.values.len() == 1)
+    matches!(&envelope.message, Message::Paxos(m) if m.op == PaxosOp::Commit && m.values.len() <= 1)
 }
 
 /// Queues a message, and starts a session if there is none.
@@ -323,7 +323,7 @@ impl Peer {
             SessionEvent::Message(raw) => match Envelope::decode(&raw) {
                 Ok(message) => {
                     let peer = self.session.peer().clone();
-                    let event = Event::PeerMessage { peer, message: message.into() };
+                    let event = Event::from_peer(peer, message.into(), self.shared.config.release);
                     self.shared.events.peer_message(event, raw.payload_len()).await
                 }
                 Err(error) => {

@@ -484,6 +484,7 @@ fn is_of_client(event: &Event) -> bool {
         event,
         Event::ClientOpened { .. }
             | Event::ClientMessage { .. }
+            | Event::ClientCommand { .. }
             | Event::ClientAlive { .. }
             | Event::ClientClosed { .. }
             | Event::GlobalIdWanted { .. }

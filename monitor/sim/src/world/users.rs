@@ -7,6 +7,7 @@ use mon_core::effect::Effect;
 use mon_core::event::{Event, RequestId, SessionId};
 use mon_types::id::{GlobalId, Version};
 use mon_types::message::{Envelope, MMonSubscribe, Message, SubscribeItem};
+use mon_types::release::Release;
 use rand::RngExt;
 
 use super::{SimEvent, World};
@@ -201,7 +202,7 @@ impl<P: Process> World<P> {
         if asked.op != UserOp::Log || this.profile.permits(&asked.op) {
             this.open.insert(asked.tid, asked);
         }
-        self.say(user, Event::ClientMessage { session, message });
+        self.say(user, Event::from_client(session, message, Release::Tentacle));
     }
 
     fn subscribe_some(&mut self, user: usize) {

@@ -1,7 +1,8 @@
 //! Rules of sessions, as far as they can be broken.
 
-use crate::session_frame::SessionFrame;
 use mon_types::addr::EntityAddr;
+
+use crate::session_frame::SessionFrame;
 
 /// A rule of sessions that was broken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -341,7 +341,7 @@ impl World {
 
     pub(super) fn say(&mut self, session: SessionId, tid: u64, message: impl Into<Message>) {
         let envelope = Envelope { tid, message: message.into() };
-        self.with(|services, cx| services.client_message(cx, session, envelope).unwrap());
+        self.with(|services, cx| services.client_message(cx, session, envelope, None).unwrap());
         self.settle();
     }
 
@@ -373,7 +373,7 @@ impl World {
 
     pub(super) fn peer_says(&mut self, from: &AddrVec, message: impl Into<Message>) {
         let envelope = message.into().with_tid(0);
-        self.with(|services, cx| assert_eq!(services.peer_message(cx, from, envelope).unwrap(), None));
+        self.with(|services, cx| assert_eq!(services.peer_message(cx, from, envelope, None).unwrap(), None));
         self.settle();
     }
 
