@@ -173,9 +173,10 @@ fn judge(
             torn.push(Tail { path: path.clone(), length: end as u64 });
         }
     }
-    // Where a log is replayed at all, it overrides the tables.
-    if expected.is_none() {
-        last = in_tables;
+    // A log of the journal overrides the tables, and must go as far as they do. Whoever has opened the store since, with a
+    // new manifest, counts on from the tables' own numbers.
+    if expected.is_none() || synced.is_some_and(|synced| number > synced.manifest) {
+        last = last.max(in_tables);
     }
     match synced {
         Some(synced) if last < synced.sequence => {
@@ -247,6 +248,8 @@ mod tests {
         assert!(is_broken(&judged(&manifest(), &logs[1..], mark(5007, 5000)), "5001 to 5005 are missing"));
         let part = [(7, log(&[(5001, 3)]))];
         assert!(is_broken(&judged(&manifest(), &part, mark(5005, 5005)), "ends with change 5003"));
+        let older = mark(5005, 5005).map(|synced| Synced { manifest: MANIFEST - 1, ..synced });
+        assert_eq!(judged(&manifest(), &[(7, log(&[(701, 3)]))], older), whole);
     }
 
     #[test]

@@ -90,3 +90,13 @@ fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     drop(store);
     assert!(content(&open(data.path(), TableFormat::Reef).unwrap()) == content(&model));
 }
+
+/// RocksDB's own numbers are far below those of the mark where no log of ours was replayed.
+#[test]
+fn another_program_may_write_to_a_store_that_we_only_opened() {
+    let data = tempfile::tempdir().unwrap();
+    drop(create(data.path(), TableFormat::Reef).unwrap());
+    rocksdb::DB::open_default(data.path().join("store.db")).unwrap().put("p\0k", "v").unwrap();
+    assert_eq!(mon_rocksdb::peek(data.path()).unwrap().read("p", "k"), Ok(Some("v".into())));
+    assert_eq!(open(data.path(), TableFormat::Reef).unwrap().read("p", "k"), Ok(Some("v".into())));
+}
