@@ -30,20 +30,23 @@ impl Users {
         // The user may have disconnected, or given up.
         let Some(asked) = self.list[user].open.get(&tid) else { return Ok(()) };
         let UserOp::Kv { key, action, .. } = &asked.op else { return Ok(()) };
-        let (Action::Write(value) | Action::Swap(_, value)) = action else { return Ok(()) };
         if ack.code != 0 {
             return Ok(());
         }
+        let id = self.list[user].global_id.filter(|_| self.known_again);
+        let mark = id.map(|id| format!("{}/{:x}/{tid:x}", self.list[user].entity(), id.0));
+        // Also one that found nothing to remove: a late copy of it may find something.
+        if *action == Action::Remove && mark.as_ref().is_some_and(|mark| !committed.done.contains_key(mark)) {
+            return Err(format!("'rm {}' is acknowledged, but no value names it", register(*key)));
+        }
+        let (Action::Write(value) | Action::Swap(_, value)) = action else { return Ok(()) };
         // A later command of the same value may have overwritten it, but the key is among those that the value has
         // changed.
         let name = register(*key);
-        let written = match (self.known_again, self.list[user].global_id) {
-            (true, Some(id)) => {
-                let mark = format!("{}/{:x}/{tid:x}", self.list[user].entity(), id.0);
-                committed.changed_by(&mark).is_some_and(|delta| delta.contains_key(&name))
-            }
+        let written = match mark {
+            Some(mark) => committed.changed_by(&mark).is_some_and(|delta| delta.contains_key(&name)),
             // Beside stock monitors, values do not name their commands.
-            _ => committed.kv.range(asked.kv_version + 1..).any(|(_, delta)| delta.contains_key(&name)),
+            None => committed.kv.range(asked.kv_version + 1..).any(|(_, delta)| delta.contains_key(&name)),
         };
         if !written {
             return Err(format!("'set {name} {}' is acknowledged, but not chosen", text(*value)));
