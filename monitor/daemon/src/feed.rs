@@ -162,6 +162,18 @@ mod tests {
     }
 
     #[test]
+    fn lines_are_kept_only_while_somebody_reads() {
+        let (feed, line) = (Feed::new(10, 10_000), |text| vec![Arc::new(crate::testing::log_line(text))]);
+        feed.push_lines(line("unread"));
+        let (after, _reader) = (feed.newest(), feed.changes());
+        feed.push_lines(line("read"));
+        for after in [0, after] {
+            let kept = feed.after(after, 9, usize::MAX).unwrap();
+            assert!(kept.iter().map(|(_, entry)| entry.message.as_str()).eq(["read"]));
+        }
+    }
+
+    #[test]
     fn a_reader_that_missed_something_learns_it() {
         let feed = Feed::<&'static str>::new(2, 1000);
         feed.push([(3, 1, "a"), (4, 1, "b"), (5, 1, "c")]);

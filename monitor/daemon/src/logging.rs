@@ -244,6 +244,7 @@ impl Write for LockedFile<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster_log::ClusterLogQueue;
     use crate::config::Settings;
     use crate::config::options::{Options, Source, Who};
     use crate::testing::log_line;
@@ -274,6 +275,23 @@ mod tests {
         logs.write_cluster_log(&[entry]);
         assert_eq!(std::fs::read_to_string(folder.path().join("ceph.log.1")).unwrap(), line.repeat(2));
         assert_eq!(std::fs::read_to_string(&path).unwrap(), line);
+    }
+
+    #[test]
+    fn lines_wait_for_each_other_and_none_is_left_behind() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ceph.log");
+        let logs = logs(&settings(&path, "debug"));
+        logs.reopen();
+        let lines = || std::fs::read_to_string(&path).unwrap().lines().count();
+        let (mut queue, line) = (ClusterLogQueue::new(logs), Arc::new(log_line("x")));
+        queue.add(std::slice::from_ref(&line));
+        assert_eq!((lines(), queue.due().is_some()), (0, true));
+        queue.add(&vec![line.clone(); 99]);
+        assert_eq!((lines(), queue.due()), (100, None));
+        queue.add(&[line]);
+        drop(queue);
+        assert_eq!(lines(), 101);
     }
 
     #[test]

@@ -26,6 +26,22 @@ fn a_new_key_and_new_key_types_do_not_lock_the_administrator_out() {
     assert_eq!(together(&mut World::new(), &[allow, rotate]), [0, -22]);
 }
 
+/// The core asks to be woken for the end of the wait, and for nothing once that is over.
+#[test]
+fn a_write_waits_for_those_that_were_just_answered() {
+    let mut world = World::new();
+    let set = |key: &str| json!({"prefix": "config-key set", "key": key, "val": "1"});
+    world.pass(0);
+    assert_eq!(together(&mut world, &[set("a"), set("b")]), [0, 0]);
+    let tick = world.services.next_deadline();
+    world.send(&set("a"), b"");
+    assert!(world.services.gathers(world.now));
+    world.now.mono = world.services.next_deadline().filter(|end| Some(*end) < tick).unwrap();
+    world.with(|services, cx| services.tick(cx));
+    assert_eq!(world.services.next_deadline(), tick);
+    assert!(!world.services.gathers(world.now));
+}
+
 /// Members change one at a time, whoever asks.
 #[test]
 fn a_second_change_of_members_has_a_value_of_its_own() {
