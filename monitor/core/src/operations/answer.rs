@@ -18,6 +18,11 @@ use crate::service::request::{Answer, answered};
 impl Operations {
     /// Answers a read from committed state.
     pub(super) fn query(&mut self, cx: &mut Cx<'_>, operation: Operation) -> Result<(), Halt> {
+        if let (Message::Subscribe(subscribe), Origin::Client(session)) =
+            (&operation.message, &operation.origin)
+        {
+            self.subscribe(cx, *session, subscribe)?;
+        }
         let Some(call) = &operation.call else {
             let answer = self.state.answer(cx, &operation.requester, &operation.message)?;
             self.deliver(

@@ -9,6 +9,7 @@ use mon_types::osd::OsdId;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
+use super::subscribe::must_be_recent;
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
@@ -86,7 +87,9 @@ impl Operations {
         let answer: Message = match message {
             Message::Ping(_) => MPing { report: Some(self.ping_report(cx)) }.into(),
             Message::MonGetMap(_) => MMonMap { monmap: self.monmap().to_bytes() }.into(),
-            Message::Subscribe(subscribe) => return self.subscribe(cx, session, &subscribe),
+            Message::Subscribe(subscribe) if !must_be_recent(&requester, &subscribe) => {
+                return self.subscribe(cx, session, &subscribe);
+            }
             Message::Auth(auth) => {
                 auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth).into()
             }
@@ -112,8 +115,8 @@ pub(super) fn osd_of(entity: &EntityName) -> Option<OsdId> {
     (entity.kind == EntityType::Osd).then(|| entity.id.parse().ok().map(OsdId)).flatten()
 }
 
-/// Whether a message is a command or for a service. Monitors ask to join in their own sessions, not as clients.
+/// Whether a message is a command, a subscription or for a service. Monitors ask to join in their own sessions, not as clients.
 fn is_operation(message: &Message) -> bool {
-    matches!(message, Message::MonCommand(_))
+    matches!(message, Message::MonCommand(_) | Message::Subscribe(_))
         || (takes(message).is_some() && !matches!(message, Message::Join(_)))
 }

@@ -1,5 +1,7 @@
 //! Decides where an operation goes: it is answered here, queued on the leader, forwarded to it, or waits for a quorum.
 
+use mon_types::message::Message;
+
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
@@ -75,6 +77,7 @@ impl Operations {
 fn only_reads(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => call.command.only_reads(),
+        None if matches!(operation.message, Message::Subscribe(_)) => true,
         None => takes(&operation.message) == Some(Treatment::Question),
     }
 }

@@ -23,6 +23,12 @@ const INTERVAL_SECS: u32 = 86_400;
 /// Limit of subscriptions per session.
 const SUBSCRIPTIONS_MAX: usize = 64;
 
+/// Whether a subscription waits for a confirmed read. A manager that changes monitors does not say which map it has, and takes
+/// whichever comes for the newest. From a peon that is a moment behind it would learn that it is no longer active, and end.
+pub(super) fn must_be_recent(requester: &Requester, subscribe: &MMonSubscribe) -> bool {
+    requester.entity.kind == EntityType::Mgr && subscribe.what.contains_key("mgrmap")
+}
+
 impl Operations {
     pub(super) fn subscribe(
         &mut self,

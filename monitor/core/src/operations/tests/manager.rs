@@ -330,3 +330,22 @@ fn what_modules_bring_is_known() {
     world.say(x, 0, available("x", 11));
     assert_eq!((world.run(&enable).code, map(&world).modules.contains("alerts")), (0, true));
 }
+
+/// Found with a stock manager: active by the leader's map, it changed to a peon that was a commit behind, and ended.
+#[test]
+fn a_manager_gets_its_first_map_after_a_confirmed_read() {
+    let (mut world, ..) = two_managers();
+    let sessions = [manager(&mut world, 31, "x"), world.open_session(32, "client.admin", "allow *")];
+    for session in sessions {
+        let what = [("mgrmap".to_owned(), SubscribeItem::default())].into();
+        let subscribe = MMonSubscribe { what, hostname: String::new() }.into();
+        world.with(|services, cx| services.client_message(cx, session, subscribe, None).unwrap());
+    }
+    let maps = |world: &mut World| {
+        sessions
+            .map(|id| world.heard(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count())
+    };
+    assert_eq!(maps(&mut world), [0, 1]);
+    world.settle();
+    assert_eq!(maps(&mut world), [1, 0]);
+}
