@@ -3,6 +3,7 @@
 use mon_core::config::Config;
 
 use crate::cluster::{Cluster, ms};
+use crate::stock_rule::stand;
 
 /// How many commits carried values, and how many did not, while ten values were written.
 fn commits(c: &mut Cluster) -> [u64; 2] {
@@ -18,11 +19,7 @@ fn warm(config: &Config, is_older: bool) -> Cluster {
     let mut c = Cluster::new(1, 3, 3, config);
     c.plays_first_release = is_older;
     (0..3).for_each(|node| c.start(node));
-    for _ in 0..2 {
-        c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
-        c.write();
-        c.run(ms(1000));
-    }
+    stand(&mut c);
     c
 }
 

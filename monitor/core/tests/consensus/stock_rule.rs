@@ -21,7 +21,7 @@ fn up(seed: u64) -> Cluster {
 }
 
 /// The first value is a monmap, after which beside stock monitors another election comes.
-fn stand(c: &mut Cluster) {
+pub(crate) fn stand(c: &mut Cluster) {
     for _ in 0..2 {
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
         c.write();
