@@ -109,11 +109,15 @@ impl Synced {
     fn text(&self) -> String {
         let Self { sequence, manifest, manifest_bytes, retired } = self;
         // `{:020}` pads character by character, and an acceptance waits for this.
-        let padded = |number: &u64| {
-            let digits = number.to_string();
-            ["00000000000000000000".split_at(digits.len()).1, &digits].concat()
-        };
-        with_checksum(&[sequence, manifest, manifest_bytes, retired].map(padded).join(" "))
+        let mut digits = [b' '; 4 * 21 - 1];
+        for (field, mut number) in
+            digits.chunks_mut(21).zip([*sequence, *manifest, *manifest_bytes, *retired])
+        {
+            for digit in field[..20].iter_mut().rev() {
+                (*digit, number) = (b'0' + (number % 10) as u8, number / 10);
+            }
+        }
+        with_checksum(&String::from_utf8_lossy(&digits))
     }
 
     /// In store format 1 the last number is missing.

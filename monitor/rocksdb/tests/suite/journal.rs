@@ -48,7 +48,8 @@ fn many_logs_leave_what_was_written_and_no_more_than_two_of_them() {
     for life in 0..3 {
         let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
         assert!(content(&store) == content(&model));
-        let before = logs(data.path());
+        // Where there was nothing to replay, RocksDB leaves the old logs until its next table.
+        let before = *logs(data.path()).last_chunk::<2>().unwrap();
         play(&store, &model, life * 600..(life + 1) * 600);
         drop(store);
         let after = logs(data.path());
