@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use mon_types::kv::Key;
 
-use crate::overlay::{ANY_KEY, Layer, hash, outcome};
+use crate::overlay::{ANY_KEY, Layer, detached, hash, outcome};
 
 /// Each key has one slot, which it shares with others. A slot has the hash of its key.
 #[derive(Debug)]
@@ -47,8 +47,9 @@ impl Cache {
             for (_, entry) in slots.filter(|(of_entry, _)| [*of_entry, ANY_KEY].contains(hash)) {
                 entry.take_if(|entry| {
                     let Some(value) = outcome(op, &entry.prefix, &entry.key) else { return false };
-                    entry.value = value.cloned();
-                    !is_small(&entry.key, value)
+                    let stays = is_small(&entry.key, value);
+                    entry.value = value.filter(|_| stays).map(detached);
+                    !stays
                 });
             }
         }

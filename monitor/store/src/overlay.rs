@@ -32,6 +32,11 @@ pub(crate) fn hash(prefix: &str, key: &str) -> u32 {
     (FixedState::default().hash_one((prefix, key)) as u32 & mask).max(1)
 }
 
+/// A value of a write may be a part of a whole Paxos value, which nobody should keep alive by keeping what they read.
+pub(crate) fn detached(value: &Bytes) -> Bytes {
+    Bytes::copy_from_slice(value)
+}
+
 /// What an op leaves in a key, if it concerns that key.
 pub(crate) fn outcome<'a>(op: &'a Op, prefix: &str, key: &str) -> Option<Option<&'a Bytes>> {
     match op {
@@ -81,6 +86,8 @@ impl Overlay {
             Op::Compact { .. } => false,
         };
         ops.filter(matters).for_each(|op| changes.apply(op.clone()));
-        changes.scan(prefix, start, limit, |from| below.scan(prefix, from, limit))
+        let page = changes.scan(prefix, start, limit, |from| below.scan(prefix, from, limit))?;
+        let own = |value: Bytes| if value.is_unique() { value } else { detached(&value) };
+        Ok(page.into_iter().map(|(key, value)| (key, own(value))).collect())
     }
 }

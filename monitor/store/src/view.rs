@@ -15,7 +15,7 @@ use bytes::Bytes;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::cache::Cache;
-use crate::overlay::{Layer, Overlay};
+use crate::overlay::{Layer, Overlay, detached};
 use crate::store::KvStore;
 
 /// A store with later writes on top. It must be told of every write, and the store changes by [`View::advance`] alone.
@@ -26,6 +26,8 @@ pub struct View<S> {
     /// With whether each is synced.
     hidden: VecDeque<(Layer, bool)>,
     cache: RefCell<Cache>,
+    /// The store has all writes up to this one.
+    stored: u64,
 }
 
 /// More writes wait for the store, so that a slow disk slows down those who write instead of filling the memory.
@@ -34,7 +36,13 @@ const OVERLAY_WRITES_MAX: usize = 4;
 impl<S: KvStore> View<S> {
     /// Over a store that shows all writes so far.
     pub fn new(store: Arc<S>) -> Self {
-        Self { store, overlay: Overlay::default(), hidden: VecDeque::new(), cache: Cache::new().into() }
+        Self {
+            store,
+            overlay: Overlay::default(),
+            hidden: VecDeque::new(),
+            cache: Cache::new().into(),
+            stored: 0,
+        }
     }
 
     /// A write is on its way to the store; ids must rise.
@@ -44,12 +52,16 @@ impl<S: KvStore> View<S> {
 
     /// Whether a further write would have to wait for the store.
     pub fn is_full(&self) -> bool {
-        self.overlay.0.len() + self.hidden.len() >= OVERLAY_WRITES_MAX
+        self.shown_early() + self.hidden.len() >= OVERLAY_WRITES_MAX
     }
 
     /// Whether the next write need not wait for the store.
     pub fn can_show_next(&self) -> bool {
-        self.overlay.0.len() < OVERLAY_WRITES_MAX && self.hidden.front().is_some_and(|(_, sync)| !sync)
+        self.shown_early() < OVERLAY_WRITES_MAX && self.hidden.front().is_some_and(|(_, sync)| !sync)
+    }
+
+    fn shown_early(&self) -> usize {
+        self.overlay.0.iter().rev().take_while(|layer| layer.id > self.stored).count()
     }
 
     /// Shows the next write if that need not wait for the store, and returns its id.
@@ -64,10 +76,13 @@ impl<S: KvStore> View<S> {
 
     /// Has the store reveal its next batch, which ends with write `last`. Returns whether more is shown now.
     pub fn advance(&mut self, last: u64) -> bool {
+        self.stored = last;
         self.overlay.0.retain(|layer| layer.id > last);
         let hidden = self.hidden.len();
         while let Some((layer, _)) = self.hidden.pop_front_if(|(layer, _)| layer.id <= last) {
             self.cache.get_mut().update(&layer);
+            // The core reads a commit next, and the store would have to sort all that it has in memory for that.
+            self.overlay.0.push_back(layer);
         }
         self.store.reveal();
         self.hidden.len() < hidden
@@ -82,8 +97,8 @@ impl<S: KvRead> KvRead for View<S> {
         }
         let value = match self.overlay.find(prefix, key) {
             // A version is read once, when it is new, and would push the counters out. They have eight or sixteen bytes.
-            Some(Some(value)) if value.len() > 16 => return Ok(Some(value.clone())),
-            Some(value) => value.cloned(),
+            Some(Some(value)) if value.len() > 16 => return Ok(Some(detached(value))),
+            Some(value) => value.map(detached),
             None => self.store.read(prefix, key)?,
         };
         cache.keep(prefix, key, value.as_ref());

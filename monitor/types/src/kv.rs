@@ -73,6 +73,16 @@ impl Transaction {
         Self::default()
     }
 
+    /// As [`Decode::from_bytes`], but its values are parts of `bytes`, and keep all of them in memory.
+    ///
+    /// # Errors
+    /// If the bytes are no transaction.
+    pub fn within(bytes: &Bytes) -> Result<Self, DecodeError> {
+        let mut input = Reader::new(bytes);
+        let transaction = Self::read(&mut input, |value| bytes.slice_ref(value))?;
+        input.end().map(|()| transaction)
+    }
+
     /// Whether nothing is in it.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -129,7 +139,11 @@ impl Transaction {
     pub fn append(&mut self, mut other: Self) {
         self.bytes += other.bytes;
         self.keys += other.keys;
-        self.ops.append(&mut other.ops);
+        if self.ops.is_empty() {
+            self.ops = other.ops;
+        } else {
+            self.ops.append(&mut other.ops);
+        }
     }
 }
 
@@ -252,16 +266,16 @@ fn text(input: &mut Reader<'_>) -> Result<Key, DecodeError> {
     input.text().map(Key::new)
 }
 
-impl Decode for Op {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+impl Op {
+    fn read(input: &mut Reader<'_>, keep: impl Fn(&[u8]) -> Bytes) -> Result<Self, DecodeError> {
         input.envelope("transaction op", 2, |_, input| {
             let code = u8::decode(input)?;
             let prefix = text(input)?;
             let key = text(input)?;
-            let value = Bytes::decode(input)?;
+            let value = input.slice()?;
             let end = text(input)?;
             Ok(match code {
-                OP_PUT => Self::Put { prefix, key, value },
+                OP_PUT => Self::Put { prefix, key, value: keep(value) },
                 OP_ERASE => Self::Erase { prefix, key },
                 OP_COMPACT if key.is_empty() && end.is_empty() => Self::Compact { prefix, range: None },
                 OP_COMPACT => Self::Compact { prefix, range: Some((key, end)) },
@@ -270,7 +284,6 @@ impl Decode for Op {
             })
         })
     }
-    const SIZE_MIN: usize = 23;
 }
 
 impl Encode for Transaction {
@@ -286,8 +299,19 @@ impl Encode for Transaction {
 
 impl Decode for Transaction {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Self::read(input, Bytes::copy_from_slice)
+    }
+}
+
+impl Transaction {
+    fn read(input: &mut Reader<'_>, keep: impl Fn(&[u8]) -> Bytes) -> Result<Self, DecodeError> {
         input.envelope("transaction", 2, |version, input| {
-            let ops = Vec::decode(input)?;
+            // Room for all at once: that is at most four times the input.
+            let count = input.count(Op::FIXED_BYTES)?;
+            let mut ops = Vec::with_capacity(count);
+            for _ in 0..count {
+                ops.push(Op::read(input, &keep)?);
+            }
             let (bytes, keys) = if version >= 2 { Decode::decode(input)? } else { (0, 0) };
             Ok(Self { ops, bytes, keys })
         })

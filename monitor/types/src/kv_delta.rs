@@ -27,10 +27,7 @@ impl StoredKvDelta {
         for _ in 0..u32::decode(&mut input)? {
             change(&mut input)?;
         }
-        match input.remaining() {
-            0 => Ok(Self(bytes)),
-            count => Err(DecodeError::Trailing { count }),
-        }
+        input.end().map(|()| Self(bytes))
     }
 
     /// The keys with what they hold since.

@@ -104,7 +104,7 @@ impl Paxos {
             }
             return Ok(());
         }
-        let changes = match Transaction::from_bytes(value) {
+        let changes = match Transaction::within(value) {
             Ok(changes) => changes,
             Err(error) => {
                 cx.out.log(Level::Error, format!("the leader proposes what is no transaction: {error}"));

@@ -1,0 +1,160 @@
+//! The cursor that all decoding goes through. It checks bounds, counts and depth.
+
+use super::{Decode, DecodeError};
+
+/// Deepest nesting of envelopes and sub-inputs that is followed. Ceph's deepest monitor structure
+/// (an OSDMap inside a transaction inside a Paxos message) uses under ten.
+pub const DEPTH_MAX: u8 = 32;
+
+/// A bounds-checked cursor over input bytes.
+#[derive(Debug, Clone)]
+pub struct Reader<'a> {
+    bytes: &'a [u8],
+    depth: u8,
+}
+
+impl<'a> Reader<'a> {
+    /// Starts at the first byte.
+    #[must_use]
+    pub fn new(bytes: &'a [u8]) -> Self {
+        Self { bytes, depth: 0 }
+    }
+
+    /// How many bytes are left.
+    #[must_use]
+    #[inline]
+    pub fn remaining(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// # Errors
+    /// [`DecodeError::Trailing`] when bytes are left.
+    #[inline]
+    pub fn end(&self) -> Result<(), DecodeError> {
+        match self.remaining() {
+            0 => Ok(()),
+            count => Err(DecodeError::Trailing { count }),
+        }
+    }
+
+    /// Takes the next `count` bytes.
+    ///
+    /// # Errors
+    /// [`DecodeError::Truncated`] when there are fewer.
+    #[inline]
+    pub fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
+        let Some((head, tail)) = self.bytes.split_at_checked(count) else {
+            return Err(DecodeError::Truncated { wanted: count, left: self.bytes.len() });
+        };
+        self.bytes = tail;
+        Ok(head)
+    }
+
+    /// Takes everything that is left (an unknown tail that is kept).
+    pub fn take_rest(&mut self) -> &'a [u8] {
+        std::mem::take(&mut self.bytes)
+    }
+
+    /// Takes a fixed number of bytes as an array.
+    ///
+    /// # Errors
+    /// [`DecodeError::Truncated`] when there are fewer.
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+        let mut out = [0; N];
+        out.copy_from_slice(self.take(N)?);
+        Ok(out)
+    }
+
+    /// Takes a u32 length and that many bytes (a bufferlist or string) without copying.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooMany`] when the length exceeds the input.
+    #[inline]
+    pub fn slice(&mut self) -> Result<&'a [u8], DecodeError> {
+        let count = u32::decode(self)?;
+        self.check_count(u64::from(count), 1)?;
+        self.take(count as usize)
+    }
+
+    /// Takes a string without copying.
+    ///
+    /// # Errors
+    /// As [`Reader::slice`], and [`DecodeError::NotUtf8`].
+    #[inline]
+    pub fn text(&mut self) -> Result<&'a str, DecodeError> {
+        std::str::from_utf8(self.slice()?).map_err(|_| DecodeError::NotUtf8)
+    }
+
+    /// Reads a u32 element count, checked against the least size that the elements can have.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooMany`] when they cannot fit in what is left.
+    pub fn count(&mut self, element_size_min: usize) -> Result<usize, DecodeError> {
+        let count = u32::decode(self)?;
+        self.check_count(u64::from(count), element_size_min)?;
+        Ok(count as usize)
+    }
+
+    #[inline]
+    fn check_count(&self, count: u64, element_size_min: usize) -> Result<(), DecodeError> {
+        if count.saturating_mul(element_size_min.max(1) as u64) > self.bytes.len() as u64 {
+            return Err(DecodeError::TooMany { count, left: self.bytes.len() });
+        }
+        Ok(())
+    }
+
+    /// Reads the leading version byte of an old-style structure.
+    ///
+    /// # Errors
+    /// [`DecodeError::Incompatible`] when it is newer than `known`.
+    pub fn version_byte(&mut self, what: &'static str, known: u8) -> Result<u8, DecodeError> {
+        let version = u8::decode(self)?;
+        if version > known {
+            return Err(DecodeError::Incompatible { what, compat: version, known });
+        }
+        Ok(version)
+    }
+
+    /// Reads a versioned envelope: `body` gets the writer's version and a reader over the envelope's
+    /// content alone; what it leaves unread is skipped.
+    ///
+    /// # Errors
+    /// [`DecodeError::Incompatible`] when the writer's compat is above `known`, and what `body` returns.
+    pub fn envelope<T>(
+        &mut self,
+        what: &'static str,
+        known: u8,
+        body: impl FnOnce(u8, &mut Self) -> Result<T, DecodeError>,
+    ) -> Result<T, DecodeError> {
+        let version = u8::decode(self)?;
+        let compat = u8::decode(self)?;
+        if compat > known {
+            return Err(DecodeError::Incompatible { what, compat, known });
+        }
+        let mut inner = self.nested()?;
+        body(version, &mut inner)
+    }
+
+    /// Reads a length-prefixed part that one value must fill (a bufferlist around a structure).
+    ///
+    /// # Errors
+    /// [`DecodeError::Trailing`] when bytes are left in the part, and as [`Reader::nested`].
+    pub fn contained<T: Decode>(&mut self) -> Result<T, DecodeError> {
+        let mut inner = self.nested()?;
+        let value = T::decode(&mut inner)?;
+        inner.end().map(|()| value)
+    }
+
+    /// Takes a length-prefixed part as a reader of its own, one level deeper.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooDeep`] past [`DEPTH_MAX`], and as [`Reader::slice`].
+    #[inline]
+    pub fn nested(&mut self) -> Result<Self, DecodeError> {
+        let depth = self.depth + 1;
+        if depth > DEPTH_MAX {
+            return Err(DecodeError::TooDeep);
+        }
+        Ok(Self { bytes: self.slice()?, depth })
+    }
+}
