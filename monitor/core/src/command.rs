@@ -4,6 +4,7 @@ pub mod arguments;
 pub(crate) mod columns;
 pub(crate) mod format;
 pub mod parsed;
+pub mod sent;
 pub mod signature;
 pub mod socket;
 pub(crate) mod stamp;

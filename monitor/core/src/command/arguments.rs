@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use mon_types::kv::Key;
+use serde_json::Value;
 
+use crate::command::sent::Sent;
 use crate::command::signature::{Kind, Param, Signature};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
@@ -16,7 +18,8 @@ const LOOSE: [&str; 3] = ["osd", "mds", "fs"];
 /// A command's checked arguments.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Arguments {
-    values: BTreeMap<String, Argument>,
+    /// In the order of the signature.
+    values: Vec<(Key, Argument)>,
     format: Format,
     xml: Option<Layout>,
 }
@@ -27,7 +30,7 @@ pub enum Argument {
     Int(i64),
     Float(f64),
     Bool(bool),
-    Text(String),
+    Text(Key),
     List(Vec<Self>),
 }
 
@@ -81,12 +84,12 @@ impl Arguments {
     ///
     /// # Errors
     /// The first argument that does not match.
-    pub fn check(desc: &CommandDesc, object: &Map<String, Value>) -> Result<Self, CommandError> {
+    pub fn check(desc: &CommandDesc, sent: &Sent) -> Result<Self, CommandError> {
         let command = &desc.signature;
         let strict = !LOOSE.contains(&desc.module.as_str());
-        let mut values = BTreeMap::new();
+        let mut values = Vec::new();
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
-            match object.get(&param.name) {
+            match sent.get(&param.name) {
                 Some(Value::Null) | None if param.required => {
                     return Err(CommandError::Missing {
                         command: command.prefix(),
@@ -100,12 +103,12 @@ impl Arguments {
                     } else {
                         one(command, param, value, strict)
                     };
-                    values.insert(param.name.clone(), read?);
+                    values.push((param.name.as_str().into(), read?));
                 }
             }
         }
         // A command may have a parameter `format` with another meaning. Stock then reads it as the output format, too.
-        let format = object.get("format").and_then(Value::as_str).unwrap_or_default();
+        let format = sent.get("format").and_then(Value::as_str).unwrap_or_default();
         Ok(Self { values, format: Format::parse(format), xml: Layout::of(format) })
     }
 
@@ -123,13 +126,17 @@ impl Arguments {
 
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
-        self.values.contains_key(name)
+        self.find(name).is_some()
+    }
+
+    fn find(&self, name: &str) -> Option<&Argument> {
+        self.values.iter().rev().find_map(|(known, value)| (known == name).then_some(value))
     }
 
     /// A text argument.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
-        match self.values.get(name)? {
+        match self.find(name)? {
             Argument::Text(text) => Some(text),
             Argument::Int(_) | Argument::Float(_) | Argument::Bool(_) | Argument::List(_) => None,
         }
@@ -138,7 +145,7 @@ impl Arguments {
     /// A list of texts; empty when absent.
     #[must_use]
     pub fn texts(&self, name: &str) -> Vec<&str> {
-        let Some(Argument::List(all)) = self.values.get(name) else { return Vec::new() };
+        let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
         all.iter()
             .filter_map(|one| match one {
                 Argument::Text(text) => Some(text.as_str()),
@@ -150,7 +157,7 @@ impl Arguments {
     /// An integer argument.
     #[must_use]
     pub fn int(&self, name: &str) -> Option<i64> {
-        match self.values.get(name)? {
+        match self.find(name)? {
             Argument::Int(number) => Some(*number),
             Argument::Text(_) | Argument::Float(_) | Argument::Bool(_) | Argument::List(_) => None,
         }
@@ -159,7 +166,7 @@ impl Arguments {
     /// A list of integers; empty when absent.
     #[must_use]
     pub fn ints(&self, name: &str) -> Vec<i64> {
-        let Some(Argument::List(all)) = self.values.get(name) else { return Vec::new() };
+        let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
         all.iter()
             .filter_map(|one| match one {
                 Argument::Int(number) => Some(*number),
@@ -171,7 +178,7 @@ impl Arguments {
     /// A list of numbers; empty when absent.
     #[must_use]
     pub fn floats(&self, name: &str) -> Vec<f64> {
-        let Some(Argument::List(all)) = self.values.get(name) else { return Vec::new() };
+        let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
         all.iter()
             .filter_map(|one| match one {
                 Argument::Float(number) => Some(*number),
@@ -188,7 +195,7 @@ impl Arguments {
     /// A number.
     #[must_use]
     pub fn float(&self, name: &str) -> Option<f64> {
-        match self.values.get(name)? {
+        match self.find(name)? {
             Argument::Float(number) => Some(*number),
             Argument::Text(_) | Argument::Int(_) | Argument::Bool(_) | Argument::List(_) => None,
         }
@@ -199,13 +206,14 @@ impl Arguments {
     #[must_use]
     pub fn canonical(&self, without: &[&str]) -> String {
         let kept = self.values.iter().filter(|(name, _)| !without.contains(&name.as_str()));
-        Value::Object(kept.map(|(name, value)| (name.clone(), value.to_json())).collect()).to_string()
+        let sorted: BTreeMap<_, _> = kept.map(|(name, value)| (name.to_string(), value.to_json())).collect();
+        Value::Object(sorted.into_iter().collect()).to_string()
     }
 
     /// Whether a switch is on. Older signatures have a choice with one value instead (`--force`).
     #[must_use]
     pub fn switch(&self, name: &str) -> bool {
-        match self.values.get(name) {
+        match self.find(name) {
             Some(Argument::Bool(on)) => *on,
             Some(Argument::Text(text)) => text.starts_with("--"),
             Some(Argument::Int(_) | Argument::Float(_) | Argument::List(_)) | None => false,
@@ -308,9 +316,7 @@ fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Resul
             _ => Err(wrong("true or false")),
         },
         Kind::Choices => match value {
-            Value::String(text) if !strict || param.choices.contains(text) => {
-                Ok(Argument::Text(text.clone()))
-            }
+            Value::String(text) if !strict || param.choices.contains(text) => Ok(Argument::Text(text.into())),
             Value::String(text) => Err(outside(text, format!("one of {}", param.choices.join(", ")))),
             // Newer clients send a boolean for the switches of old signatures.
             Value::Bool(on) if param.choices.iter().all(|choice| choice.starts_with("--")) => {
@@ -320,7 +326,7 @@ fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Resul
         },
         Kind::Text => match value {
             Value::String(text) if !strict || param.allows_characters(text) => {
-                Ok(Argument::Text(text.clone()))
+                Ok(Argument::Text(text.into()))
             }
             Value::String(text) => {
                 Err(outside(text, format!("made of {}", param.goodchars.as_deref().unwrap_or_default())))

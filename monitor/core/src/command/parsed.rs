@@ -2,15 +2,15 @@
 
 use mon_types::message::{MMonCommand, Message, Payload};
 use mon_types::release::Release;
-use serde_json::{Map, Value};
 
 use super::arguments::{Arguments, CommandError};
-use super::table::{CommandDesc, Table, parse};
+use super::sent::Sent;
+use super::table::{CommandDesc, Table};
 
 /// A command that is a JSON object.
 #[derive(Debug, Clone)]
 pub struct Parsed {
-    pub(crate) sent: Map<String, Value>,
+    pub(crate) sent: Sent,
     /// Which command it is, and its arguments.
     pub(crate) checked: Result<(&'static CommandDesc, Arguments), CommandError>,
 }
@@ -21,8 +21,8 @@ const AHEAD_BYTES_MAX: usize = 512;
 impl Parsed {
     pub(crate) fn of(table: &'static Table, command: &MMonCommand) -> Result<Self, CommandError> {
         let sent = match &command.cmd[..] {
-            [whole] => parse(whole),
-            parts => parse(&parts.concat()),
+            [whole] => Sent::parse(whole),
+            parts => Sent::parse(&parts.concat()),
         }?;
         Ok(Self { checked: table.check(&sent), sent })
     }

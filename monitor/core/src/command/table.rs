@@ -12,9 +12,10 @@ use bytes::Bytes;
 use mon_types::command_desc::CommandDesc as ToldCommand;
 use mon_types::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use mon_types::release::Release;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::command::arguments::{Arguments, CommandError};
+use crate::command::sent::Sent;
 use crate::command::signature::Signature;
 
 /// A command that is known.
@@ -200,22 +201,22 @@ impl Table {
     /// # Errors
     /// The reason, as a sentence for people. The result code is almost always EINVAL.
     pub fn validate(&self, command: &str) -> Result<(&CommandDesc, Arguments), CommandError> {
-        self.check(&parse(command)?)
+        self.check(&Sent::parse(command)?)
     }
 
-    /// The same for a command that [`parse`] has read.
+    /// The same for a command that is parsed.
     ///
     /// # Errors
     /// As [`Table::validate`].
-    pub fn check(&self, object: &Map<String, Value>) -> Result<(&CommandDesc, Arguments), CommandError> {
-        let Some(Value::String(prefix)) = object.get("prefix") else {
+    pub fn check(&self, sent: &Sent) -> Result<(&CommandDesc, Arguments), CommandError> {
+        let Some(prefix) = sent.prefix() else {
             return Err(CommandError::Malformed("no prefix".to_owned()));
         };
         let mut refusal = None;
         let mut found: Option<(&CommandDesc, Arguments)> = None;
         for position in self.by_prefix.get(prefix).into_iter().flatten() {
             let Some(desc) = self.commands.get(*position) else { continue };
-            match Arguments::check(desc, object) {
+            match Arguments::check(desc, sent) {
                 // If two signatures match, the one with more of the arguments is meant.
                 Ok(arguments)
                     if found.as_ref().is_none_or(|(_, known)| known.count() < arguments.count()) =>
@@ -226,7 +227,7 @@ impl Table {
                 Err(error) => refusal = Some(error),
             }
         }
-        found.ok_or_else(|| refusal.unwrap_or_else(|| CommandError::Unknown(prefix.clone())))
+        found.ok_or_else(|| refusal.unwrap_or_else(|| CommandError::Unknown(prefix.into())))
     }
 
     /// The answer to `get_command_descriptions`: the commands that `wanted` accepts, with a line of help for each.
@@ -290,18 +291,6 @@ impl Table {
             shared.iter().for_each(|command| command.flags.0.encode(body));
         });
         out.into()
-    }
-}
-
-/// Reads a command as clients send it.
-///
-/// # Errors
-/// If it is not a JSON object.
-pub fn parse(command: &str) -> Result<Map<String, Value>, CommandError> {
-    match serde_json::from_str(command) {
-        Ok(Value::Object(object)) => Ok(object),
-        Ok(_) => Err(CommandError::Malformed("not an object".to_owned())),
-        Err(error) => Err(CommandError::Malformed(error.to_string())),
     }
 }
 

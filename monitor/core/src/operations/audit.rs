@@ -19,12 +19,11 @@ use mon_types::log::{CHANNEL_AUDIT, Priority};
 use mon_types::message::Message;
 use mon_types::release::Release;
 use serde::{Serialize, Serializer};
-use serde_json::{Map, Value};
 
 use super::Operations;
 use super::operation::Operation;
 use crate::command::format;
-use crate::command::table::parse;
+use crate::command::sent::Sent;
 use crate::cx::Cx;
 use crate::effect::Asker;
 use crate::service::log;
@@ -128,11 +127,11 @@ fn reveals(operation: &Operation) -> bool {
 
 /// What a client sent, in its order: what the command's signature knows, without what may be secret, and not too long.
 pub(super) fn shown(call: &Call, sent: &str) -> String {
-    parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
+    Sent::parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
 }
 
 /// The same for a text that is parsed already.
-pub(super) fn shown_parsed(call: &Call, sent: &Map<String, Value>) -> String {
+pub(super) fn shown_parsed(call: &Call, sent: &Sent) -> String {
     let mut text = format::spaced(&Shown { call, sent });
     if text.len() > SHOWN_MAX {
         text.truncate(text.floor_char_boundary(SHOWN_MAX));
@@ -143,15 +142,15 @@ pub(super) fn shown_parsed(call: &Call, sent: &Map<String, Value>) -> String {
 
 struct Shown<'a> {
     call: &'a Call,
-    sent: &'a Map<String, Value>,
+    sent: &'a Sent,
 }
 
 impl Serialize for Shown<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Call { command, arguments, .. } = self.call;
         serializer.collect_map(self.sent.iter().filter(|(name, _)| {
-            let known = matches!(name.as_str(), "prefix" | "target" | "format") || arguments.has(name);
-            known && !command.secret.contains(&name.as_str())
+            let known = matches!(*name, "prefix" | "target" | "format") || arguments.has(name);
+            known && !command.secret.contains(name)
         }))
     }
 }

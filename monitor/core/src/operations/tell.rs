@@ -6,13 +6,14 @@ use mon_types::addr::AddrVec;
 use mon_types::caps::Access;
 use mon_types::message::{MCommand, MCommandReply, Message};
 use mon_types::release::Release;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::propose::InFlight;
 use super::understand::{is_allowed, is_descriptions};
 use super::{Operations, history, mon_status, scores};
 use crate::command::arguments::Format;
 use crate::command::format;
+use crate::command::sent::Sent;
 use crate::command::socket::{self, About, SocketCommand};
 use crate::command::table::Flags;
 use crate::command::xml::{self, Layout};
@@ -48,11 +49,11 @@ impl Operations {
         requester: &Requester,
         command: &MCommand,
     ) -> Result<(String, BTreeMap<String, Value>), CommandReply> {
-        let sent: Map<String, Value> = serde_json::from_str(&command.cmd.concat()).unwrap_or_default();
+        let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
         if is_descriptions(&sent) {
             return Ok(("get_command_descriptions".into(), BTreeMap::new()));
         }
-        let Some(Value::String(prefix)) = sent.get("prefix") else {
+        let Some(prefix) = sent.prefix() else {
             return Err(CommandReply::refused(Errno::EINVAL, "a command is a JSON object with a prefix"));
         };
         // The table of commands says which caps are needed. A command that it does not list needs full rights.
@@ -70,8 +71,8 @@ impl Operations {
             let text = format!("access denied: {} has no caps for '{prefix}'", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }
-        let (prefix, arguments) = (prefix.clone(), sent.into_iter().filter(|(name, _)| name != "prefix"));
-        Ok((prefix, arguments.collect()))
+        let arguments = sent.iter().filter(|(name, _)| *name != "prefix");
+        Ok((prefix.into(), arguments.map(|(name, value)| (name.into(), value.clone())).collect()))
     }
 
     /// A command of the admin socket.

@@ -9,13 +9,13 @@ use mon_types::id::Fsid;
 use mon_types::message::Message;
 use mon_types::mgrmap::MgrMap;
 use mon_types::release::Release;
-use serde_json::{Map, Value};
 
 use super::operation::Operation;
 use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
 use crate::command::parsed::Parsed;
+use crate::command::sent::Sent;
 use crate::command::table::{CommandDesc, Flags, Form};
 use crate::command::xml;
 use crate::cx::Cx;
@@ -60,7 +60,7 @@ impl Operations {
         fsid: Fsid,
         parsed: Result<Parsed, CommandError>,
         input: Bytes,
-    ) -> Result<(Call, Map<String, Value>), CommandReply> {
+    ) -> Result<(Call, Sent), CommandReply> {
         let own_fsid = self.state.identity.fsid;
         if fsid != Fsid::default() && fsid != own_fsid {
             let text = format!("wrong fsid: this is cluster {own_fsid}");
@@ -74,7 +74,7 @@ impl Operations {
         };
         let Parsed { sent, checked } = parsed.map_err(refusal)?;
         let (desc, arguments) = checked.map_err(refusal)?;
-        let name = sent.get("prefix").and_then(Value::as_str).unwrap_or_default();
+        let name = sent.prefix().unwrap_or_default();
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
             && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.we_lead || requester.release == 0);
@@ -120,8 +120,8 @@ impl Operations {
 }
 
 /// `get_command_descriptions` is not in the table of commands, and needs no caps.
-pub(super) fn is_descriptions(sent: &Map<String, Value>) -> bool {
-    sent.get("prefix").is_some_and(|prefix| prefix == "get_command_descriptions")
+pub(super) fn is_descriptions(sent: &Sent) -> bool {
+    sent.prefix() == Some("get_command_descriptions")
 }
 
 /// The result code of a command that cannot be parsed.
@@ -138,19 +138,14 @@ fn errno_of(error: &CommandError) -> Errno {
 }
 
 /// Whether a requester's caps allow a command.
-pub(super) fn is_allowed(
-    requester: &Requester,
-    desc: &CommandDesc,
-    name: &str,
-    sent: &Map<String, Value>,
-) -> bool {
+pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, sent: &Sent) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
     requester.caps.is_unlimited()
         || requester.caps.allows(&Request {
             entity: &requester.entity,
             service: &desc.module,
             command: name,
-            args: &caps::arguments(sent),
+            args: &caps::arguments(sent.iter()),
             need,
             addr: requester.ip(),
         })

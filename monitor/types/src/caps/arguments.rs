@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// Every argument in text. What a command is to grant (`"caps": ["mon", "allow r"]`) is compared service by service, as
 /// `caps_mon`: the profiles for bootstrap keys say so what keys they may make.
 #[must_use]
-pub fn arguments(command: &Map<String, Value>) -> BTreeMap<String, String> {
+pub fn arguments<'a>(
+    command: impl IntoIterator<Item = (impl AsRef<str>, &'a Value)>,
+) -> BTreeMap<String, String> {
     let mut arguments = BTreeMap::new();
     for (name, value) in command {
+        let name = name.as_ref();
         let text = match value {
             Value::String(text) => text.clone(),
             Value::Array(all) => {
@@ -26,7 +29,7 @@ pub fn arguments(command: &Map<String, Value>) -> BTreeMap<String, String> {
         };
         // A key that a client calls `caps_mon` itself says nothing about what the command grants.
         if !name.starts_with("caps_") {
-            arguments.insert(name.clone(), text);
+            arguments.insert(name.to_owned(), text);
         }
     }
     arguments

@@ -1,0 +1,108 @@
+//! A command as its sender wrote it: a JSON object.
+
+use std::fmt;
+
+use mon_types::kv::Key;
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Map, Value};
+
+use super::arguments::CommandError;
+
+/// Names and values in their order, each name once. There are three or four, so a list is quicker than a table.
+#[derive(Debug, Clone, Default)]
+pub struct Sent(Vec<(Key, Value)>);
+
+/// More names are left to a table, which finds those that come twice in less than quadratic time.
+const LISTED_MAX: usize = 16;
+
+impl Sent {
+    /// Of a name that comes twice the last value counts.
+    ///
+    /// # Errors
+    /// If the text is not a JSON object.
+    pub fn parse(command: &str) -> Result<Self, CommandError> {
+        if let Ok(Short(listed)) = serde_json::from_str(command) {
+            return Ok(Self(listed));
+        }
+        match serde_json::from_str(command) {
+            Ok(Value::Object(object)) => Ok(object.into()),
+            Ok(_) => Err(CommandError::Malformed("not an object".to_owned())),
+            Err(error) => Err(CommandError::Malformed(error.to_string())),
+        }
+    }
+
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&Value> {
+        self.iter().find_map(|(known, value)| (known == name).then_some(value))
+    }
+
+    /// The command's name.
+    #[must_use]
+    pub fn prefix(&self) -> Option<&str> {
+        self.get("prefix")?.as_str()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Value)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value))
+    }
+}
+
+impl From<Map<String, Value>> for Sent {
+    fn from(object: Map<String, Value>) -> Self {
+        Self(object.into_iter().map(|(name, value)| (name.into(), value)).collect())
+    }
+}
+
+/// An object of few names that all differ.
+struct Short(Vec<(Key, Value)>);
+
+impl<'de> Deserialize<'de> for Short {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self(Vec::with_capacity(4)))
+    }
+}
+
+impl<'de> Visitor<'de> for Short {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<Self, A::Error> {
+        while let Some((name, value)) = object.next_entry::<&str, Value>()? {
+            if self.0.len() == LISTED_MAX || self.0.iter().any(|(known, _)| known == name) {
+                return Err(serde::de::Error::custom("not a short object"));
+            }
+            self.0.push((name.into(), value));
+        }
+        Ok(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_has_what_a_json_object_has() {
+        let long: Vec<_> = (0..40).map(|n| format!(r#""k{}": {n}"#, n % 30)).collect();
+        let long = format!("{{{}}}", long.join(","));
+        for text in [
+            "{}",
+            r#"{"b": [1], "a": null}"#,
+            r#"{"a": 1, "b": 2, "a": 3}"#,
+            r#"{"a": 1, "\u0061": 2}"#,
+            &long,
+        ] {
+            let object: Map<String, Value> = serde_json::from_str(text).unwrap();
+            let sent = Sent::parse(text).unwrap();
+            assert!(sent.iter().eq(object.iter().map(|(name, value)| (name.as_str(), value))), "{text}");
+            assert_eq!(sent.get("a"), object.get("a"));
+        }
+        for text in ["", "[]", "7", r#"{"a": 1} x"#, r#"{"a": }"#] {
+            assert!(matches!(Sent::parse(text), Err(CommandError::Malformed(_))), "{text}");
+        }
+    }
+}
