@@ -12,6 +12,7 @@ use mon_types::addr::AddrVec;
 use mon_types::id::{GlobalId, Rank};
 use mon_types::kv::Transaction;
 use mon_types::kv_delta::StoredKvDelta;
+use mon_types::log::StoredLog;
 use mon_types::message::{Envelope, MCommandReply};
 
 use crate::event::{RequestId, SessionId};
@@ -81,8 +82,8 @@ pub enum Effect {
     PublishAuth(Arc<mon_cephx::server::AuthView>),
     /// The state that the HTTP endpoint shows has changed.
     PublishStatus(Arc<Status>),
-    /// New committed entries of the cluster log.
-    ClusterLog(Vec<Arc<mon_types::log::LogEntry>>),
+    /// The entries of a newly committed version of the cluster log.
+    ClusterLog(StoredLog),
     /// New committed changes of config keys, for watchers over HTTP.
     KvChanged(Vec<KvVersion>),
     /// A line for the monitor's log.

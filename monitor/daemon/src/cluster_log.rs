@@ -1,32 +1,33 @@
 //! Entries of the cluster log on their way to its file. Those of many commits share a write, and no answer waits for it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use mon_types::log::LogEntry;
+use mon_types::log::StoredLog;
 use tokio::time::Instant;
 
 use crate::logging::Logs;
 
 /// What a killed process had not written is missing in the file. The store has it.
 const LINGER: Duration = Duration::from_millis(10);
-const WAITING_MAX: usize = 64;
+const WAITING_BYTES_MAX: usize = 64 << 10;
 
 /// Dropping it writes what waits.
 pub(crate) struct ClusterLogQueue {
     logs: Logs,
-    waiting: Vec<Arc<LogEntry>>,
+    waiting: Vec<StoredLog>,
+    waiting_bytes: usize,
     due: Option<Instant>,
 }
 
 impl ClusterLogQueue {
     pub(crate) fn new(logs: Logs) -> Self {
-        Self { logs, waiting: Vec::new(), due: None }
+        Self { logs, waiting: Vec::new(), waiting_bytes: 0, due: None }
     }
 
-    pub(crate) fn add(&mut self, entries: &[Arc<LogEntry>]) {
-        self.waiting.extend_from_slice(entries);
-        if self.waiting.len() >= WAITING_MAX {
+    pub(crate) fn add(&mut self, entries: StoredLog) {
+        self.waiting_bytes += entries.size_bytes();
+        self.waiting.push(entries);
+        if self.waiting_bytes >= WAITING_BYTES_MAX {
             self.flush();
         } else {
             self.due.get_or_insert_with(|| Instant::now() + LINGER);
@@ -39,7 +40,7 @@ impl ClusterLogQueue {
     }
 
     pub(crate) fn flush(&mut self) {
-        self.due = None;
+        (self.due, self.waiting_bytes) = (None, 0);
         if !self.waiting.is_empty() {
             self.logs.write_cluster_log(&std::mem::take(&mut self.waiting));
         }

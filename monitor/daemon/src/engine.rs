@@ -157,8 +157,8 @@ impl Driver for Engine {
                 self.outlets.status.send_replace(status);
             }
             Effect::ClusterLog(entries) => {
-                self.outlets.log_file.add(&entries);
-                self.outlets.log.push_lines(entries);
+                self.outlets.log.push_lines(&entries);
+                self.outlets.log_file.add(entries);
             }
             Effect::KvChanged(versions) => self.outlets.kv.push_versions(versions),
             Effect::Log(Level::Debug, text) => debug!("{text}"),

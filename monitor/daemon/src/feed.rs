@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use mon_core::effect::KvVersion;
-use mon_types::log::LogEntry;
+use mon_types::log::{LogEntry, StoredLog};
 use tokio::sync::watch;
 
 /// Recent entries of one kind.
@@ -19,7 +19,7 @@ pub(crate) struct Feed<T> {
     bytes_max: usize,
 }
 
-/// Entries with their numbers. Entries of one commit have the same number.
+/// An entry with its number.
 pub(crate) type Numbered<T> = (u64, Arc<T>);
 
 /// The feed no longer has everything after the requested number.
@@ -45,7 +45,7 @@ impl<T> Feed<T> {
         Self { kept: Mutex::new(kept), newest: watch::Sender::new(0), entries_max, bytes_max }
     }
 
-    /// Adds entries as (number, bytes, entry). Numbers must not fall, and all entries of one number come in one call.
+    /// Adds entries as (number, bytes, entry). Numbers must rise.
     /// If a number is skipped, this process has missed it, too (because of a sync). Then everything before is dropped,
     /// so that readers learn of the gap.
     pub(crate) fn push(&self, entries: impl IntoIterator<Item = (u64, usize, impl Into<Arc<T>>)>) {
@@ -78,7 +78,7 @@ impl<T> Feed<T> {
         *self.newest.borrow()
     }
 
-    /// The entries after a number, up to so many entries and bytes, but always all entries of the last number.
+    /// The entries after a number, until there are so many entries or bytes.
     pub(crate) fn after(
         &self,
         after: u64,
@@ -93,8 +93,7 @@ impl<T> Feed<T> {
         let start = kept.entries.partition_point(|((number, _), _)| *number <= after);
         let (mut taken, mut taken_bytes): (Vec<Numbered<T>>, usize) = (Vec::new(), 0);
         for ((number, entry), bytes) in kept.entries.range(start..) {
-            let is_enough = taken.len() >= entries_max || taken_bytes >= bytes_max;
-            if is_enough && taken.last().is_some_and(|(last, _)| last != number) {
+            if taken.len() >= entries_max || taken_bytes >= bytes_max {
                 break;
             }
             taken_bytes += bytes;
@@ -123,10 +122,10 @@ impl Feed<KvVersion> {
 
 impl Feed<LogEntry> {
     /// Adds log lines under the next numbers, if anybody reads them: a reader of the log never asks for earlier ones.
-    pub(crate) fn push_lines(&self, entries: Vec<Arc<LogEntry>>) {
+    pub(crate) fn push_lines(&self, entries: &StoredLog) {
         if self.newest.receiver_count() > 0 {
-            let numbered = (self.newest() + 1..).zip(entries);
-            self.push(numbered.map(|(number, entry)| (number, entry.message.len() + 256, entry)));
+            let numbered = (self.newest() + 1..).zip(entries.iter());
+            self.push(numbered.map(|(number, entry)| (number, entry.message.len() + 256, entry.to_entry())));
         }
     }
 }
@@ -151,22 +150,26 @@ mod tests {
     fn a_reader_gets_what_came_after_its_number() {
         let feed = Feed::<&'static str>::new(10, 1000);
         assert_eq!(numbers(&feed, 0, 9), Ok(vec![]));
-        feed.push([(7, 1, "a"), (7, 1, "b"), (8, 1, "c")]);
-        assert_eq!(feed.newest(), 8);
-        assert_eq!(numbers(&feed, 6, 9), Ok(vec![(7, "a"), (7, "b"), (8, "c")]));
-        assert_eq!(numbers(&feed, 7, 9), Ok(vec![(8, "c")]));
-        assert_eq!(numbers(&feed, 8, 9), Ok(vec![]));
-        assert_eq!(numbers(&feed, 6, 1), Ok(vec![(7, "a"), (7, "b")]), "one number is never split");
-        assert_eq!(feed.after(6, 9, 1).map(|taken| taken.len()), Ok(2), "not for its bytes either");
-        assert_eq!(feed.after(6, 9, 3).map(|taken| taken.len()), Ok(3));
+        feed.push([(7, 1, "a"), (8, 2, "b"), (9, 1, "c")]);
+        assert_eq!(feed.newest(), 9);
+        assert_eq!(numbers(&feed, 6, 9), Ok(vec![(7, "a"), (8, "b"), (9, "c")]));
+        assert_eq!(numbers(&feed, 8, 9), Ok(vec![(9, "c")]));
+        assert_eq!(numbers(&feed, 9, 9), Ok(vec![]));
+        assert_eq!(numbers(&feed, 6, 2), Ok(vec![(7, "a"), (8, "b")]));
+        assert_eq!(
+            feed.after(6, 9, 2).map(|taken| taken.len()),
+            Ok(2),
+            "the entry that passes the limit is the last"
+        );
     }
 
     #[test]
     fn lines_are_kept_only_while_somebody_reads() {
-        let (feed, line) = (Feed::new(10, 10_000), |text| vec![Arc::new(crate::testing::log_line(text))]);
-        feed.push_lines(line("unread"));
+        let (feed, line) =
+            (Feed::new(10, 10_000), |text| StoredLog::from(vec![crate::testing::log_line(text)]));
+        feed.push_lines(&line("unread"));
         let (after, _reader) = (feed.newest(), feed.changes());
-        feed.push_lines(line("read"));
+        feed.push_lines(&line("read"));
         for after in [0, after] {
             let kept = feed.after(after, 9, usize::MAX).unwrap();
             assert!(kept.iter().map(|(_, entry)| entry.message.as_str()).eq(["read"]));

@@ -4,14 +4,13 @@
 //! A log file that cannot be opened does not end the monitor, as in Ceph: after a reboot its folder may be missing on
 //! all hosts at once. The lines go to standard error until `SIGHUP` finds the file writable.
 
-use std::borrow::Borrow;
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use mon_types::log::{LogEntry, Priority};
+use mon_types::log::{LogEntryKey, Priority, StoredEntry, StoredLog};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
@@ -134,12 +133,12 @@ impl Logs {
     }
 
     /// Writes entries of the cluster log.
-    pub(crate) fn write_cluster_log(&self, entries: &[impl Borrow<LogEntry>]) {
+    pub(crate) fn write_cluster_log(&self, versions: &[StoredLog]) {
         let ClusterLog { file, to_stderr, level } = self.cluster().clone();
         if file.is_none() && !to_stderr {
             return;
         }
-        let lines = cluster_lines(entries.iter().map(Borrow::borrow).filter(|entry| entry.priority >= level));
+        let lines = cluster_lines(versions, level);
         if let Some(file) = &file
             && let Some(file) = file.lock().as_mut()
         {
@@ -168,14 +167,22 @@ impl ClusterLog {
 }
 
 /// Lines as stock monitors write them: stamp, who, count, channel, priority, text.
-fn cluster_lines<'a>(entries: impl Iterator<Item = &'a LogEntry>) -> String {
-    let (mut lines, mut start, mut start_of) = (String::new(), String::new(), None);
-    for LogEntry { stamp, name, rank, seq, channel, priority, message, .. } in entries {
+fn cluster_lines(versions: &[StoredLog], level: Priority) -> String {
+    let mut lines = String::with_capacity(versions.iter().map(StoredLog::size_bytes).sum());
+    let (mut start, mut start_of) = (String::new(), None);
+    for entry in versions.iter().flat_map(StoredLog::iter).filter(|entry| entry.priority >= level) {
+        let StoredEntry { name, key: LogEntryKey { rank, stamp, seq }, priority, message, channel, .. } =
+            entry;
         // The entries of one value mostly begin alike.
         if start_of.replace((stamp, name, rank)) != Some((stamp, name, rank)) {
             let micros = i64::from(stamp.sec) * 1_000_000 + i64::from(stamp.nsec / 1000);
             let time = jiff::Timestamp::from_microsecond(micros).unwrap_or_default();
-            start = format!("{} {name} ({rank}) ", time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"));
+            start = format!(
+                "{} {}.{} ({rank}) ",
+                time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"),
+                name.0.as_str(),
+                name.1
+            );
         }
         // Writing to a string does not fail.
         let _ = write!(lines, "{start}{seq}");
@@ -243,6 +250,8 @@ impl Write for LockedFile<'_> {
 
 #[cfg(test)]
 mod tests {
+    use mon_types::log::LogEntry;
+
     use super::*;
     use crate::cluster_log::ClusterLogQueue;
     use crate::config::Settings;
@@ -256,6 +265,10 @@ mod tests {
         Settings::from_options(&options, true).unwrap().log
     }
 
+    fn version(entries: Vec<LogEntry>) -> [StoredLog; 1] {
+        [entries.into()]
+    }
+
     fn logs(settings: &LogSettings) -> Logs {
         Logs { cluster: Arc::new(Mutex::new(ClusterLog::of(settings, None))), ..Logs::default() }
     }
@@ -266,13 +279,13 @@ mod tests {
         let path = folder.path().join("ceph.log");
         let logs = logs(&settings(&path, "debug"));
         assert_eq!(logs.open(), Vec::<String>::new());
-        let entry = log_line("mon.a is new leader");
+        let entry = version(vec![log_line("mon.a is new leader")]);
         let line = "2025-11-22T22:59:13.904123+0000 mon.a (mon.0) 12 : cluster [INF] mon.a is new leader\n";
-        logs.write_cluster_log(std::slice::from_ref(&entry));
+        logs.write_cluster_log(&entry);
         std::fs::rename(&path, folder.path().join("ceph.log.1")).unwrap();
-        logs.write_cluster_log(std::slice::from_ref(&entry));
+        logs.write_cluster_log(&entry);
         logs.reopen();
-        logs.write_cluster_log(&[entry]);
+        logs.write_cluster_log(&entry);
         assert_eq!(std::fs::read_to_string(folder.path().join("ceph.log.1")).unwrap(), line.repeat(2));
         assert_eq!(std::fs::read_to_string(&path).unwrap(), line);
     }
@@ -284,12 +297,12 @@ mod tests {
         let logs = logs(&settings(&path, "debug"));
         logs.reopen();
         let lines = || std::fs::read_to_string(&path).unwrap().lines().count();
-        let (mut queue, line) = (ClusterLogQueue::new(logs), Arc::new(log_line("x")));
-        queue.add(std::slice::from_ref(&line));
+        let (mut queue, line) = (ClusterLogQueue::new(logs), log_line("x".repeat(700)));
+        queue.add(vec![line.clone()].into());
         assert_eq!((lines(), queue.due().is_some()), (0, true));
-        queue.add(&vec![line.clone(); 99]);
+        queue.add(vec![line.clone(); 99].into());
         assert_eq!((lines(), queue.due()), (100, None));
-        queue.add(&[line]);
+        queue.add(vec![line].into());
         drop(queue);
         assert_eq!(lines(), 101);
     }
@@ -301,10 +314,10 @@ mod tests {
         let logs = logs(&settings(&path, "debug"));
         let [complaint] = <[String; 1]>::try_from(logs.open()).unwrap();
         assert!(complaint.contains("gone/ceph.log") && complaint.contains("SIGHUP"), "{complaint}");
-        logs.write_cluster_log(&[log_line("lost")]);
+        logs.write_cluster_log(&version(vec![log_line("lost")]));
         std::fs::create_dir(folder.path().join("gone")).unwrap();
         logs.reopen();
-        logs.write_cluster_log(&[log_line("kept")]);
+        logs.write_cluster_log(&version(vec![log_line("kept")]));
         let written = std::fs::read_to_string(&path).unwrap();
         assert!(written.contains("kept") && !written.contains("lost"), "{written}");
     }
@@ -316,18 +329,21 @@ mod tests {
         let logs = logs(&settings(&first, "warn"));
         logs.reopen();
         let entry = |priority, text: &str| LogEntry { priority, ..log_line(text) };
-        logs.write_cluster_log(&[entry(Priority::INFO, "info"), entry(Priority::ERROR, "error")]);
+        logs.write_cluster_log(&version(vec![
+            entry(Priority::INFO, "info"),
+            entry(Priority::ERROR, "error"),
+        ]));
         logs.change(&settings(&first, "info")).unwrap();
-        logs.write_cluster_log(&[entry(Priority::INFO, "more")]);
+        logs.write_cluster_log(&version(vec![entry(Priority::INFO, "more")]));
         logs.change(&settings(&second, "info")).unwrap();
-        logs.write_cluster_log(&[entry(Priority::INFO, "elsewhere")]);
+        logs.write_cluster_log(&version(vec![entry(Priority::INFO, "elsewhere")]));
         let written = |path| std::fs::read_to_string(path).unwrap();
         let told: Vec<_> =
             written(&first).lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect();
         assert_eq!(told, ["error", "more"]);
         assert!(written(&second).contains("elsewhere"));
         assert!(logs.change(&settings(&folder.path().join("none/3"), "info")).is_err());
-        logs.write_cluster_log(&[entry(Priority::INFO, "still here")]);
+        logs.write_cluster_log(&version(vec![entry(Priority::INFO, "still here")]));
         assert!(written(&second).contains("still here"));
     }
 }

@@ -255,6 +255,17 @@ impl Encode for AddrVec {
     }
 }
 
+impl AddrVec {
+    /// Takes what [`AddrVec::decode`] takes, and keeps nothing.
+    pub(crate) fn pass_over(input: &mut Reader<'_>) -> Result<(), DecodeError> {
+        if input.clone().array()? != [2] {
+            return Self::decode(input).map(drop);
+        }
+        u8::decode(input)?;
+        (0..input.count(EntityAddr::SIZE_MIN)?).try_for_each(|_| EntityAddr::decode(input).map(drop))
+    }
+}
+
 impl Decode for AddrVec {
     /// Also takes the two older forms that share the field: a single address (marker 1).
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {

@@ -85,7 +85,7 @@ impl EntityName {
 
 impl fmt::Display for EntityName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.kind.as_str(), self.id)
+        [self.kind.as_str(), ".", &self.id].into_iter().try_for_each(|part| f.write_str(part))
     }
 }
 

@@ -11,11 +11,14 @@
 //! LogEntryKey: entity_name_t | utime stamp | u64 seq
 //! ```
 
+mod stored;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::stored::{StoredEntry, StoredLog};
 use crate::addr::AddrVec;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::{EntityInstanceName, EntityName};
@@ -196,13 +199,18 @@ impl Encode for LogEntry {
     }
 }
 
+/// Takes v5 and newer, which every release since Nautilus writes.
+fn check_version(version: u8) -> Result<(), DecodeError> {
+    if version < ENTRY_VERSION {
+        return Err(DecodeError::Invalid { what: "LogEntry version", value: version.into() });
+    }
+    Ok(())
+}
+
 impl Decode for LogEntry {
-    /// Takes v5 and newer, which every release since Nautilus writes.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
-            if version < ENTRY_VERSION {
-                return Err(DecodeError::Invalid { what: "LogEntry version", value: version.into() });
-            }
+            check_version(version)?;
             Ok(Self {
                 name: Decode::decode(input)?,
                 rank: Decode::decode(input)?,
@@ -221,6 +229,7 @@ impl Decode for LogEntry {
 
 impl Encode for LogIncremental {
     fn encode(&self, out: &mut Vec<u8>) {
+        out.reserve(self.entries().iter().map(|entry| 2 * LogEntry::SIZE_MIN + entry.message.len()).sum());
         match self {
             Self::Embedded(entries) => {
                 out.push(1);

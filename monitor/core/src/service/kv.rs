@@ -16,14 +16,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes, BytesMut};
 use mon_types::id::Version;
 use mon_types::kv::{Key, KvRead, StoreError, Transaction, format_key};
 use mon_types::kv_delta::{KvDelta, StoredKvDelta};
 
 use super::command::Command;
 use super::topic::Topic;
-use super::versions::{OWN_PREFIX, Versions};
+use super::versions::{OWN_PREFIX, Versions, stored_as};
 use super::{Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -87,13 +87,14 @@ impl Service for Kv {
         let version = versions.advance(Self::NAME, value, DELTAS_KEPT, DELTAS_SLACK);
         // Apart, because a store takes keys in order much faster.
         let mut revisions = Transaction::new();
+        let mut records = BytesMut::with_capacity(12 * changes.len());
         for (key, change) in &changes {
             match change {
                 Some(bytes) => {
                     value.put(DATA_PREFIX, key.as_str(), bytes.clone());
-                    let record =
-                        [&version.0.to_le_bytes()[..], &crc32c::crc32c(bytes).to_le_bytes()].concat();
-                    revisions.put(OWN_PREFIX, revision_key(key), record);
+                    records.put_u64_le(version.0);
+                    records.put_u32_le(crc32c::crc32c(bytes));
+                    revisions.put(OWN_PREFIX, revision_key(key), records.split());
                 }
                 None => {
                     value.erase(DATA_PREFIX, key.as_str());
@@ -125,17 +126,18 @@ pub(crate) fn changes_since(
     }
     let mut changes = Vec::new();
     for version in seen.0 + 1..=versions.last.0 {
-        changes
-            .extend(stored_version(store, Version(version))?.filter(|it| it.delta.iter().next().is_some()));
+        changes.extend(
+            Some(stored_version(store, Version(version))?).filter(|it| it.delta.iter().next().is_some()),
+        );
     }
     Ok(Some(changes))
 }
 
-fn stored_version(store: &dyn KvRead, version: Version) -> Result<Option<KvVersion>, StoreError> {
-    let key = format_key!("{version}");
-    let Some(bytes) = store.read(Kv::NAME, &key)? else { return Ok(None) };
-    let delta = StoredKvDelta::new(bytes).map_err(|error| StoreError::undecodable(Kv::NAME, &key, &error))?;
-    Ok(Some(KvVersion { version, delta }))
+fn stored_version(store: &dyn KvRead, version: Version) -> Result<KvVersion, Halt> {
+    Ok(KvVersion {
+        version,
+        delta: stored_as(store, Kv::NAME, &format_key!("{version}"), StoredKvDelta::new)?,
+    })
 }
 
 /// Changes of this round to keys with a prefix.
@@ -169,7 +171,7 @@ pub(crate) fn set(round: &mut Round<'_>, key: &str, value: Option<Bytes>) {
 }
 
 fn revision_key(key: &str) -> Key {
-    format_key!("rev/{key}")
+    Key::const_new("rev/") + key
 }
 
 /// The revision of a key with this value; 0 if there is none.

@@ -19,11 +19,14 @@ mod subscribe;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::caps::Access;
 use mon_types::id::{Rank, Version};
-use mon_types::kv::{KvRead, Transaction};
-use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogIncremental, LogSummary, Priority};
+use mon_types::kv::{Key, KvRead, Transaction, format_key};
+use mon_types::log::{
+    CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogEntryKey, LogSummary, Priority, StoredLog,
+};
 use mon_types::message::{MLog, MLogAck, Message};
 
 pub(crate) use self::scrub::report_scrub;
@@ -32,7 +35,7 @@ use self::deferred::Deferred;
 use super::command::Command;
 use super::request::{Answer, Prepared, Requester};
 use super::topic::Topic;
-use super::versions::{Versions, stored};
+use super::versions::{Versions, stored, stored_as};
 use super::{Here, Round, Service, Treatment};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt};
@@ -50,7 +53,16 @@ pub(crate) struct Committed {
     loaded: bool,
     summary: LogSummary,
     /// The newest entries of all channels, for subscribers and to recognise duplicates.
-    recent: VecDeque<Arc<LogEntry>>,
+    recent: VecDeque<Recent>,
+}
+
+#[derive(Debug, Clone)]
+struct Recent {
+    key: LogEntryKey,
+    channel: Key,
+    priority: Priority,
+    /// The whole entry.
+    bytes: Bytes,
 }
 
 /// Entries of this process that are not committed yet.
@@ -87,15 +99,13 @@ impl Service for Log {
         let behind = map.versions.last;
         let gapless = map.loaded && behind <= versions.last && behind.next() >= versions.first;
         let from = if gapless { behind } else { map.load(cx.store, full)? };
-        let mut fresh = Vec::new();
         for version in from.next().max(versions.first).0..=versions.last.0 {
-            let value: LogIncremental = stored(cx.store, Self::NAME, &version.to_string())?;
-            let entries = map.apply(value);
-            own.deferred.committed(&entries);
-            fresh.extend(entries);
-        }
-        if gapless && !fresh.is_empty() {
-            cx.out.push(Effect::ClusterLog(fresh));
+            let log = stored_version(cx.store, version)?;
+            map.apply(&log);
+            own.deferred.committed(&log);
+            if gapless && log.count() > 0 {
+                cx.out.push(Effect::ClusterLog(log));
+            }
         }
         map.summary.version = versions.last.0;
         map.full = full;
@@ -153,10 +163,14 @@ impl Service for Log {
         if due {
             let mut entries = round.live.log.deferred.take();
             entries.append(&mut round.next.log);
-            encode::encode(round.view, entries, value);
+            encode::encode(round.view, entries, value)?;
         }
         Ok(())
     }
+}
+
+fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
+    stored_as(store, Log::NAME, &format_key!("{version}"), |bytes| StoredLog::new(&bytes))
 }
 
 /// Entries from the log of a daemon or client.
@@ -234,43 +248,42 @@ impl Committed {
         let tail = self.summary.tails.get(&entry.channel);
         keys.into_iter().any(|key| *key == entry.key())
             || tail.is_some_and(|tail| tail.iter().any(|(_, known)| is_same(known, entry)))
-            || self.recent.iter().any(|known| is_same(known, entry))
+            || self.recent.iter().any(|known| known.key == entry.key() && known.channel == entry.channel)
     }
 
-    /// Loads one version, and returns its entries.
-    fn apply(&mut self, value: LogIncremental) -> Vec<Arc<LogEntry>> {
-        let entries = match value {
-            LogIncremental::Embedded(entries) => {
-                for entry in &entries {
-                    let tail = self.summary.tails.entry(entry.channel.clone()).or_default();
-                    self.summary.seq += 1;
-                    tail.push((self.summary.seq, entry.clone()));
-                    if tail.len() > TAIL_MAX {
-                        tail.remove(0);
+    /// Loads one version.
+    fn apply(&mut self, log: &StoredLog) {
+        if let Some(pruned_to) = log.pruned_to() {
+            let counters = self.summary.counters.get_or_insert_default();
+            for (channel, begin) in pruned_to {
+                counters.channels.entry(channel.clone()).or_default().0 = *begin;
+            }
+        }
+        for (entry, later) in log.iter().zip((0..log.count()).rev()) {
+            match self.summary.counters.as_mut().filter(|_| log.pruned_to().is_some()) {
+                Some(counters) => {
+                    match counters.channels.get_mut(entry.channel) {
+                        Some((_, end)) => *end += 1,
+                        None => drop(counters.channels.insert(entry.channel.into(), (0, 1))),
                     }
+                    counters.recent.extend((later < TAIL_MAX).then_some(entry.key));
                 }
-                entries
+                None => {
+                    let tail = self.summary.tails.entry(entry.channel.into()).or_default();
+                    self.summary.seq += 1;
+                    tail.push((self.summary.seq, entry.to_entry()));
+                    tail.drain(..tail.len().saturating_sub(TAIL_MAX));
+                }
             }
-            LogIncremental::Keyed { entries, pruned_to } => {
-                let counters = self.summary.counters.get_or_insert_default();
-                for (channel, begin) in pruned_to {
-                    counters.channels.entry(channel).or_default().0 = begin;
-                }
-                for of_channel in entries.chunk_by(|a, b| a.channel == b.channel) {
-                    counters.channels.entry(of_channel[0].channel.clone()).or_default().1 +=
-                        of_channel.len() as u64;
-                }
-                counters.recent.extend(entries.iter().map(LogEntry::key));
-                let surplus = counters.recent.len().saturating_sub(TAIL_MAX);
-                counters.recent.drain(..surplus);
-                entries
+            if later < 2 * TAIL_MAX {
+                let (key, channel, priority) = (entry.key, entry.channel.into(), entry.priority);
+                self.recent.push_back(Recent { key, channel, priority, bytes: log.bytes_of(&entry) });
             }
-        };
-        let entries: Vec<_> = entries.into_iter().map(Arc::new).collect();
-        self.recent.extend(entries[entries.len().saturating_sub(2 * TAIL_MAX)..].iter().cloned());
-        let surplus = self.recent.len().saturating_sub(2 * TAIL_MAX);
-        self.recent.drain(..surplus);
-        entries
+        }
+        if let Some(counters) = self.summary.counters.as_mut().filter(|_| log.pruned_to().is_some()) {
+            counters.recent.drain(..counters.recent.len().saturating_sub(TAIL_MAX));
+        }
+        self.recent.drain(..self.recent.len().saturating_sub(2 * TAIL_MAX));
     }
 
     /// Starts again from the newest full value, and returns its version.

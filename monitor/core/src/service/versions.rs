@@ -1,7 +1,7 @@
 //! Numbered versions of a service in the store.
 
 use bytes::Bytes;
-use mon_types::encode::Decode;
+use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
@@ -47,12 +47,19 @@ impl Versions {
 
 /// Reads and decodes a value that must exist.
 pub(crate) fn stored<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> Result<T, Halt> {
-    match stored_optional(store, prefix, key)? {
-        Some(value) => Ok(value),
-        None => {
-            Err(StoreError::Damaged { what: format!("{prefix}/{key}"), why: "it is missing".into() }.into())
-        }
-    }
+    stored_as(store, prefix, key, |bytes| T::from_bytes(&bytes))
+}
+
+/// The same with another way of decoding.
+pub(crate) fn stored_as<T>(
+    store: &dyn KvRead,
+    prefix: &str,
+    key: &str,
+    decode: impl FnOnce(Bytes) -> Result<T, DecodeError>,
+) -> Result<T, Halt> {
+    let missing = || StoreError::Damaged { what: format!("{prefix}/{key}"), why: "it is missing".into() };
+    let bytes = store.read(prefix, key)?.ok_or_else(missing)?;
+    Ok(decode(bytes).map_err(|error| StoreError::undecodable(prefix, key, &error))?)
 }
 
 /// Reads and decodes a value.

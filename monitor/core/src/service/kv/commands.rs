@@ -144,7 +144,7 @@ fn put(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (key, value) = (key(call), given(call).unwrap_or_else(|| call.input.clone()));
     check_setting(round, key, &value)?;
     set(round, key, Some(value));
-    Ok(Prepared::changed(CommandReply::done(format!("set {key}"))))
+    Ok(Prepared::changed(CommandReply::done(["set ", key].concat())))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

@@ -5,16 +5,15 @@ use std::ops::ControlFlow;
 
 use mon_types::caps::Access;
 use mon_types::id::Version;
-use mon_types::kv::StoreError;
 use mon_types::message::{MKVData, Message};
 
-use super::{Kv, each, stored_version};
+use super::{each, stored_version};
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
+use crate::service::View;
 use crate::service::request::Requester;
 use crate::service::session::Session;
 use crate::service::topic::Topic;
-use crate::service::{Service, View};
 
 pub(super) const TOPIC: Topic = Topic {
     name: "kv:",
@@ -46,9 +45,7 @@ fn updates(view: &View<'_>, prefix: &str, next: Version) -> Result<Vec<MKVData>,
     }
     let mut updates = Vec::new();
     for version in next.0..=last.0 {
-        let missing =
-            || StoreError::Damaged { what: format!("{}/{version}", Kv::NAME), why: "it is missing".into() };
-        let stored = stored_version(view.store, Version(version))?.ok_or_else(missing)?;
+        let stored = stored_version(view.store, Version(version))?;
         let data: BTreeMap<_, _> = stored.changes(prefix).map(|change| (change.key, change.value)).collect();
         if !data.is_empty() {
             let version = Version(version);

@@ -10,10 +10,9 @@
 //!   minute, or when there are many. Repeated reads by the same client make one entry.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
 use std::time::Duration;
 
-use mon_types::log::LogEntry;
+use mon_types::log::{LogEntry, StoredLog};
 
 #[derive(Debug, Default)]
 pub(crate) struct Deferred {
@@ -68,7 +67,7 @@ impl Deferred {
     /// Entries for the next value.
     pub(super) fn take(&mut self) -> Vec<LogEntry> {
         self.due = false;
-        self.kept().cloned().collect::<Vec<_>>().into_iter().chain(self.notes.drain(..)).collect()
+        self.news.iter().chain(&self.reads).cloned().chain(self.notes.drain(..)).collect()
     }
 
     /// Entries that are kept until they are seen committed.
@@ -77,11 +76,11 @@ impl Deferred {
     }
 
     /// Drops entries that are committed.
-    pub(super) fn committed(&mut self, committed: &[Arc<LogEntry>]) {
+    pub(super) fn committed(&mut self, committed: &StoredLog) {
         for own in [&mut self.news, &mut self.reads].into_iter().filter(|own| !own.is_empty()) {
-            for entry in committed {
-                if let Ok(at) = own.binary_search_by_key(&entry.seq, |own| own.seq)
-                    && own[at].key() == entry.key()
+            for entry in committed.iter() {
+                if let Ok(at) = own.binary_search_by_key(&entry.key.seq, |own| own.seq)
+                    && own[at].key() == entry.key
                 {
                     own.remove(at);
                 }

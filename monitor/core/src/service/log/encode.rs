@@ -5,14 +5,19 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
-use mon_types::log::{LogCounters, LogEntry, LogIncremental};
+use mon_types::log::{LogCounters, LogEntry, LogIncremental, StoredLog};
 
 use super::{KEY_FULL_LATEST, Log};
+use crate::effect::Halt;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Service, View};
 
 /// Adds a version with these entries to a value, and removes old versions.
-pub(super) fn encode(view: View<'_>, mut entries: Vec<LogEntry>, value: &mut Transaction) {
+pub(super) fn encode(
+    view: View<'_>,
+    mut entries: Vec<LogEntry>,
+    value: &mut Transaction,
+) -> Result<(), Halt> {
     let log = &view.maps.log;
     // In the same order as Ceph (`LogMonitor::pending_log`).
     entries.sort_by_key(|entry| (entry.stamp, entry.seq));
@@ -28,28 +33,12 @@ pub(super) fn encode(view: View<'_>, mut entries: Vec<LogEntry>, value: &mut Tra
     }
     let next = last.next();
     let incremental = if counted {
-        let mut channels =
-            log.summary.counters.as_ref().map(|counters| counters.channels.clone()).unwrap_or_default();
-        let mut encoded = Vec::new();
-        for of_channel in entries.chunk_by(|a, b| a.channel == b.channel) {
-            let (_, end) = channels.entry(of_channel[0].channel.clone()).or_default();
-            for entry in of_channel {
-                encoded.clear();
-                entry.encode(&mut encoded);
-                value.put(
-                    Log::NAME,
-                    LogCounters::entry_key(&entry.channel, *end),
-                    Bytes::copy_from_slice(&encoded),
-                );
-                *end += 1;
-            }
-        }
-        let pruned_to = prune(&channels, view.settings.log_entries_max, value);
-        LogIncremental::Keyed { entries, pruned_to }
+        let channels = log.summary.counters.as_ref().map(|counters| counters.channels.clone());
+        keyed(entries, channels.unwrap_or_default(), view.settings.log_entries_max, value)?
     } else {
-        LogIncremental::Embedded(entries)
+        LogIncremental::Embedded(entries).to_bytes()
     };
-    value.put_version(Log::NAME, next, incremental.to_bytes());
+    value.put_version(Log::NAME, next, incremental);
     value.put_u64(Log::NAME, LAST_COMMITTED, next.0);
     let first = log.versions.first;
     if last.0 == 0 {
@@ -62,6 +51,33 @@ pub(super) fn encode(view: View<'_>, mut entries: Vec<LogEntry>, value: &mut Tra
         }
         value.put_u64(Log::NAME, FIRST_COMMITTED, to);
     }
+    Ok(())
+}
+
+/// Gives each entry a key of its own, and returns the version.
+fn keyed(
+    entries: Vec<LogEntry>,
+    mut channels: BTreeMap<String, (u64, u64)>,
+    keep: u64,
+    value: &mut Transaction,
+) -> Result<Bytes, Halt> {
+    let mut keys = Vec::with_capacity(entries.len());
+    for of_channel in entries.chunk_by(|a, b| a.channel == b.channel) {
+        let channel = &of_channel[0].channel;
+        let (_, end) = channels.entry(channel.clone()).or_default();
+        keys.extend((*end..).take(of_channel.len()).map(|number| LogCounters::entry_key(channel, number)));
+        *end += of_channel.len() as u64;
+    }
+    let mut pruning = Transaction::new();
+    let pruned_to = prune(&channels, keep, &mut pruning);
+    let version = LogIncremental::Keyed { entries, pruned_to }.to_bytes();
+    let stored =
+        StoredLog::new(&version).map_err(|error| Halt::Invariant(format!("a new log entry: {error}")))?;
+    for (key, entry) in keys.into_iter().zip(stored.iter()) {
+        value.put(Log::NAME, key, stored.bytes_of(&entry));
+    }
+    value.append(pruning);
+    Ok(version)
 }
 
 /// Removes the oldest entries of channels that have too many, in batches.

@@ -1,17 +1,17 @@
 //! `log-LEVEL`: entries of the cluster log from a level up, for `ceph -w`.
 
 use mon_types::caps::Access;
+use mon_types::encode::Decode;
 use mon_types::id::Version;
-use mon_types::log::{LogEntry, LogIncremental, Priority};
+use mon_types::log::{LogEntry, Priority};
 use mon_types::message::paxos_service::PaxosServiceMessage;
 use mon_types::message::{MLog, Message};
 
-use super::Log;
+use super::stored_version;
 use crate::effect::Halt;
+use crate::service::View;
 use crate::service::session::Session;
 use crate::service::topic::Topic;
-use crate::service::versions::stored;
-use crate::service::{Service, View};
 
 pub(super) const TOPIC: Topic = Topic {
     name: "log-",
@@ -32,18 +32,14 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
     let last = log.versions.last;
     let entries: Vec<LogEntry> = if next.0 == 0 {
         // A new subscriber first gets the newest entry, which shows that the subscription works.
-        log.recent
-            .iter()
-            .rev()
-            .find(|entry| entry.priority >= level)
-            .map(|entry| LogEntry::clone(entry))
-            .into_iter()
-            .collect()
+        let newest = log.recent.iter().rev().find(|entry| entry.priority >= level);
+        newest.and_then(|entry| LogEntry::from_bytes(&entry.bytes).ok()).into_iter().collect()
     } else {
         let mut entries = Vec::new();
         for version in next.max(log.versions.first).0..=last.0 {
-            let value: LogIncremental = stored(view.store, Log::NAME, &version.to_string())?;
-            entries.extend(value.entries().iter().filter(|entry| entry.priority >= level).cloned());
+            let stored = stored_version(view.store, version)?;
+            entries
+                .extend(stored.iter().filter(|entry| entry.priority >= level).map(|entry| entry.to_entry()));
         }
         entries
     };

@@ -155,10 +155,10 @@ async fn a_stream_that_nobody_reads_is_cut_and_its_place_is_free() {
     }
     let answer = ask(endpoint.address, "/v1/status").await;
     assert!(answer.starts_with("HTTP/1.1 503"), "all places are taken: {answer}");
-    let line = std::sync::Arc::new(log_line("x".repeat(60_000)));
+    let lines = vec![log_line("x".repeat(60_000)); 50].into();
     let freed = async {
         while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {
-            feed.push_lines(vec![line.clone(); 50]);
+            feed.push_lines(&lines);
         }
     };
     tokio::time::timeout(TIMEOUT, freed).await.expect("the deaf are cut");

@@ -89,15 +89,11 @@ pub(super) fn stream<T: Send + Sync + 'static>(
                 }
             };
             let is_caught_up = entries.is_empty();
-            let mut entries = entries.iter().peekable();
-            while let Some((number, entry)) = entries.next() {
-                let ends_number = entries.peek().is_none_or(|(next, _)| next != number);
+            for (number, entry) in &entries {
                 let mut events = to_events(entry);
-                if ends_number {
-                    // An empty one moves the id on without an event for the application.
-                    let last = events.pop().unwrap_or_default();
-                    events.push(last.id(to_id(*number)));
-                }
+                // An empty one moves the id on without an event for the application.
+                let last = events.pop().unwrap_or_default();
+                events.push(last.id(to_id(*number)));
                 for event in events {
                     if sender.send(Ok(event)).await.is_err() {
                         return;
