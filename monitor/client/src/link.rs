@@ -190,7 +190,8 @@ impl Link {
                     Ok(())
                 }
                 Ok(_) => {
-                    self.session.handle_bytes(self.clock.now(), &self.received.split());
+                    self.session.handle_bytes(self.clock.now(), &self.received);
+                    self.received.clear();
                     Ok(())
                 }
                 Err(error) => Err(error),

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use mon_types::addr::AddrVec;
@@ -45,6 +46,8 @@ pub enum Effect {
         message: Box<Envelope>,
         /// This write must be persisted first.
         after: Option<WriteId>,
+        /// How long it may wait for the next message to the same monitor, to share a packet with it.
+        linger: Duration,
     },
     /// Send to a client, if its session still exists.
     Reply {
@@ -212,7 +215,17 @@ impl Effects {
     }
 
     pub fn send(&mut self, to: &AddrVec, message: impl Into<Box<Envelope>>, after: Option<WriteId>) {
-        self.list.push(Effect::Send { to: to.clone(), message: message.into(), after });
+        self.list.push(Effect::Send {
+            to: to.clone(),
+            message: message.into(),
+            after,
+            linger: Duration::ZERO,
+        });
+    }
+
+    /// For a message that nobody waits for.
+    pub fn send_within(&mut self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
+        self.list.push(Effect::Send { to: to.clone(), message: message.into(), after: None, linger });
     }
 
     pub fn reply(&mut self, session: SessionId, message: impl Into<Box<Envelope>>, after: Option<WriteId>) {

@@ -131,9 +131,14 @@ impl Driver for Engine {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::Persist { id, transaction, sync } => self.storage.write(id, transaction, sync),
+            Effect::Persist { id, transaction, sync } => {
+                self.storage.write(id, transaction, sync);
+                if sync {
+                    self.polling.syncs(Instant::now());
+                }
+            }
             Effect::Compute(job) => self.jobs.submit(job),
-            Effect::Send { to, message, .. } => self.net.send(&to, message),
+            Effect::Send { to, message, linger, .. } => self.net.send(&to, message, linger),
             Effect::Reply { session, message, .. } => {
                 self.latencies.said(session, &message);
                 self.net.reply(session, message);

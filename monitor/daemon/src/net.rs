@@ -24,6 +24,7 @@ mod socket;
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
@@ -134,8 +135,9 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
 }
 
 impl NetHandle {
-    pub(crate) fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>) {
-        peer::send(&self.shared, to, message.into());
+    /// The message may wait for `linger`, until the next one takes it along.
+    pub(crate) fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
+        peer::send(&self.shared, to, message.into(), linger);
     }
 
     pub(crate) fn reply(&self, session: SessionId, message: impl Into<Box<Envelope>>) {

@@ -118,6 +118,11 @@ impl EventSender {
 }
 
 impl EventReceiver {
+    /// Whether no event waits.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.internal.is_empty() && self.peers.is_empty() && self.clients.is_empty()
+    }
+
     /// An event of another monitor that waits already.
     pub(crate) fn of_peer(&mut self) -> Option<Event> {
         self.peers.try_recv().ok().map(|(event, _permit)| event)

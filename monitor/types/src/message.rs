@@ -479,13 +479,16 @@ fn decode_body<B: Payload>(what: &'static str, raw: &RawMessage) -> Result<B, De
 }
 
 fn encode_body<B: Payload>(body: &B, priority: u16) -> RawMessage {
+    // Room for a command, also one that is forwarded.
+    let mut front = Vec::with_capacity(448);
+    body.encode(&mut front);
     RawMessage {
         tid: 0,
         kind: B::KIND,
         priority: body.priority().unwrap_or(priority),
         version: B::VERSION,
         compat: B::COMPAT,
-        front: body.to_bytes(),
+        front: front.into(),
         middle: Bytes::new(),
         data: body.data(),
     }

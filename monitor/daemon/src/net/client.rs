@@ -17,7 +17,7 @@ use super::Shared;
 use super::bulk::Replies;
 use super::complaints::Reason;
 use super::handshake::Established;
-use super::socket::{Socket, Turn};
+use super::socket::Socket;
 use crate::alarm::Alarm;
 use crate::queue::Stopping;
 
@@ -106,12 +106,13 @@ impl Client<'_> {
             if !self.session.is_attached() {
                 return Ok(());
             }
+            let deadline = self.session.poll_timeout().map(|at| self.shared.clock.instant(at));
             tokio::select! {
-                turn = socket.turn() => match turn {
-                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.mono(), &bytes),
-                    Ok(Turn::Wrote) => {}
-                    Err(error) => self.session.handle_lost(now, error.to_string()),
-                },
+                turn = socket.turn(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
+                    if let Err(error) = turn {
+                        self.session.handle_lost(now, error.to_string());
+                    }
+                }
                 first = replies.next() => {
                     if first.is_none() {
                         // The engine closed the session; what it said before still goes out.
@@ -125,7 +126,7 @@ impl Client<'_> {
                         }
                     }
                 }
-                () = alarm.until(self.session.poll_timeout().map(|at| self.shared.clock.instant(at))) => {
+                () = alarm.until(deadline) => {
                     self.session.handle_timeout(self.shared.clock.mono());
                 }
             }

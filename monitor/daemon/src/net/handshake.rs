@@ -10,7 +10,7 @@ use mon_wire::{Connection, ConnectionError, Event, Secret, SessionFrame};
 
 use super::Shared;
 use super::complaints::{self, Reason};
-use super::socket::{Socket, Turn};
+use super::socket::Socket;
 
 /// Why a connection did not come to a session.
 #[derive(Debug, thiserror::Error)]
@@ -75,9 +75,7 @@ pub(super) async fn next_event(
         if let Some(event) = event {
             return Ok(event);
         }
-        if let Turn::Received(bytes) = socket.turn().await? {
-            connection.handle_bytes(shared.clock.now().mono, &bytes)?;
-        }
+        socket.turn(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
     }
 }
 
@@ -93,9 +91,7 @@ async fn flush(
             let Some(bytes) = connection.poll_transmit() else { return Ok(()) };
             socket.write(bytes);
         }
-        if let Turn::Received(bytes) = socket.turn().await? {
-            connection.handle_bytes(shared.clock.now().mono, &bytes)?;
-        }
+        socket.turn(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use mon_core::event::Event;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
-use mon_types::message::{Envelope, Message, PaxosOp};
+use mon_types::message::Envelope;
 use mon_wire::{Connection, Identity, Incoming, Policy, Session, SessionEvent, SessionFrame, SessionKey};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
@@ -19,14 +19,15 @@ use super::complaints::{self, Reason};
 use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
-use super::socket::{Socket, Turn};
+use super::socket::Socket;
 use crate::alarm::Alarm;
 use crate::queue::Stopping;
 
 /// Messages to the task of a session. Dropping the sender ends the session.
 #[derive(Debug)]
 pub(super) enum PeerCommand {
-    Send(Box<Envelope>),
+    /// With how long it may wait for a further message.
+    Send(Box<Envelope>, Duration),
     /// The monitor is in the monmap: stay connected.
     Keep,
     /// The monitor has connected by itself.
@@ -54,17 +55,8 @@ const STRANGER_FAILURES_MAX: u32 = 10;
 /// Commands that are taken over from the engine at a time.
 const BATCH: usize = 256;
 
-/// How long a commit waits for the next message.
-const HOLD: Duration = Duration::from_millis(2);
-
-/// No answer to a write waits for the other monitors to hear of its commit, and an answer to a read follows a message that
-/// takes the commit along. While clients write, the next value does: that saves a packet, and waking its receiver.
-fn can_wait(envelope: &Envelope) -> bool {
-    matches!(&envelope.message, Message::Paxos(m) if m.op == PaxosOp::Commit && m.values.len() <= 1)
-}
-
 /// Queues a message, and starts a session if there is none.
-pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>) {
+pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>, linger: Duration) {
     let Some(key) = SessionKey::of(to) else {
         debug!("no msgr2 address in {to}, message dropped");
         return;
@@ -75,7 +67,7 @@ pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>) {
         error!(kind = message.message.kind(), "dropped a message from this monitor to itself");
         return;
     }
-    command(shared, key, to, PeerCommand::Send(message));
+    command(shared, key, to, PeerCommand::Send(message, linger));
 }
 
 pub(super) fn set(shared: &Arc<Shared>, peers: &[AddrVec]) {
@@ -222,11 +214,11 @@ impl Peer {
             }
             let deadline = self.session.poll_timeout().into_iter().chain(self.held_until).min();
             tokio::select! {
-                turn = turn(&mut self.socket) => match turn {
-                    Ok(Turn::Received(bytes)) => self.session.handle_bytes(self.shared.clock.mono(), &bytes),
-                    Ok(Turn::Wrote) => {}
-                    Err(error) => self.session.handle_lost(self.shared.clock.mono(), error.to_string()),
-                },
+                turn = turn(&mut self.socket, |bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
+                    if let Err(error) = turn {
+                        self.session.handle_lost(self.shared.clock.mono(), error.to_string());
+                    }
+                }
                 made = call(&mut self.call) => {
                     self.call = None;
                     self.called(made).await?;
@@ -253,8 +245,8 @@ impl Peer {
 
     async fn handle_command(&mut self, now: Duration, command: PeerCommand) -> Result<(), Stopping> {
         match command {
-            PeerCommand::Send(message) => {
-                self.held_until = (can_wait(&message) && !self.session.has_unsent()).then_some(now + HOLD);
+            PeerCommand::Send(message, linger) => {
+                self.held_until = (!linger.is_zero() && !self.session.has_unsent()).then_some(now + linger);
                 if let Err(error) = self.session.send(now, message.to_raw()) {
                     // A lossless session must not have gaps: begin another.
                     warn!("giving up the session with monitor {}: {error}", self.session.peer());
@@ -371,9 +363,9 @@ impl Peer {
 }
 
 /// A turn of the socket, if there is one.
-async fn turn(socket: &mut Option<Socket>) -> std::io::Result<Turn> {
+async fn turn(socket: &mut Option<Socket>, receive: impl FnMut(&[u8])) -> std::io::Result<()> {
     match socket {
-        Some(socket) => socket.turn().await,
+        Some(socket) => socket.turn(receive).await.map(drop),
         None => std::future::pending().await,
     }
 }

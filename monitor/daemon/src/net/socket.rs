@@ -1,32 +1,26 @@
 //! A socket, with bytes that wait to be written.
 
+use std::cell::RefCell;
 use std::io;
-use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use mon_wire::Session;
-use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::net::tcp::ReadHalf;
 
-/// How much is read at a time.
-const READ_BYTES: usize = 64 << 10;
+thread_local! {
+    /// What is read at a time: a connection that has nothing to say holds no buffer. On the stack, every page of it would be
+    /// touched for each read.
+    static SPACE: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 << 10]);
+}
 
 /// A connected socket.
 pub(crate) struct Socket {
     stream: TcpStream,
     output: Bytes,
-}
-
-/// Result of [`Socket::turn`].
-pub(crate) enum Turn {
-    /// These bytes were received.
-    Received(Bytes),
-    /// Something was written; ask for more output if [`Socket::is_written`].
-    Wrote,
 }
 
 impl Socket {
@@ -51,27 +45,45 @@ impl Socket {
         self.output = bytes;
     }
 
-    /// Reads or writes, whichever is possible first. Nothing is lost when the future is dropped.
+    /// Writes or reads, whichever is possible first, and returns what `receive` makes of the bytes that were read. After
+    /// a write, ask for more output if [`Socket::is_written`]. Nothing is lost when the future is dropped.
     ///
     /// # Errors
     /// The socket failed or the other side closed it.
-    pub(crate) async fn turn(&mut self) -> io::Result<Turn> {
-        let Self { stream, output } = self;
-        let (mut reader, mut writer) = stream.split();
-        tokio::select! {
-            biased;
-            written = writer.write_buf(output), if !output.is_empty() => match written? {
-                0 => Err(io::ErrorKind::WriteZero.into()),
-                _ => {
-                    if output.is_empty() {
-                        // Even so it holds on to its memory.
-                        *output = Bytes::new();
-                    }
-                    Ok(Turn::Wrote)
-                }
-            },
-            received = std::future::poll_fn(|cx| poll_read(&mut reader, cx)) => received.map(Turn::Received),
+    pub(crate) async fn turn<T>(&mut self, mut receive: impl FnMut(&[u8]) -> T) -> io::Result<Option<T>> {
+        std::future::poll_fn(|cx| {
+            if !self.is_written() && self.poll_write(cx)?.is_ready() {
+                return Poll::Ready(Ok(None));
+            }
+            self.poll_read(cx, &mut receive).map_ok(Some)
+        })
+        .await
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.output))? {
+            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+            // An empty rest would hold on to its memory.
+            all if all == self.output.len() => self.output = Bytes::new(),
+            some => self.output.advance(some),
         }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Unlike `try_read`, tokio's `poll_read` knows after a short read that the socket is empty, and does not ask it again.
+    fn poll_read<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        receive: impl FnOnce(&[u8]) -> T,
+    ) -> Poll<io::Result<T>> {
+        SPACE.with_borrow_mut(|space| {
+            let mut buffer = ReadBuf::new(space);
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+            Poll::Ready(match buffer.filled() {
+                [] => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by peer")),
+                received => Ok(receive(received)),
+            })
+        })
     }
 
     /// Writes what remains in a session that this side closes, for at most a second.
@@ -84,7 +96,7 @@ impl Socket {
                         None => return,
                     }
                 }
-                if self.turn().await.is_err() {
+                if self.turn(|_| ()).await.is_err() {
                     return;
                 }
             }
@@ -102,15 +114,3 @@ impl Socket {
 
 /// How long a closed session may still take to hear what was said before.
 const FINISH_MAX: Duration = Duration::from_secs(1);
-
-/// Reads into the stack first: a connection that has nothing to say holds no buffer.
-/// Unlike `try_read`, tokio's `poll_read` knows after a short read that the socket is empty, and does not ask it again.
-fn poll_read(reader: &mut ReadHalf<'_>, cx: &mut Context<'_>) -> Poll<io::Result<Bytes>> {
-    let mut space = [MaybeUninit::uninit(); READ_BYTES];
-    let mut buffer = ReadBuf::uninit(&mut space);
-    ready!(Pin::new(reader).poll_read(cx, &mut buffer))?;
-    Poll::Ready(match buffer.filled() {
-        [] => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by peer")),
-        received => Ok(Bytes::copy_from_slice(received)),
-    })
-}

@@ -28,7 +28,7 @@ use tokio::net::TcpStream;
 
 use super::*;
 use crate::queue::{EventReceiver, channel};
-use socket::{Socket, Turn};
+use socket::Socket;
 
 const WAIT_MAX: Duration = Duration::from_secs(20);
 /// What a client takes a connection for that ends without a refusal.
@@ -214,15 +214,14 @@ impl Client {
                 }
             }
             while !socket.is_written() {
-                socket.turn().await.unwrap();
+                socket.turn(|_| ()).await.unwrap();
             }
             match connection.poll_transmit() {
                 Some(bytes) => socket.write(bytes),
-                None => match socket.turn().await {
-                    Ok(Turn::Received(bytes)) => connection.handle_bytes(clock.now().mono, &bytes).unwrap(),
-                    Ok(Turn::Wrote) => {}
-                    Err(_) => return Err(CUT_OFF),
-                },
+                None => {
+                    let turn = socket.turn(|bytes| connection.handle_bytes(clock.now().mono, bytes).unwrap());
+                    turn.await.map_err(|_| CUT_OFF)?;
+                }
             }
         }
     }
@@ -238,10 +237,9 @@ impl Client {
             {
                 self.socket.write(bytes);
             }
-            match tokio::time::timeout(WAIT_MAX, self.socket.turn()).await.expect("bytes in time") {
-                Ok(Turn::Received(bytes)) => self.session.handle_bytes(now, &bytes),
-                Ok(Turn::Wrote) => {}
-                Err(error) => self.session.handle_lost(now, error.to_string()),
+            let turn = self.socket.turn(|bytes| self.session.handle_bytes(now, bytes));
+            if let Err(error) = tokio::time::timeout(WAIT_MAX, turn).await.expect("bytes in time") {
+                self.session.handle_lost(now, error.to_string());
             }
         }
     }
@@ -255,8 +253,8 @@ async fn monitors_connect_talk_and_notice_each_other_s_end() {
     assert_eq!(a.peer_connected().await, b.addrs);
     assert_eq!(b.peer_connected().await, a.addrs);
     for number in 0..50 {
-        a.net.send(&b.addrs, ping(&format!("a{number}")));
-        b.net.send(&a.addrs, ping(&format!("b{number}")));
+        a.net.send(&b.addrs, ping(&format!("a{number}")), Duration::ZERO);
+        b.net.send(&a.addrs, ping(&format!("b{number}")), Duration::ZERO);
     }
     for number in 0..50 {
         assert_eq!(b.peer_message().await, (a.addrs.clone(), format!("a{number}")));
@@ -267,12 +265,25 @@ async fn monitors_connect_talk_and_notice_each_other_s_end() {
 }
 
 #[tokio::test]
+async fn a_message_that_may_wait_leaves_with_the_next_or_when_its_time_is_up() {
+    let (mut a, mut b) = (mon().await, mon().await);
+    a.net.send(&b.addrs, ping("alone"), Duration::from_millis(2));
+    assert_eq!(b.peer_message().await.1, "alone");
+    a.net.send(&b.addrs, ping("patient"), Duration::from_secs(3600));
+    b.net.send(&a.addrs, ping("meanwhile"), Duration::ZERO);
+    assert_eq!(a.peer_message().await.1, "meanwhile");
+    assert!(b.events.is_empty());
+    a.net.send(&b.addrs, ping("next"), Duration::ZERO);
+    assert_eq!([b.peer_message().await.1, b.peer_message().await.1], ["patient", "next"]);
+}
+
+#[tokio::test]
 async fn a_message_to_a_monitor_that_comes_later_waits_for_it() {
     let address = free_address();
     let mut a = mon().await;
     let addrs = AddrVec::msgr2(address);
     a.net.set_peers(Some(Rank(0)), std::slice::from_ref(&addrs));
-    a.net.send(&addrs, ping("early"));
+    a.net.send(&addrs, ping("early"), Duration::ZERO);
     assert_eq!(a.peer_down().await, addrs, "a refused connection is reported");
     let mut b = mon_at(address).await;
     assert_eq!(b.peer_message().await, (a.addrs.clone(), "early".into()));
@@ -283,12 +294,12 @@ async fn a_session_is_made_anew_under_the_rank_of_now() {
     let (mut a, mut b) = (mon().await, mon().await);
     a.net.set_peers(Some(Rank(0)), std::slice::from_ref(&b.addrs));
     b.peer_connected().await;
-    b.net.send(&a.addrs, ping("before"));
+    b.net.send(&a.addrs, ping("before"), Duration::ZERO);
     a.peer_message().await;
     a.net.set_peers(Some(Rank(1)), std::slice::from_ref(&b.addrs));
     a.net.renew_peer(&b.addrs);
     assert_eq!(b.peer_connected().await, a.addrs);
-    b.net.send(&a.addrs, ping("after"));
+    b.net.send(&a.addrs, ping("after"), Duration::ZERO);
     assert_eq!(a.peer_message().await.1, "after");
 }
 

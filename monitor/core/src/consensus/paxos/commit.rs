@@ -1,6 +1,7 @@
 //! A value is chosen: everybody writes it into the store, and those who lack values get them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use mon_types::addr::AddrVec;
@@ -13,6 +14,10 @@ use super::{Paxos, PaxosEvent, Phase, Rule, Term, Write};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
+
+/// No answer to a write waits for the other monitors to hear of its commit, and an answer to a read follows a message that
+/// takes the commit along. While clients write, the next value does: that saves a packet, and waking its receiver.
+const COMMIT_LINGER: Duration = Duration::from_millis(2);
 
 impl Paxos {
     /// Tells peons and learners of newly chosen values, before our own store has them: they are chosen
@@ -31,10 +36,10 @@ impl Paxos {
         let whole = || MMonPaxos { values: values.clone(), ..m.clone() };
         for (rank, addrs) in self.term.iter().flat_map(Term::others) {
             let is_short = as_proposed && self.takes_short.contains(&rank);
-            cx.out.send(addrs, if is_short { m.clone() } else { whole() }, None);
+            cx.out.send_within(addrs, if is_short { m.clone() } else { whole() }, COMMIT_LINGER);
         }
         for addrs in self.followers.addrs() {
-            cx.out.send(addrs, whole(), None);
+            cx.out.send_within(addrs, whole(), COMMIT_LINGER);
         }
     }
 

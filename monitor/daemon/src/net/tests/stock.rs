@@ -74,7 +74,7 @@ async fn mon_with(address: SocketAddr, release: Release, key: CryptoKey, mode: M
 /// Sends a probe until the answer comes: what was queued before a reset is void.
 async fn probe(mon: &mut Mon, peer: &AddrVec) {
     let fsid = "2f1c38a6-6c1d-4b51-9d5e-0d9f3a6f7c11".parse().unwrap();
-    mon.net.send(peer, MMonProbe::new(fsid, ProbeOp::Probe, "c"));
+    mon.net.send(peer, MMonProbe::new(fsid, ProbeOp::Probe, "c"), Duration::ZERO);
     let wanted = peer.clone();
     let reply = mon
         .until(|event| match event {

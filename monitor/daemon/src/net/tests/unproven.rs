@@ -16,7 +16,7 @@ async fn unproven(name: &str) -> Mon {
 #[tokio::test]
 async fn they_talk_to_each_other_and_not_to_one_that_wants_a_proof() {
     let (a, mut b, mut c) = (unproven("mon.a").await, unproven("mon.b").await, mon().await);
-    a.net.send(&b.addrs, ping("hello"));
+    a.net.send(&b.addrs, ping("hello"), Duration::ZERO);
     assert_eq!(b.peer_message().await, (a.addrs.clone(), "hello".into()));
     c.net.set_peers(None, std::slice::from_ref(&a.addrs));
     assert_eq!(c.peer_down().await, a.addrs);
