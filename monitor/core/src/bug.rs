@@ -214,6 +214,8 @@ bugs! {
     PromisedTwice,
     /// `operations/reply_cache.rs`: results are looked for in the newest segment alone.
     OlderResultsIgnored,
+    /// `operations/reply_cache.rs`: results that are packed are not looked for.
+    PackedResultsIgnored,
     /// `wire/session.rs`: after a reconnect the session accepts messages again that it has received already.
     FramesReplayedTwice,
     /// `sim/world/faults.rs`: breaks no line, but a rule for administrators: a machine that lost its disk comes back
@@ -235,6 +237,7 @@ impl Bug {
                 | Self::MembersChangedTogether
                 | Self::DoneAgain
                 | Self::OlderResultsIgnored
+                | Self::PackedResultsIgnored
                 | Self::RefusalForgotten
                 | Self::RoutedToAnother
                 | Self::CapsUncheckedOnForward

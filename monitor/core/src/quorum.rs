@@ -32,6 +32,8 @@ pub struct QuorumView {
     pub metadata: BTreeMap<Rank, BTreeMap<String, String>>,
     /// Whether there is no stock monitor among the members, so that features beyond Ceph's can be used.
     pub all_ours: bool,
+    /// Whether every monitor of the monmap has said that it reads packed results. Only the leader knows.
+    pub all_read_packed: bool,
 }
 
 /// What a command asks of the consensus.

@@ -137,6 +137,8 @@ impl Plan {
             // Few, so that volumes are filled and deleted; but enough for every request that is sent again.
             services.results_kept_bytes = rng.random_range(20_000..60_000);
         }
+        // Few users make few results. Not drawn, so that seeds keep their plans.
+        services.results_packed_min = 1 + (self.seed % 3) as usize;
         if rng.random_bool(0.3) {
             self.menu.weights.insert(Class::FullDisk, rng.random_range(1..10));
         }

@@ -34,6 +34,7 @@ pub mod monmap;
 pub mod osd;
 pub mod pgmap;
 pub mod release;
+pub mod results;
 pub mod service_map;
 pub mod tail;
 pub mod time;

@@ -57,6 +57,8 @@ pub struct Settings {
     /// Bytes of the latest writes' results that are kept at least, and up to twice as many, so that a write which comes
     /// again is not done again. Clients come again within seconds, and a result takes some 80 bytes. Default 16 MiB.
     pub results_kept_bytes: u64,
+    /// So many results of one Paxos value are stored under one key. Fewer are found more quickly by keys of their own. Default 8.
+    pub results_packed_min: usize,
     /// Bytes of input after which a Paxos value takes no further operation. Default 4 MiB.
     pub value_bytes_max: usize,
     /// Longest value of a config key in bytes. Default 65536 (`mon_config_key_max_entry_size`).
@@ -153,6 +155,7 @@ impl Default for Settings {
             value_operations_max: 1024,
             osdmap_entries_in_turn_max: 100,
             results_kept_bytes: 16 << 20,
+            results_packed_min: 8,
             value_bytes_max: 4 << 20,
             kv_value_bytes_max: 64 << 10,
             log_entries_max: 10_000,

@@ -99,6 +99,8 @@ pub(crate) struct Elected {
     /// What each member told of itself; only the leader knows.
     pub(crate) metadata: BTreeMap<Rank, BTreeMap<String, String>>,
     pub(crate) all_ours: bool,
+    /// As in [`QuorumView`](crate::quorum::QuorumView).
+    pub(crate) all_read_packed: bool,
     /// Whether somebody may read by a lease of an earlier quorum; only the leader knows.
     pub(crate) leases: bool,
     /// The newest value that each of ours has committed; only the leader knows.
@@ -210,6 +212,7 @@ struct Voter {
     release: u8,
     metadata: BTreeMap<String, String>,
     ours: bool,
+    reads_packed: bool,
     /// Whether it knows of leases of earlier quorums; one that is not ours does not say.
     leases: bool,
     /// The newest value that it knows to be committed, if it says so.
@@ -394,7 +397,7 @@ impl Elector {
         if !self.config.stock_rule {
             let standing = self.standing(now);
             let (first, last, leases) = (input.first, input.last, input.leases);
-            PeerInfo { first, last, all_ours, standing, leases }.put(&mut m.metadata);
+            PeerInfo { first, last, all_ours, standing, leases, reads_packed: true }.put(&mut m.metadata);
         }
     }
 
@@ -420,6 +423,7 @@ impl Elector {
             release: input.identity.release as u8,
             metadata: input.identity.metadata.clone(),
             ours: !self.config.stock_rule,
+            reads_packed: true,
             leases: input.leases,
             last: input.last,
         }

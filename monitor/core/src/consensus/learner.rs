@@ -68,6 +68,7 @@ impl Consensus {
             release_min: self.identity.release as u8,
             metadata: BTreeMap::new(),
             all_ours: true,
+            all_read_packed: false,
         };
         let following = self.following.clone();
         self.leave(cx);

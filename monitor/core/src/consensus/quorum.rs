@@ -109,6 +109,7 @@ impl Consensus {
             release_min: elected.release_min,
             metadata: elected.metadata,
             all_ours: elected.all_ours,
+            all_read_packed: elected.all_read_packed,
         };
         let rule = if elected.all_ours { Rule::Majority } else { Rule::Stock };
         let mut term = self.term(&view, rule, elected.quorum);

@@ -66,7 +66,8 @@ impl Operations {
         if self.state.upkeep_due {
             self.state.upkeep(cx)?;
         }
-        cache.close(cx.store, &mut value)?;
+        let packed_min = self.packed_min();
+        cache.close(cx.store, &mut self.highest, packed_min, &mut value)?;
         let rest = self.state.encode(cx, &mut value)?;
         if value.is_empty() {
             return Ok(None);
@@ -119,7 +120,7 @@ impl Operations {
     ) -> Result<Vec<(Operation, Answer)>, Halt> {
         let (operations_max, bytes_max) =
             (self.state.settings.value_operations_max, self.state.settings.value_bytes_max);
-        let mut waiters: Vec<(Operation, Answer)> = Vec::new();
+        let mut waiters: Vec<(Operation, Answer)> = Vec::with_capacity(self.queue.len().min(operations_max));
         let (mut bytes, mut work) = (0, 0.0);
         while waiters.len() < operations_max && bytes < bytes_max && work < 1.0 {
             let Some(operation) = self.queue.pop_front() else { break };

@@ -11,10 +11,12 @@
 mod highest;
 mod named;
 mod numbered;
+mod packed;
 
-use std::collections::BTreeMap;
+#[cfg(test)]
+mod tests;
 
-use mon_types::kv::{KvRead, Transaction};
+use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::message::Message;
 
 pub(super) use self::highest::Highest;
@@ -37,7 +39,7 @@ pub(super) struct CommandId {
 #[derive(Debug)]
 pub(super) struct ReplyCache {
     segment: Segment,
-    numbered: BTreeMap<Number, CommandReply>,
+    numbered: Vec<(Number, CommandReply)>,
     named: Vec<(Name, CommandReply)>,
 }
 
@@ -45,7 +47,7 @@ impl ReplyCache {
     pub(super) fn open(store: &dyn KvRead, segment_bytes_max: u64) -> Result<Self, Halt> {
         Ok(Self {
             segment: Segment::open(store, segment_bytes_max)?,
-            numbered: BTreeMap::new(),
+            numbered: Vec::new(),
             named: Vec::new(),
         })
     }
@@ -58,9 +60,7 @@ impl ReplyCache {
         id: &CommandId,
     ) -> Result<Option<CommandReply>, Halt> {
         if let Some(number) = id.number.as_ref().filter(|_| !bug::is_on(Bug::DoneAgain))
-            && !highest.is_new(store, &self.segment, number)?
-            && let Some(reply) =
-                self.segment.read(store, number)?.or_else(|| self.numbered.get(number).cloned())
+            && let Some(reply) = self.find_numbered(store, highest, number)?
         {
             return Ok(Some(reply));
         }
@@ -69,6 +69,28 @@ impl ReplyCache {
         };
         let of_round = || self.named.iter().find(|(first, _)| first.id == name.id).cloned();
         Ok(named::read(store, name)?.or_else(of_round).map(|first| name.answer(first)))
+    }
+
+    fn find_numbered(
+        &self,
+        store: &dyn KvRead,
+        highest: &mut Highest,
+        number: &Number,
+    ) -> Result<Option<CommandReply>, Halt> {
+        let places = highest.note(store, &self.segment, number)?;
+        if places.packed
+            && !bug::is_on(Bug::PackedResultsIgnored)
+            && let Some(found) = packed::up_to(store, &self.segment, &number.sender, number.tid)?
+            && (found.tid, found.checksum) == (number.tid, number.checksum)
+        {
+            return Ok(Some(found.reply));
+        }
+        if !places.single {
+            return Ok(None);
+        }
+        let of_round =
+            || self.numbered.iter().find(|(known, _)| known == number).map(|(_, reply)| reply.clone());
+        Ok(self.segment.read(store, number)?.or_else(of_round))
     }
 
     /// Keeps the result of a write if that is necessary, and returns whether it was.
@@ -90,9 +112,32 @@ impl ReplyCache {
         is_kept
     }
 
-    /// Adds the results of this round to its value.
-    pub(super) fn close(self, store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
-        self.segment.write(self.numbered, value);
+    /// Adds the results of this round to its value. They are packed if there are `packed_min` of them.
+    pub(super) fn close(
+        mut self,
+        store: &dyn KvRead,
+        highest: &mut Highest,
+        packed_min: usize,
+        value: &mut Transaction,
+    ) -> Result<(), Halt> {
+        let added = self.numbered.iter().map(|(number, reply)| Segment::size_bytes(number, reply)).sum();
+        let stretch = (self.numbered.len() >= packed_min).then(|| packed::stretch(&self.segment));
+        self.numbered.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        self.numbered.retain_mut(|(number, reply)| {
+            let is_first = stretch.and_then(|stretch| highest.pack(number, stretch));
+            match is_first {
+                Some(true) => packed::note_first(&self.segment, number, value),
+                Some(false) => {}
+                None => self.segment.write(number, std::mem::take(reply), value),
+            }
+            is_first.is_some()
+        });
+        if !self.numbered.is_empty() {
+            packed::write(&self.segment, &self.numbered, value);
+        }
+        if added > 0 {
+            self.segment.close(added, value);
+        }
         Ok(named::write(store, &self.named, value)?)
     }
 }
@@ -100,6 +145,12 @@ impl ReplyCache {
 impl Operations {
     pub(super) fn id_of(&self, operation: &Operation) -> CommandId {
         CommandId { number: self.number_of(operation), name: operation.call.as_ref().and_then(Name::of) }
+    }
+
+    /// From how many results on those of a value are packed.
+    pub(super) fn packed_min(&self) -> usize {
+        let is_understood = self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_read_packed);
+        if is_understood { self.state.settings.results_packed_min } else { usize::MAX }
     }
 
     /// None while a stock monitor is in the quorum: as a leader it would keep no results.
@@ -112,11 +163,11 @@ impl Operations {
         let (sender, tid) = match &operation.origin {
             // A monitor has no global id in its own requests.
             _ if requester.global_id.0 > 0 && operation.tid > 0 => {
-                (format!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
+                (format_key!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
             }
-            Origin::Peer { addrs, tid } if *tid > 0 => (addrs.to_string(), *tid),
+            Origin::Peer { addrs, tid } if *tid > 0 => (format_key!("{addrs}"), *tid),
             Origin::Client(_) | Origin::Admin(_) if operation.forwarded > 0 => {
-                (self.state.identity.addrs.to_string(), operation.forwarded)
+                (format_key!("{}", self.state.identity.addrs), operation.forwarded)
             }
             Origin::Peer { .. } | Origin::Client(_) | Origin::Admin(_) => return None,
         };

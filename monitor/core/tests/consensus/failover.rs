@@ -355,3 +355,18 @@ fn intervals_change_while_a_quorum_stands() {
     c.run_until("another leader", ms(20_000), |c| c.leader().is_some_and(|other| other != leader));
     assert!(c.time > cut_off + ms(4000), "{:?}", c.time - cut_off);
 }
+
+#[test]
+fn a_leader_counts_on_packed_results_being_read_only_if_the_whole_monmap_has_said_so() {
+    let all_read_packed =
+        |c: &Cluster| c.nodes[c.leader().unwrap()].consensus().view().unwrap().all_read_packed;
+    let mut c = Cluster::up(1, 3);
+    assert!(all_read_packed(&c));
+    let first = c.leader().unwrap();
+    c.kill(first);
+    c.run(ms(3000));
+    assert!(!all_read_packed(&c), "it may come back as an earlier version");
+    c.start(first);
+    c.run(ms(3000));
+    assert!(all_read_packed(&c));
+}

@@ -12,6 +12,7 @@ use mon_types::kv::{KvRead, Op, Transaction};
 use mon_types::kv_delta::KvDelta;
 use mon_types::log::{LogEntry, LogIncremental};
 use mon_types::monmap::MonMap;
+use mon_types::results::{self, CommandResult};
 
 use super::daemon_maps::DaemonMaps;
 
@@ -178,7 +179,14 @@ impl CommittedValue {
                 } else if let Some((_volume, mark)) =
                     key.strip_prefix("done/").and_then(|key| key.split_once('/'))
                 {
-                    self.done.push(mark.into());
+                    if mark.starts_with('#') {
+                        let mark = |result: CommandResult<'_>| {
+                            format!("{}/{:x}", String::from_utf8_lossy(result.sender), result.tid)
+                        };
+                        results::unpack(value, |result| self.done.push(mark(result))).map_err(bad)?;
+                    } else if !mark.starts_with('@') {
+                        self.done.push(mark.into());
+                    }
                 }
             }
             _ => self.daemon_maps.take(prefix, key, value).map_err(bad)?,

@@ -65,6 +65,7 @@ impl Elector {
             release: m.mon_release,
             metadata: m.metadata,
             ours: peer_info.is_some(),
+            reads_packed: peer_info.is_some_and(|peer_info| peer_info.reads_packed),
             leases: peer_info.is_none_or(|peer_info| peer_info.leases),
             last: peer_info.map(|peer_info| peer_info.last).unwrap_or_default(),
         };
@@ -113,6 +114,9 @@ impl Elector {
         let voters = candidacy.voters;
         let quorum: BTreeSet<Rank> = voters.keys().copied().collect();
         let all_ours = voters.values().all(|voter| voter.ours);
+        // One that is away may lead next.
+        let all_read_packed =
+            voters.values().filter(|voter| voter.reads_packed).count() == input.members.monmap().size();
         let leases = voters.values().any(|voter| voter.leases);
         let lasts = voters.iter().map(|(rank, voter)| (*rank, voter.last)).collect();
         let features = voters.values().fold(input.identity.features, |all, voter| all & voter.features);
@@ -141,6 +145,7 @@ impl Elector {
             release_min,
             metadata: voters.into_iter().map(|(rank, voter)| (rank, voter.metadata)).collect(),
             all_ours,
+            all_read_packed,
             leases,
             lasts,
         }));
@@ -175,6 +180,7 @@ impl Elector {
             release_min: m.mon_release,
             metadata: BTreeMap::new(),
             all_ours: peer_info.is_some_and(|peer_info| peer_info.all_ours),
+            all_read_packed: false,
             leases: false,
             lasts: BTreeMap::new(),
         }));

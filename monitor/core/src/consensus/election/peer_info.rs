@@ -23,6 +23,8 @@ pub(crate) struct PeerInfo {
     pub(crate) standing: Standing,
     /// In an acknowledgement: whether it knows of leases of earlier quorums.
     pub(crate) leases: bool,
+    /// Whether it would find results that are packed (`operations/reply_cache/packed.rs`).
+    pub(crate) reads_packed: bool,
 }
 
 /// What a candidate says of itself. All must compare it by the same, or two defer to each other.
@@ -45,9 +47,11 @@ pub(super) struct Received<'a> {
 
 impl PeerInfo {
     pub(crate) fn put(self, metadata: &mut BTreeMap<String, String>) {
-        let Self { first, last, all_ours, standing: Standing { led, abstains }, leases } = self;
-        let [all_ours, led, abstains, leases] = [all_ours, led, abstains, leases].map(u8::from);
-        metadata.insert(KEY.into(), format!("1 {first} {last} {all_ours} {led} {abstains} {leases}"));
+        let Self { first, last, all_ours, standing: Standing { led, abstains }, leases, reads_packed } = self;
+        let [all_ours, led, abstains, leases, packed] =
+            [all_ours, led, abstains, leases, reads_packed].map(u8::from);
+        metadata
+            .insert(KEY.into(), format!("1 {first} {last} {all_ours} {led} {abstains} {leases} {packed}"));
     }
 
     /// Takes the peer info out, so that it is not stored as if it were metadata.
@@ -64,6 +68,7 @@ impl PeerInfo {
                     abstains: words.next() == Some(Ok(1)),
                 },
                 leases: words.next() == Some(Ok(1)),
+                reads_packed: words.next() == Some(Ok(1)),
             }),
             _ => None,
         }
@@ -77,19 +82,25 @@ mod tests {
     #[test]
     fn it_survives_the_trip_and_nonsense_is_none() {
         let standing = Standing { led: true, abstains: true };
-        let peer_info =
-            PeerInfo { first: Version(3), last: Version(90), all_ours: true, standing, leases: true };
+        let peer_info = PeerInfo {
+            first: Version(3),
+            last: Version(90),
+            all_ours: true,
+            standing,
+            leases: true,
+            reads_packed: true,
+        };
         let mut metadata = BTreeMap::from([("hostname".to_owned(), "x".to_owned())]);
         peer_info.put(&mut metadata);
         assert_eq!(PeerInfo::take(&mut metadata), Some(peer_info));
         assert_eq!(metadata.len(), 1);
-        // As it was before it told who led, who abstains, and of leases.
+        // As it was before it told who led, who abstains, of leases and of packed results.
         for (text, led) in [("1 3 90 1", false), ("1 3 90 1 1", true)] {
             metadata.insert(KEY.to_owned(), text.to_owned());
             let standing = Standing { led, abstains: false };
             assert_eq!(
                 PeerInfo::take(&mut metadata),
-                Some(PeerInfo { standing, leases: false, ..peer_info })
+                Some(PeerInfo { standing, leases: false, reads_packed: false, ..peer_info })
             );
         }
         for junk in ["", "1", "1 2 3", "2 1 1 1", "1 a b c", "1 2 -3 0"] {

@@ -8,14 +8,14 @@
 //!        <address>/<number>              what a monitor forwarded for itself (its admin socket, its HTTP endpoint)
 //! ```
 //! Results are written into a segment until it is full. Then the next one begins, and the one before the full one is
-//! deleted. So the latest `Settings::results_kept_bytes` of results are always there.
+//! deleted. So the latest `Settings::results_kept_bytes` of results are always there. Those that are packed (`packed.rs`)
+//! count as if they were not.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use bytes::Bytes;
 use mon_types::encode::Encode;
-use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::kv::{Key, KvRead, StoreError, Transaction};
 
 use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
@@ -25,7 +25,7 @@ const SEGMENT_KEY: &str = "done_volume";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Number {
-    pub(super) sender: String,
+    pub(super) sender: Key,
     pub(super) tid: u64,
     /// Checksum of the command: a client that uses a number for another command must not get an old result.
     pub(super) checksum: u32,
@@ -34,10 +34,10 @@ pub(super) struct Number {
 /// The segment that is being filled.
 #[derive(Debug)]
 pub(super) struct Segment {
-    index: u64,
-    /// Keys included.
-    bytes: u64,
-    bytes_max: u64,
+    pub(super) index: u64,
+    /// Keys included. Before this round.
+    pub(super) bytes: u64,
+    pub(super) bytes_max: u64,
 }
 
 impl Number {
@@ -52,16 +52,13 @@ impl Segment {
         Ok(Self { index, bytes, bytes_max })
     }
 
-    pub(super) fn index(&self) -> u64 {
-        self.index
-    }
-
-    fn kept(&self) -> impl Iterator<Item = u64> {
+    /// Newest first.
+    pub(super) fn kept(&self) -> impl Iterator<Item = u64> {
         let older = self.index.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
         [Some(self.index), older].into_iter().flatten()
     }
 
-    /// Whether any result of a sender is kept. The search ends at [`SEGMENT_KEY`] at the latest, which follows all results.
+    /// Whether a sender has a result with a key of its own. The search ends at [`SEGMENT_KEY`] at the latest, which follows all results.
     pub(super) fn has_sender(&self, store: &dyn KvRead, sender: &str) -> Result<bool, StoreError> {
         for start in self.kept().map(|segment| key(segment, format_args!("{sender}/"))) {
             if store.scan(OWN_PREFIX, &start, 1)?.iter().any(|(key, _)| key.starts_with(&start)) {
@@ -84,16 +81,22 @@ impl Segment {
         Ok(None)
     }
 
-    pub(super) fn write(self, new: BTreeMap<Number, CommandReply>, value: &mut Transaction) {
-        if new.is_empty() {
-            return;
-        }
-        let mut bytes = self.bytes;
-        for (id, CommandReply { code, message, output }) in new {
-            let (key, record) = (id.key(self.index), ((id.checksum, code), (message, output)).to_bytes());
-            bytes += (key.len() + record.len()) as u64;
-            value.put(OWN_PREFIX, key, record);
-        }
+    /// Gives a result a key of its own.
+    pub(super) fn write(&self, id: &Number, reply: CommandReply, value: &mut Transaction) {
+        let CommandReply { code, message, output } = reply;
+        value.put(OWN_PREFIX, id.key(self.index), ((id.checksum, code), (message, output)).to_bytes());
+    }
+
+    /// What [`Segment::write`] adds.
+    pub(super) fn size_bytes(id: &Number, reply: &CommandReply) -> u64 {
+        const FIXED: usize = "done/00000000//".len() + 4 * size_of::<u32>();
+        let digits = id.tid.checked_ilog2().unwrap_or(0) as usize / 4 + 1;
+        (FIXED + id.sender.len() + digits + reply.message.len() + reply.output.len()) as u64
+    }
+
+    /// This round has added so many bytes.
+    pub(super) fn close(self, added: u64, value: &mut Transaction) {
+        let bytes = self.bytes + added;
         let is_full = bytes >= self.bytes_max;
         if is_full {
             value.erase_range(OWN_PREFIX, key(0, ""), key(self.index, ""));
@@ -103,7 +106,7 @@ impl Segment {
     }
 }
 
-fn key(segment: u64, id: impl std::fmt::Display) -> String {
+pub(super) fn key(segment: u64, id: impl std::fmt::Display) -> String {
     let mut key = String::with_capacity(48);
     // Writing to a string does not fail.
     let _ = write!(key, "done/{segment:08x}/{id}");

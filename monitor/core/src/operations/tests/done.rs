@@ -144,3 +144,22 @@ fn a_new_leader_finds_results_above_the_first_number_that_it_sees() {
         assert_eq!(value(&mut leader), "8");
     }
 }
+
+/// A monitor of an earlier version that leads next would not find them, and do the commands again.
+#[test]
+fn results_are_packed_only_if_every_monitor_reads_them() {
+    for all_read_packed in [false, true] {
+        let mut leader = World::new();
+        leader.services.state.settings.results_packed_min = 1;
+        leader.lose_quorum();
+        leader.view.all_read_packed = all_read_packed;
+        leader.form_quorum();
+        let session = client(&mut leader);
+        for (number, text) in [(1, "1"), (2, "2"), (1, "1")] {
+            leader.say(session, number, command_message(&set(text)));
+        }
+        assert_eq!(value(&mut leader), "2");
+        let kept = leader.store.scan("moncluster", "done/", usize::MAX).unwrap();
+        assert_eq!(kept.iter().any(|(key, _)| key.contains('#')), all_read_packed);
+    }
+}

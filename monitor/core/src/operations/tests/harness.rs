@@ -156,6 +156,7 @@ impl World {
             release_min: release as u8,
             metadata,
             all_ours: true,
+            all_read_packed: true,
         };
         let mut world = Self {
             services,

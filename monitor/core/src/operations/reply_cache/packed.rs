@@ -1,0 +1,112 @@
+//! How the results of a value with many commands are stored: under one key, as a key for each costs more than most commands.
+//!
+//! ```text
+//! moncluster/done/<segment>/#<!position>             the results of one value (`mon_types::results`)
+//! moncluster/done/<segment>/@<sender>/<!tid>         a sender's first result in a stretch: le64 position | le64 end of the stretch
+//!
+//! position   bytes that the segment had before        ! inverted and as %016x, so that a scan goes back in time
+//! sender     with its length in front
+//! ```
+//! A segment has [`STRETCHES`]. Only rising numbers of a sender are packed, so the second kind of key tells in which stretch
+//! a result lies, and no search goes beyond that.
+
+use bytes::Bytes;
+use mon_types::encode::{Decode, Encode};
+use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::results::{CommandResult, pack, unpack};
+
+use super::numbered::{Number, Segment, key};
+use crate::effect::CommandReply;
+use crate::service::versions::OWN_PREFIX;
+
+const STRETCHES: u64 = 32;
+/// Values that are read at a time. A client that comes again is in one of the last.
+const PAGE: usize = 4;
+
+/// A segment, and the position before which a part of it ends.
+pub(super) type Stretch = (u64, u64);
+
+/// A result that was found.
+#[derive(Debug)]
+pub(super) struct Found {
+    pub(super) tid: u64,
+    pub(super) checksum: u32,
+    pub(super) reply: CommandReply,
+}
+
+/// Where the results of this round go.
+pub(super) fn stretch(segment: &Segment) -> Stretch {
+    (segment.index, (segment.bytes + 1).next_multiple_of(segment.bytes_max.div_ceil(STRETCHES).max(1)))
+}
+
+/// Says that a result of this round is its sender's first in the stretch.
+pub(super) fn note_first(segment: &Segment, number: &Number, value: &mut Transaction) {
+    let (index, end) = stretch(segment);
+    value.put(OWN_PREFIX, first_key(index, &number.sender, number.tid), (segment.bytes, end).to_bytes());
+}
+
+pub(super) fn write(segment: &Segment, results: &[(Number, CommandReply)], value: &mut Transaction) {
+    let results = results.iter().map(|(number, reply)| CommandResult {
+        sender: number.sender.as_bytes(),
+        tid: number.tid,
+        checksum: number.checksum,
+        code: reply.code,
+        message: reply.message.as_bytes(),
+        output: &reply.output,
+    });
+    value.put(OWN_PREFIX, results_key(segment.index, segment.bytes), pack(results));
+}
+
+/// A sender's result with the highest number up to `tid`.
+pub(super) fn up_to(
+    store: &dyn KvRead,
+    segment: &Segment,
+    sender: &str,
+    tid: u64,
+) -> Result<Option<Found>, StoreError> {
+    for index in segment.kept() {
+        let next = store.scan(OWN_PREFIX, &first_key(index, sender, tid), 1)?.pop();
+        let Some((key, place)) = next.filter(|(key, _)| *key <= first_key(index, sender, 0)) else {
+            continue;
+        };
+        let (first, behind) =
+            Decode::from_bytes(&place).map_err(|error| StoreError::undecodable(OWN_PREFIX, &key, &error))?;
+        let (mut from, end) = (results_key(index, behind), results_key(index, first));
+        while from <= end {
+            let page = store.scan(OWN_PREFIX, &from, PAGE)?;
+            for (key, results) in page.iter().take_while(|(key, _)| *key <= end) {
+                if let Some(found) = last_up_to(key, results, sender, tid)? {
+                    return Ok(Some(found));
+                }
+            }
+            let Some((last, _)) = page.last() else { break };
+            from = format!("{last}\0");
+        }
+        return Err(StoreError::Damaged {
+            what: format!("{OWN_PREFIX}/{end}"),
+            why: "a result is missing".into(),
+        });
+    }
+    Ok(None)
+}
+
+fn last_up_to(key: &str, results: &[u8], sender: &str, tid: u64) -> Result<Option<Found>, StoreError> {
+    let mut found = None;
+    let read = unpack(results, |result| {
+        if result.tid <= tid && result.sender == sender.as_bytes() {
+            let message = String::from_utf8_lossy(result.message).into_owned();
+            let reply =
+                CommandReply { code: result.code, message, output: Bytes::copy_from_slice(result.output) };
+            found = Some(Found { tid: result.tid, checksum: result.checksum, reply });
+        }
+    });
+    read.map(|()| found).map_err(|error| StoreError::undecodable(OWN_PREFIX, key, &error))
+}
+
+fn results_key(segment: u64, position: u64) -> String {
+    key(segment, format_args!("#{:016x}", !position))
+}
+
+fn first_key(segment: u64, sender: &str, tid: u64) -> String {
+    key(segment, format_args!("@{}:{sender}/{:016x}", sender.len(), !tid))
+}
