@@ -199,18 +199,21 @@ async fn closed_loop(
     until: Instant,
 ) -> Result<(Vec<Duration>, usize), BenchError> {
     let (mut latencies, mut errors) = (Vec::new(), 0);
-    let mut asked = Instant::now();
-    while asked < until {
-        let Ok(reply) = tokio::time::timeout_at(until, client.once()).await else {
-            break;
-        };
-        let answered = Instant::now();
-        match reply? {
-            true if answered >= from => latencies.push(answered - asked),
-            true => {}
-            false => errors += 1,
+    let ask = async {
+        let mut asked = Instant::now();
+        while asked < until {
+            let is_done = client.once().await?;
+            let answered = Instant::now();
+            match is_done {
+                true if answered >= from => latencies.push(answered - asked),
+                true => {}
+                false => errors += 1,
+            }
+            asked = answered;
         }
-        asked = answered;
-    }
+        Ok::<(), BenchError>(())
+    };
+    // One timer for all: the clients share the processors with what they measure.
+    tokio::time::timeout_at(until, ask).await.unwrap_or(Ok(()))?;
     Ok((latencies, errors))
 }
