@@ -145,6 +145,8 @@ pub(crate) struct ProcessSettings {
     pub(crate) admin_socket: Option<PathBuf>,
     /// For the core and the connections; 0: as suits the machine.
     pub(crate) threads: u8,
+    /// See [`crate::polling`].
+    pub(crate) poll_time: Duration,
 }
 
 impl Settings {
@@ -220,6 +222,7 @@ impl Settings {
                 pid_file: options.path("pid_file"),
                 admin_socket: options.path("admin_socket"),
                 threads: options.integer("mon_threads")?,
+                poll_time: options.duration("mon_poll_time")?,
             },
             options: options.clone(),
             warnings,

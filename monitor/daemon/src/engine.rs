@@ -7,7 +7,6 @@
 //! ```
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
@@ -19,6 +18,7 @@ use mon_core::status::Status;
 use mon_types::log::LogEntry;
 use mon_types::message::{MCommandReply, Message};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
 use crate::clock::Clock;
@@ -27,6 +27,7 @@ use crate::feed::Feed;
 use crate::jobs::Jobs;
 use crate::latency::Latencies;
 use crate::net::NetHandle;
+use crate::polling::Polling;
 use crate::process::{self, Process, Readings};
 use crate::queue::EventReceiver;
 use crate::requests::Requests;
@@ -42,6 +43,7 @@ pub(crate) struct Engine {
     pub(crate) clock: Clock,
     pub(crate) outlets: Outlets,
     pub(crate) latencies: Latencies,
+    pub(crate) polling: Polling,
     pub(crate) process: Process,
     pub(crate) durability: DurabilityQueue,
     pub(crate) halt: Option<Halt>,
@@ -83,7 +85,7 @@ impl Engine {
             let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
             let deadline =
                 [of_core, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
-            match events.next(deadline).await {
+            match self.next(events, deadline).await {
                 Some(Event::Persisted(id)) => {
                     if self.storage.advance(id) {
                         self.feed(Event::Persisted(id));
@@ -97,6 +99,17 @@ impl Engine {
                 }
             }
         }
+    }
+
+    async fn next(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
+        if !events.is_empty() {
+            return events.next(deadline).await;
+        }
+        let start = Instant::now();
+        self.polling.until(start, || !events.is_empty()).await;
+        let event = events.next(deadline).await;
+        self.polling.waited(start.elapsed());
+        event
     }
 
     /// Compacts the store in the background, and answers at the end.

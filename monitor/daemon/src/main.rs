@@ -41,6 +41,7 @@ mod endpoints;
 mod engine;
 mod jobs;
 mod option_commands;
+mod polling;
 mod process;
 mod run;
 mod storage;

@@ -44,6 +44,7 @@ use crate::latency::Latencies;
 use crate::logging::{self, Logs};
 use crate::net::{self, NetConfig};
 use crate::option_commands::OptionCommands;
+use crate::polling::Polling;
 use crate::process::Process;
 use crate::queue::{self, EventSender};
 use crate::requests::Requests;
@@ -95,7 +96,7 @@ pub(crate) fn run(settings: &Settings) -> Result<Exit, Failed> {
 /// With few CPUs waking another thread costs more than it gains. With a single thread on two CPUs a write of one client
 /// takes a quarter less, and many clients get as much done.
 fn start_threads(wanted: u8) -> std::io::Result<Runtime> {
-    let cpus = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let cpus = cpus();
     let threads = match usize::from(wanted) {
         0 if cpus <= 2 => 1,
         0 => cpus.min(THREADS_MAX),
@@ -106,6 +107,11 @@ fn start_threads(wanted: u8) -> std::io::Result<Runtime> {
         _ => Builder::new_multi_thread(),
     };
     builder.worker_threads(threads).thread_name("mon-worker").enable_all().build()
+}
+
+/// Those that this process may use: a limit of its container counts.
+fn cpus() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZero::get)
 }
 
 async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Exit, Failed> {
@@ -164,6 +170,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         process,
         durability: DurabilityQueue::default(),
         halt: None,
+        polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
     let halt = engine.run(inbox).await;
     tokio::time::sleep(FLUSH_TIME).await;

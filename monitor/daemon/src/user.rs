@@ -146,6 +146,7 @@ mod tests {
             pid_file: None,
             admin_socket: None,
             threads: 0,
+            poll_time: std::time::Duration::ZERO,
         };
         become_user(&process, &[&run, &file.join("below")]).unwrap();
         assert!(run.is_dir());

@@ -82,6 +82,13 @@ pub(crate) const TABLE: &[Spec] = &[
         "0",
         "threads for the quorum and the connections; 1: one for both, which is quickest where CPUs are few; 0: 1 on up to two CPUs, else one for each, up to 8",
     ).ours(),
+    Spec::new(
+        "mon_poll_time",
+        Duration,
+        Process,
+        "0.0006",
+        "how long to stay awake for the next step while writes follow each other closely, which can take a whole CPU; 0, or a single CPU: never",
+    ).ours(),
     //
     Spec::new("log_file", Path, Log, "/var/log/ceph/$cluster-$name.log", "log file"),
     Spec::new("log_to_file", Bool, Log, "true", "whether to write the log file"),
