@@ -116,7 +116,15 @@ impl Engine {
     fn compact(&self, asker: Asker) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
         info!("compacting the store, as asked");
-        self.storage.compact(Box::new(move || {
+        self.storage.compact(Box::new(move |compacted| {
+            if let Err(error) = compacted {
+                let reply = CommandReply {
+                    code: -rustix::io::Errno::IO.raw_os_error(),
+                    message: format!("not compacted: {error}"),
+                    ..CommandReply::default()
+                };
+                return answer(&requests, &net, asker, reply);
+            }
             let took = start.elapsed();
             info!(?took, "compacted the store");
             // As in Ceph: programs look for the number.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
 use mon_rocksdb::RocksStore;
-use mon_store::{KvStore, Round, View, WriteFailed, Writer};
+use mon_store::{Compacted, KvStore, Round, View, WriteFailed, Writer};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use tokio::time::Instant;
 use tracing::error;
@@ -114,7 +114,7 @@ impl Storage {
         self.store.keep_copy()
     }
 
-    pub(crate) fn compact(&self, done: Box<dyn FnOnce() + Send>) {
+    pub(crate) fn compact(&self, done: Compacted) {
         self.store.compact(done);
     }
 }

@@ -17,7 +17,7 @@ const ERASE_RANGE: u8 = 15;
 
 /// What a filling takes besides its zeros.
 pub(crate) const FILLING_HEADER: usize = 3;
-const HEADER: usize = 12;
+pub(crate) const HEADER: usize = 12;
 
 /// A batch in the making.
 #[derive(Debug)]

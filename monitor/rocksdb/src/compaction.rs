@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use mon_store::Compacted;
+use mon_types::kv::StoreError;
 use rocksdb::CompactOptions;
 
 use crate::content::Content;
@@ -17,7 +19,7 @@ const WAITING_MAX: usize = 64;
 const REST: Duration = Duration::from_secs(60);
 
 /// Callers that wait for a compaction of everything.
-type Waiters = Arc<Mutex<Vec<Box<dyn FnOnce() + Send>>>>;
+type Waiters = Arc<Mutex<Vec<Compacted>>>;
 
 pub(crate) struct Compactor {
     /// None once it is being dropped.
@@ -60,7 +62,7 @@ impl Compactor {
     }
 
     /// Compacts everything. Callers at the same time share one compaction.
-    pub(crate) fn compact_all(&self, done: Box<dyn FnOnce() + Send>) {
+    pub(crate) fn compact_all(&self, done: Compacted) {
         self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(done);
         // Wakes the thread; if hints fill its queue, it has not taken them yet and will look here when it does.
         self.hint((Vec::new(), Vec::new()));
@@ -87,10 +89,11 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
         // What was erased lately is not known to RocksDB yet.
-        content.flush();
+        let flushed = content.flush();
         if !served.is_empty() {
+            let flushed = flushed.and_then(|()| content.retire_all());
             content.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
-            served.into_iter().for_each(|done| done());
+            served.into_iter().for_each(|done| done(flushed.clone()));
             continue;
         }
         ranges.sort();
@@ -102,7 +105,7 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         }
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
-    left.into_iter().for_each(|done| done());
+    left.into_iter().for_each(|done| done(Err(StoreError::Backend("it was closed first".into()))));
 }
 
 /// Joins ranges that overlap or touch; `ranges` are sorted.

@@ -1,8 +1,8 @@
-//! The three places of a store's content, and its way through them.
+//! The places of a store's content, and its way through them.
 //!
 //! ```text
-//!   append --> journal (disk)        add --> recent (memory) --flush--> RocksDB's tables
-//!                 ^------------------------- the log is retired <-----------'
+//!   append --> journal (disk)     add --> recent (memory) --flush--> parked in its log --retire--> RocksDB's tables
+//!                                                           '------------- short values ------------^
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -10,13 +10,14 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mon_store::{Changes, DiskSpace, Page};
+use mon_store::{DiskSpace, Page};
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::{DB, WriteBatch};
 
-use crate::batch::Batch;
-use crate::journal::{Appended, Journal};
+use crate::journal::{Appended, Journal, LOG_BYTES};
+use crate::next_table::NextTable;
+use crate::parked::Parked;
 use crate::raw::{self, failed};
 use crate::recent::Recent;
 
@@ -26,14 +27,26 @@ pub(crate) struct Content {
     journal: Mutex<Journal>,
     recent: Mutex<Recent>,
     pub(crate) db: DB,
-    /// Held during a flush. Taken before the others.
-    flushing: Mutex<()>,
+    /// Held while tables are written. Taken before the others.
+    flushing: Mutex<Parking>,
     /// When the disk was last found to have room.
     had_room: Mutex<Option<Instant>>,
     /// After it nothing is written: what reached the disk is unknown.
     failure: OnceLock<StoreError>,
     pub(crate) path: PathBuf,
 }
+
+/// How long values stay in their logs. Whoever opens the store replays all of these.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Parking {
+    pub(crate) time: Duration,
+    pub(crate) logs_max: u64,
+}
+
+/// Ceph's 750 Paxos values take 20 logs when each has the writes of a hundred clients.
+const PARKING: Parking = Parking { time: Duration::from_secs(10), logs_max: 32 };
+/// So many times the room of the logs must be free.
+const ROOM_FOR_PARKING: u64 = 16;
 
 /// What a log or a compaction may want to write at any moment.
 const RESERVE_BYTES: u64 = 4 << 20;
@@ -48,17 +61,18 @@ impl Content {
         let journal = Journal::begin(&path, db.latest_sequence_number())?.into();
         Ok(Self {
             journal,
-            recent: Mutex::default(),
+            recent: Recent::new(Parked::new(path.clone())).into(),
             had_room: Mutex::default(),
             db,
-            flushing: Mutex::default(),
+            flushing: PARKING.into(),
             failure: OnceLock::new(),
             path,
         })
     }
 
-    pub(crate) fn set_log_bytes(&self, bytes: u64) {
-        lock(&self.journal).log_bytes = bytes;
+    pub(crate) fn set_limits(&self, log_bytes: u64, parking: Parking) {
+        *lock(&self.flushing) = parking;
+        lock(&self.journal).log_bytes = log_bytes;
     }
 
     /// Writes changes to the journal. They cannot be read before they are [added](Content::add).
@@ -76,32 +90,90 @@ impl Content {
 
     /// In the order in which they were appended.
     pub(crate) fn add(&self, appended: Appended) {
-        lock(&self.recent).add(appended.entries, appended.sequence);
+        lock(&self.recent).add(appended);
     }
 
-    /// Puts all changes that were added into tables. A failure is reported by the next write.
-    pub(crate) fn flush(&self) {
-        let _flushing = lock(&self.flushing);
-        if self.failure.get().is_none()
-            && let Err(error) = self.try_flush()
-        {
-            self.failure.get_or_init(|| error);
-        }
+    /// Puts all changes that were added into tables, or parks them.
+    pub(crate) fn flush(&self) -> Result<(), StoreError> {
+        self.with_tables(|parking| {
+            let (changes, origins, sequence) = lock(&self.recent).freeze();
+            if !changes.is_empty() {
+                // Tables must never be ahead of the logs, whose replay would undo a part of what they have.
+                let current =
+                    self.with_journal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
+                self.check_room(
+                    changes.keys().map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len)).sum(),
+                )?;
+                // To read the log that is being written could leave its old pages in the cache.
+                let parks = |log| log < current && parking.logs_max > 0;
+                let place_of = |value: &[u8]| origins.place_of(value).filter(|place| parks(place.log));
+                let parked = lock(&self.recent).parked.take(&changes, place_of);
+                let mut table = NextTable::new(&self.db);
+                changes.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
+                for ((prefix, key, value), _) in
+                    changes.keys().zip(parked).filter(|(_, is_parked)| !is_parked)
+                {
+                    table.set(prefix, key, value.map(|value| &value[..]))?;
+                }
+                table.finish()?;
+            }
+            lock(&self.recent).forget_frozen();
+            lock(&self.journal).note_flushed(sequence);
+            Ok(())
+        })
     }
 
-    fn try_flush(&self) -> Result<(), StoreError> {
-        let (changes, sequence) = lock(&self.recent).freeze();
-        if !changes.is_empty() {
-            // Tables must never be ahead of the logs, whose replay would undo a part of what they have.
-            self.with_journal(|journal| journal.sync_up_to(sequence))?;
-            self.check_room(
-                changes.keys().map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len)).sum(),
-            )?;
-            let written = hand_over(&self.db, &changes).and_then(|()| self.db.flush());
-            written.map_err(|error| failed("writing a table", &error))?;
+    /// Gives up the oldest log if it is due, or if it has nothing left and is wanted for the next. Returns when to ask again.
+    pub(crate) fn retire(&self) -> Result<Option<Duration>, StoreError> {
+        self.with_tables(|parking| self.retire_by(parking))
+    }
+
+    /// Leaves nothing parked.
+    pub(crate) fn retire_all(&self) -> Result<(), StoreError> {
+        let count = lock(&self.journal).flushed_logs().count();
+        // One at a time, so that flushes can come between.
+        (0..count).try_for_each(|_| {
+            self.with_tables(|parking| self.retire_by(Parking { logs_max: 0, ..parking }).map(drop))
+        })
+    }
+
+    fn retire_by(&self, parking: Parking) -> Result<Option<Duration>, StoreError> {
+        let oldest = || {
+            let journal = lock(&self.journal);
+            let log = journal.flushed_logs().next()?;
+            let is_too_many = journal.flushed_logs().count() as u64 > parking.logs_max;
+            let left =
+                if is_too_many { Duration::ZERO } else { parking.time.saturating_sub(log.at.elapsed()) };
+            Some((log.number, left, journal.has_spare()))
+        };
+        let Some((log, left, has_spare)) = oldest() else { return Ok(None) };
+        let parked = lock(&self.recent).parked.in_log(log);
+        if !left.is_zero() && (has_spare || parked.size_bytes() > 0) {
+            return Ok(Some(left));
         }
-        lock(&self.recent).forget_frozen();
-        self.with_journal(|journal| journal.retire_up_to(sequence))
+        if parked.size_bytes() > 0 {
+            self.check_room(parked.size_bytes())?;
+            let mut table = NextTable::new(&self.db);
+            for read in parked.values() {
+                let (prefix, key, value) = read?;
+                table.set(prefix, key, Some(&value))?;
+            }
+            table.finish()?;
+            lock(&self.recent).parked.forget_log(log);
+        }
+        self.with_journal(Journal::retire)?;
+        Ok(oldest().map(|(_, left, _)| left))
+    }
+
+    /// A failure is final, and is reported by the next write, too.
+    fn with_tables<T>(&self, work: impl FnOnce(Parking) -> Result<T, StoreError>) -> Result<T, StoreError> {
+        let parking = lock(&self.flushing);
+        if let Some(failure) = self.failure.get() {
+            return Err(failure.clone());
+        }
+        let free = DiskSpace::measure(&self.path).map_or(0, |space| space.bytes_available);
+        let logs_max = parking.logs_max.min(free / ROOM_FOR_PARKING / LOG_BYTES);
+        work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())
     }
 
     /// Makes a store in a new folder that has everything that was appended.
@@ -148,11 +220,17 @@ impl Content {
     }
 }
 
-/// RocksDB changes only by what is frozen, and that stays on top of it for as long as a reader holds the lock.
+/// RocksDB changes only by what is frozen or parked, and that stays on top of it for as long as a reader holds the lock.
 impl KvRead for Content {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
         let mut recent = lock(&self.recent);
-        recent.find(prefix, key).map_or_else(|| raw::read(&self.db, prefix, key), Ok)
+        if let Some(found) = recent.find(prefix, key) {
+            return Ok(found);
+        }
+        recent
+            .parked
+            .read(prefix, key)?
+            .map_or_else(|| raw::read(&self.db, prefix, key), |value| Ok(Some(value)))
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
@@ -161,22 +239,10 @@ impl KvRead for Content {
     }
 }
 
-/// In pieces that stay in the processor's cache. RocksDB may keep some without the others: the logs have them all.
-fn hand_over(db: &DB, changes: &Changes) -> Result<(), rocksdb::Error> {
-    const PIECE_BYTES: usize = 64 << 10;
-    let mut batch = Batch::new(0, 2 * PIECE_BYTES);
-    changes.erased().for_each(|(prefix, start, end)| batch.erase_range(prefix, start, end));
-    for (prefix, key, value) in changes.keys() {
-        batch.set(prefix, key, value.map(|value| &value[..]));
-        if batch.bytes().len() >= PIECE_BYTES {
-            db.write_without_wal(WriteBatch::from_data(batch.bytes()))?;
-            batch = Batch::new(0, 2 * PIECE_BYTES);
-        }
-    }
-    db.write_without_wal(WriteBatch::from_data(batch.bytes()))
-}
-
 /// A panic of another thread ends the process, so nothing is done on what it has left.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+#[cfg(test)]
+mod tests;

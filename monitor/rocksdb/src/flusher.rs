@@ -1,8 +1,11 @@
-//! The thread that puts the content of finished logs into tables. It is not that of compactions, which may take seconds.
+//! The thread that puts the content of finished logs into tables, and retires them. It is not that of compactions, which may take seconds.
 
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
+use std::time::Duration;
+
+use mon_types::kv::StoreError;
 
 use crate::content::Content;
 
@@ -16,7 +19,8 @@ pub(crate) struct Flusher {
 impl Flusher {
     pub(crate) fn start(content: Arc<Content>) -> std::io::Result<Self> {
         let (orders, waiting) = sync_channel(1);
-        let run = move || waiting.iter().for_each(|()| content.flush());
+        // The next write reports a failure.
+        let run = move || drop(run(&content, &waiting));
         let thread = std::thread::Builder::new().name("store-flusher".into()).spawn(run)?;
         Ok(Self { orders: Some(orders), thread: Some(thread) })
     }
@@ -27,6 +31,18 @@ impl Flusher {
             // Full: the flush that waits will take it along.
             let _ = orders.try_send(());
         }
+    }
+}
+
+fn run(content: &Content, waiting: &Receiver<()>) -> Result<(), StoreError> {
+    let mut due = None;
+    loop {
+        match waiting.recv_timeout(due.unwrap_or(Duration::MAX)) {
+            Ok(()) => content.flush()?,
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        }
+        due = content.retire()?;
     }
 }
 

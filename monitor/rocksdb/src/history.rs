@@ -51,11 +51,14 @@ impl History {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Foreign),
             Err(error) => return Err(error),
         };
-        let mut logs = Vec::new();
-        for (number, path) in log_files(folder)? {
-            logs.push((number, path.clone(), std::fs::read(path)?));
-        }
-        Ok(judge((number, path, &content), &logs, synced).unwrap_or(Self::Foreign))
+        // One at a time: there may be dozens.
+        let mut failure = Ok(());
+        let logs = log_files(folder)?.into_iter().map_while(|(number, path)| {
+            let content = std::fs::read(&path).map_err(|error| failure = Err(error)).ok()?;
+            Some((number, path, content))
+        });
+        let history = judge((number, path, &content), logs, synced).unwrap_or(Self::Foreign);
+        failure.map(|()| history)
     }
 
     /// Cuts off torn ends.
@@ -107,7 +110,7 @@ pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 
 fn judge(
     (number, path, content): (u64, PathBuf, &[u8]),
-    logs: &[(u64, PathBuf, Vec<u8>)],
+    logs: impl IntoIterator<Item = (u64, PathBuf, Vec<u8>)>,
     synced: Option<Synced>,
 ) -> Result<History, Foreign> {
     let broken = |why: String| Ok(History::Broken(why));
@@ -134,8 +137,8 @@ fn judge(
     let mut expected = None;
     let mut ended = false;
     let mut gap = None;
-    for (number, path, content) in logs.iter().filter(|(number, ..)| *number >= manifest.log_number) {
-        let log = LogFile::scan(content, *number)?;
+    for (number, path, content) in logs.into_iter().filter(|(number, ..)| *number >= manifest.log_number) {
+        let log = LogFile::scan(&content, number)?;
         let mut end = if ended { 0 } else { log.end };
         for (place, record) in log.records.iter().enumerate() {
             if ended {
@@ -170,7 +173,7 @@ fn judge(
             end = 0;
         }
         if end < log.length {
-            torn.push(Tail { path: path.clone(), length: end as u64 });
+            torn.push(Tail { path, length: end as u64 });
         }
     }
     // A log of the journal overrides the tables, and must go as far as they do. Whoever has opened the store since, with a
@@ -219,7 +222,7 @@ mod tests {
             .iter()
             .map(|(number, content)| (*number, number.to_string().into(), content.clone()))
             .collect();
-        judge((MANIFEST, "m".into(), manifest), &logs, synced).unwrap()
+        judge((MANIFEST, "m".into(), manifest), logs, synced).unwrap()
     }
 
     fn is_broken(history: &History, by: &str) -> bool {
@@ -291,7 +294,7 @@ mod tests {
     fn a_log_that_goes_on_behind_a_lost_end_is_cut_off() {
         let logs = [(7, log(&[(701, 10)])), (9, log(&[(721, 5)]))];
         let paths = logs.map(|(number, content)| (number, PathBuf::from(format!("{number}.log")), content));
-        let judged = |synced| judge((MANIFEST, PathBuf::new(), &manifest()), &paths, synced).unwrap();
+        let judged = |synced| judge((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
         let torn = vec![Tail { path: "9.log".into(), length: 0 }];
         assert_eq!(judged(synced(710)), History::Whole { torn });
         assert!(

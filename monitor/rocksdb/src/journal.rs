@@ -2,7 +2,7 @@
 //! they are written here, and RocksDB gets their content later and without a log of its own (`recent.rs`).
 //!
 //! ```text
-//!   SPARE --renamed--> 13.log, written over --full--> finished --its content is in tables--> SPARE
+//!   SPARE --renamed--> 13.log, written over --full--> finished --its content is in tables or erased--> SPARE
 //! ```
 //! A sync of a file that does not grow takes less than half as long, and RocksDB reuses its logs only if it may skip
 //! damaged records. Two things keep its numbers and ours apart:
@@ -10,23 +10,25 @@
 //! * **Changes.** Ours begin [`SEQUENCE_GAP`] above RocksDB's, which then counts no more changes than we do. So a replay
 //!   overrides whatever tables have of the same changes, and must go at least as far as they do.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use mon_types::kv::Transaction;
 
-use crate::batch::Batch;
+use crate::batch::{self, Batch};
 use crate::history::log_files;
 use crate::log_writer::LogWriter;
 use crate::mark::SyncedMark;
 
-/// More changes than two logs can hold.
+/// More changes than all logs can hold.
 const SEQUENCE_GAP: u64 = 1 << 28;
 /// A log that is this long is finished. The content of two can be in memory.
-const LOG_BYTES: u64 = 8 << 20;
+pub(crate) const LOG_BYTES: u64 = 8 << 20;
 /// A log that is not needed any more. RocksDB leaves files alone whose names mean nothing to it.
 const SPARE_FILE: &str = "SPARE";
 
@@ -34,8 +36,11 @@ const SPARE_FILE: &str = "SPARE";
 pub(crate) struct Journal {
     folder: PathBuf,
     log: LogWriter,
-    /// The log before it, until tables have its content: its number and its last change.
-    finished: Option<(u32, u64)>,
+    /// The logs before it, oldest first.
+    finished: VecDeque<Finished>,
+    /// The last change that has left the memory.
+    flushed: u64,
+    has_spare: bool,
     /// The last change that was written, and the last that is on disk.
     written: u64,
     synced: u64,
@@ -43,14 +48,26 @@ pub(crate) struct Journal {
     pub(crate) log_bytes: u64,
 }
 
+/// A log that gets no more records.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Finished {
+    pub(crate) number: u32,
+    pub(crate) at: Instant,
+    /// Its last change.
+    last: u64,
+}
+
 /// A record that was written.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Appended {
     /// Those of its batch.
     pub(crate) entries: Bytes,
+    /// Where they lie: as in a [`Place`](crate::log_writer::Place).
+    pub(crate) log: u32,
+    pub(crate) start: u64,
     /// The number of its last change.
     pub(crate) sequence: u64,
-    /// Whether a log can be retired once tables have it.
+    /// Whether it is the last of its log.
     pub(crate) finishes_log: bool,
 }
 
@@ -65,7 +82,9 @@ impl Journal {
         Ok(Self {
             folder: folder.into(),
             log: next_log(folder, last)?,
-            finished: None,
+            finished: VecDeque::new(),
+            flushed: written,
+            has_spare: false,
             written,
             synced: written,
             mark,
@@ -78,20 +97,27 @@ impl Journal {
         let ops = || writes.iter().flat_map(|write| write.ops());
         let mut batch = Batch::new(self.written + 1, ops().map(Batch::size_max).sum());
         ops().for_each(|op| batch.add(op));
+        let (log, start) = (self.log.number(), self.log.next_start() + batch::HEADER as u64);
         if batch.count() > 0 {
             self.log.append(batch.bytes(), self.log_bytes)?;
             self.written += u64::from(batch.count());
         }
-        let finishes = self.finished.is_none() && self.log.length() >= self.log_bytes;
+        let finishes = self.finished.back().is_none_or(|log| log.last <= self.flushed)
+            && self.log.length() >= self.log_bytes;
         if sync || finishes {
             self.sync_up_to(self.written)?;
         }
         if finishes {
-            let number = self.log.number();
-            self.log = next_log(&self.folder, number.into())?;
-            self.finished = Some((number, self.written));
+            (self.log, self.has_spare) = (next_log(&self.folder, log.into())?, false);
+            self.finished.push_back(Finished { number: log, at: Instant::now(), last: self.written });
         }
-        Ok(Appended { entries: batch.into_entries(), sequence: self.written, finishes_log: finishes })
+        Ok(Appended {
+            entries: batch.into_entries(),
+            log,
+            start,
+            sequence: self.written,
+            finishes_log: finishes,
+        })
     }
 
     pub(crate) fn sync_up_to(&mut self, sequence: u64) -> io::Result<()> {
@@ -103,14 +129,34 @@ impl Journal {
         Ok(())
     }
 
-    /// Whether the log would be finished already, if the one before it were gone.
+    /// Whether the log would be finished already, if the one before it had left the memory.
     pub(crate) fn is_overfull(&self) -> bool {
         self.log.length() >= self.log_bytes + self.log_bytes / 2
     }
 
-    /// Tables have all changes up to `sequence`: gives up the finished log if it has no others.
-    pub(crate) fn retire_up_to(&mut self, sequence: u64) -> io::Result<()> {
-        let Some((number, last)) = self.finished.filter(|(_, last)| *last <= sequence) else { return Ok(()) };
+    /// The one that is being written.
+    pub(crate) fn number(&self) -> u32 {
+        self.log.number()
+    }
+
+    /// All changes up to `sequence` are in tables or parked.
+    pub(crate) fn note_flushed(&mut self, sequence: u64) {
+        self.flushed = self.flushed.max(sequence);
+    }
+
+    /// The logs that have nothing that is still in memory, oldest first.
+    pub(crate) fn flushed_logs(&self) -> impl Iterator<Item = &Finished> {
+        self.finished.iter().take_while(|log| log.last <= self.flushed)
+    }
+
+    /// Whether the next log has an old one to be written over.
+    pub(crate) fn has_spare(&self) -> bool {
+        self.has_spare
+    }
+
+    /// Gives up the oldest log. Tables or later logs have all that it had.
+    pub(crate) fn retire(&mut self) -> io::Result<()> {
+        let Some(Finished { number, last, .. }) = self.finished.pop_front() else { return Ok(()) };
         self.mark.retire(last)?;
         let spare = self.folder.join(SPARE_FILE);
         std::fs::rename(log_path(&self.folder, number), &spare)?;
@@ -118,14 +164,14 @@ impl Journal {
         File::open(&self.folder)?.sync_all()?;
         // Or the next log in it would be finished with old records behind its own.
         File::options().write(true).open(spare)?.set_len(self.log_bytes)?;
-        self.finished = None;
+        self.has_spare = true;
         Ok(())
     }
 
     /// Gives a checkpoint of RocksDB copies of the logs, in place of links to files that will be written over.
     pub(crate) fn copy_into(&self, checkpoint: &Path) -> io::Result<()> {
         log_files(checkpoint)?.into_iter().try_for_each(|(_, path)| std::fs::remove_file(path))?;
-        for number in self.finished.iter().map(|(number, _)| *number).chain([self.log.number()]) {
+        for number in self.finished.iter().map(|log| log.number).chain([self.log.number()]) {
             std::fs::copy(log_path(&self.folder, number), log_path(checkpoint, number))?;
             File::open(log_path(checkpoint, number))?.sync_all()?;
         }
@@ -151,7 +197,7 @@ fn next_log(folder: &Path, after: u64) -> io::Result<LogWriter> {
     Ok(log)
 }
 
-fn log_path(folder: &Path, number: u32) -> PathBuf {
+pub(crate) fn log_path(folder: &Path, number: u32) -> PathBuf {
     folder.join(format!("{number:06}.log"))
 }
 

@@ -24,9 +24,11 @@ mod log_file;
 mod log_writer;
 mod manifest;
 mod mark;
+mod next_table;
 mod open;
 mod open_error;
 mod options;
+mod parked;
 mod raw;
 mod recent;
 

@@ -117,6 +117,11 @@ pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, i
     part[..4].copy_from_slice(&sum.to_le_bytes());
 }
 
+/// What a part of this log holds, if the bytes begin with one.
+pub(crate) fn numbered_payload(bytes: &[u8], log: u32) -> Option<&[u8]> {
+    Part::read(bytes).filter(|part| part.log == Some(log)).map(|part| part.payload)
+}
+
 /// RocksDB's guard against checksums of checksums.
 fn mask(sum: u32) -> u32 {
     sum.rotate_right(15).wrapping_add(0xa282_ead8)

@@ -1,4 +1,4 @@
-//! Writes one write-ahead log (`log_file.rs` has the form), over zeros or over an old one.
+//! Writes one write-ahead log (`log_file.rs` has the form), over zeros or over an old one, and reads parts of it back.
 //!
 //! Each record is filled up to whole pages. So it can go past the page cache, and no write touches a sector that holds an
 //! acknowledged one. And each page is a part with a header of its own: wherever a log ends in an old one, a reader finds the
@@ -9,11 +9,11 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use crate::batch::{FILLING_HEADER, filling_header};
-use crate::log_file::{BLOCK, NUMBERED_HEADER, write_numbered_header};
+use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, write_numbered_header};
 
 const PAGE: usize = 4096;
 const PAYLOAD: usize = PAGE - NUMBERED_HEADER;
@@ -30,6 +30,37 @@ pub(crate) struct LogWriter {
     length: u64,
     file_length: u64,
     buffer: Vec<u8>,
+}
+
+/// Where some bytes of a batch lie.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub(crate) log: u32,
+    /// Counted without the headers of pages.
+    pub(crate) start: u64,
+    pub(crate) length: u32,
+}
+
+/// Reads them back, and checks the pages that have them.
+pub(crate) fn read_at(path: &Path, place: Place) -> io::Result<Bytes> {
+    let (first, skipped) = (place.start / PAYLOAD as u64, (place.start % PAYLOAD as u64) as usize);
+    let end = skipped + place.length as usize;
+    let mut pages = vec![0; end.div_ceil(PAYLOAD) * PAGE];
+    File::open(path)?.read_exact_at(&mut pages, first * PAGE as u64)?;
+    let mut bytes = Vec::with_capacity(place.length as usize);
+    for (page, from) in pages.chunks(PAGE).zip((0..).step_by(PAYLOAD)) {
+        let payload = numbered_payload(page, place.log).filter(|payload| payload.len() == PAYLOAD);
+        let damaged = || {
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("page {} is not as it was written", first + (from / PAYLOAD) as u64),
+            )
+        };
+        bytes.extend_from_slice(
+            &payload.ok_or_else(damaged)?[skipped.saturating_sub(from)..PAYLOAD.min(end - from)],
+        );
+    }
+    Ok(bytes.into())
 }
 
 impl LogWriter {
@@ -49,6 +80,11 @@ impl LogWriter {
     /// Of its records.
     pub(crate) fn length(&self) -> u64 {
         self.length
+    }
+
+    /// The [`Place::start`] of the next batch.
+    pub(crate) fn next_start(&self) -> u64 {
+        self.length / PAGE as u64 * PAYLOAD as u64
     }
 
     /// Writes a batch as one record. Only records make the file longer than `length_max`.
@@ -158,6 +194,29 @@ mod tests {
                 "RocksDB takes anything else for damage"
             );
         }
+    }
+
+    #[test]
+    fn any_part_of_a_batch_is_read_back_unless_one_of_its_pages_has_changed() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let batch: Vec<u8> = (0..3 * PAYLOAD).map(|at| (at % 251) as u8).collect();
+        let mut log = LogWriter::open(&path, 7).unwrap();
+        log.append(b"before", u64::MAX).unwrap();
+        let start = log.next_start();
+        log.append(&batch, u64::MAX).unwrap();
+        let place =
+            |from: usize, to: usize| Place { log: 7, start: start + from as u64, length: (to - from) as u32 };
+        let edges = [0, 1, PAYLOAD - 1, PAYLOAD, PAYLOAD + 1, 2 * PAYLOAD, 3 * PAYLOAD];
+        for (from, to) in
+            edges.into_iter().flat_map(|from| edges.map(|to| (from, to))).filter(|(from, to)| from < to)
+        {
+            assert!(read_at(&path, place(from, to)).unwrap() == batch[from..to], "{from}..{to}");
+        }
+        assert!(read_at(&path, Place { log: 8, ..place(0, 1) }).is_err());
+        File::options().write(true).open(&path).unwrap().write_all_at(&[0xff], 3 * PAGE as u64 - 1).unwrap();
+        assert!(read_at(&path, place(0, PAYLOAD)).is_ok());
+        assert_eq!(read_at(&path, place(0, PAYLOAD + 1)).unwrap_err().kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]

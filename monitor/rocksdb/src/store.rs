@@ -3,14 +3,15 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
-use mon_store::{KvStore, Page};
+use mon_store::{Compacted, KvStore, Page};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 use rocksdb::DB;
 
 use crate::compaction::Compactor;
-use crate::content::{Content, lock};
+use crate::content::{Content, Parking, lock};
 use crate::flusher::Flusher;
 use crate::in_use::InUse;
 use crate::journal::Appended;
@@ -49,10 +50,10 @@ impl RocksStore {
         &self.content.path
     }
 
-    /// Finishes logs after so many pages of 4 KiB instead of 8 MiB, so that a test can cut the power at each step of that.
+    /// Finishes logs after so many pages of 4 KiB instead of 8 MiB, and keeps two of them whatever the time, so that a test can cut the power at each step of that.
     #[must_use]
     pub fn with_log_pages(self, pages: u64) -> Self {
-        self.content.set_log_bytes(pages << 12);
+        self.content.set_limits(pages << 12, Parking { time: Duration::MAX, logs_max: 2 });
         self
     }
 }
@@ -105,7 +106,7 @@ impl KvStore for RocksStore {
         hints.into_iter().for_each(|range| self.compactor.hint(range));
     }
 
-    fn compact(&self, done: Box<dyn FnOnce() + Send>) {
+    fn compact(&self, done: Compacted) {
         self.compactor.compact_all(done);
     }
 

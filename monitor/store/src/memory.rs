@@ -199,8 +199,8 @@ impl KvStore for MemoryStore {
         Ok(())
     }
 
-    fn compact(&self, done: Box<dyn FnOnce() + Send>) {
-        done();
+    fn compact(&self, done: crate::Compacted) {
+        done(Ok(()));
     }
 
     fn size_bytes(&self) -> u64 {

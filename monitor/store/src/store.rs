@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
+/// Hears how a compaction has ended.
+pub type Compacted = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
+
 /// A store that can be written. It is shared: one thread writes while others read.
 ///
 /// Writes become durable in the order in which they were applied: when a power cut undoes an un-synced
@@ -34,7 +37,7 @@ pub trait KvStore: KvRead + Send + Sync {
 
     /// Compacts everything in the background, so that no write waits. `done` is called at the end, or when the store is
     /// closed before.
-    fn compact(&self, done: Box<dyn FnOnce() + Send>);
+    fn compact(&self, done: Compacted);
 
     /// Makes a copy of the whole content beside the store, and returns its path. The caller must have no writes under
     /// way that the copy needs.

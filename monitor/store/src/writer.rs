@@ -189,7 +189,7 @@ mod tests {
             self.go.lock().unwrap().recv().unwrap();
             self.inner.apply(batch, sync)
         }
-        fn compact(&self, done: Box<dyn FnOnce() + Send>) {
+        fn compact(&self, done: crate::Compacted) {
             self.inner.compact(done);
         }
         fn size_bytes(&self) -> u64 {

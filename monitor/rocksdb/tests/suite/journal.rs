@@ -43,7 +43,7 @@ fn logs(data: &Path) -> Vec<u64> {
 }
 
 #[test]
-fn many_logs_leave_what_was_written_and_no_more_than_two_of_them() {
+fn many_logs_leave_what_was_written_and_no_more_than_three_of_them() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
     for life in 0..3 {
         let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
@@ -54,7 +54,7 @@ fn many_logs_leave_what_was_written_and_no_more_than_two_of_them() {
         drop(store);
         let after = logs(data.path());
         assert_eq!(after[0], before[0], "RocksDB has begun a log, and would ignore ours");
-        assert!(after.len() <= 3 && after[after.len() - 1] > before[1] + 2, "{before:?} {after:?}");
+        assert!(after.len() <= 4 && after[after.len() - 1] > before[1] + 2, "{before:?} {after:?}");
     }
 }
 
@@ -85,8 +85,8 @@ fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     let store = open(data.path(), TableFormat::Reef).unwrap();
     play(&store, &model, 10..20);
     let (ends, ended) = std::sync::mpsc::channel();
-    store.compact(Box::new(move || ends.send(()).unwrap()));
-    ended.recv().unwrap();
+    store.compact(Box::new(move |compacted| ends.send(compacted).unwrap()));
+    ended.recv().unwrap().unwrap();
     play(&store, &model, 20..30);
     drop(store);
     assert!(content(&open(data.path(), TableFormat::Reef).unwrap()) == content(&model));

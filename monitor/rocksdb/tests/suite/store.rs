@@ -220,10 +220,10 @@ fn everything_is_compacted_when_asked_and_the_end_is_told() {
     let (ends, ended) = std::sync::mpsc::channel();
     for _ in 0..2 {
         let ends = ends.clone();
-        store.compact(Box::new(move || ends.send(()).unwrap()));
+        store.compact(Box::new(move |compacted| ends.send(compacted).unwrap()));
     }
     for _ in 0..2 {
-        ended.recv_timeout(std::time::Duration::from_secs(60)).expect("an end");
+        ended.recv_timeout(std::time::Duration::from_secs(60)).expect("an end").unwrap();
     }
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
     // RocksDB deletes old files after it has reported the compaction.
