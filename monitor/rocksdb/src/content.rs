@@ -45,6 +45,8 @@ pub(crate) struct Parking {
 
 /// Ceph's 750 Paxos values take 20 logs when each has the writes of a hundred clients.
 const PARKING: Parking = Parking { time: Duration::from_secs(10), logs_max: 32 };
+/// So small a part of a log is not worth waiting for: a new log costs more than to put it into a table.
+const LITTLE_LEFT: u64 = 64;
 /// So many times the room of the logs must be free.
 const ROOM_FOR_PARKING: u64 = 16;
 
@@ -123,7 +125,7 @@ impl Content {
         })
     }
 
-    /// Gives up the oldest log if it is due, or if it has nothing left and is wanted for the next. Returns when to ask again.
+    /// Gives up the oldest log if it is due, or if it has little left and is wanted for the next. Returns when to ask again.
     pub(crate) fn retire(&self) -> Result<Option<Duration>, StoreError> {
         self.with_tables(|parking| self.retire_by(parking))
     }
@@ -144,15 +146,17 @@ impl Content {
             let is_too_many = journal.flushed_logs().count() as u64 > parking.logs_max;
             let left =
                 if is_too_many { Duration::ZERO } else { parking.time.saturating_sub(log.at.elapsed()) };
-            Some((log.number, left, journal.has_spare()))
+            let wanted_up_to = (!journal.has_spare()).then_some(journal.log_bytes / LITTLE_LEFT);
+            Some((log.number, left, wanted_up_to))
         };
-        let Some((log, left, has_spare)) = oldest() else { return Ok(None) };
-        let parked = lock(&self.recent).parked.in_log(log);
-        if !left.is_zero() && (has_spare || parked.size_bytes() > 0) {
+        let Some((log, left, wanted_up_to)) = oldest() else { return Ok(None) };
+        let bytes = lock(&self.recent).parked.bytes_in_log(log);
+        if !left.is_zero() && wanted_up_to.is_none_or(|little| bytes as u64 > little) {
             return Ok(Some(left));
         }
-        if parked.size_bytes() > 0 {
-            self.check_room(parked.size_bytes())?;
+        if bytes > 0 {
+            self.check_room(bytes)?;
+            let parked = lock(&self.recent).parked.in_log(log);
             let mut table = NextTable::new(&self.db);
             for read in parked.values() {
                 let (prefix, key, value) = read?;

@@ -82,8 +82,8 @@ impl Parked {
         self.places.values_mut().for_each(|places| places.retain(|_, place| place.log != log));
     }
 
-    pub(crate) fn size_bytes(&self) -> usize {
-        self.each().map(|(.., place)| place.length as usize).sum()
+    pub(crate) fn bytes_in_log(&self, log: u32) -> usize {
+        self.each().filter(|(.., place)| place.log == log).map(|(.., place)| place.length as usize).sum()
     }
 
     /// Prefix, key and value, in order.
