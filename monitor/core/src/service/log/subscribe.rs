@@ -33,7 +33,8 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
     let entries: Vec<LogEntry> = if next.0 == 0 {
         // A new subscriber first gets the newest entry, which shows that the subscription works.
         let newest = log.recent.iter().rev().find(|entry| entry.priority >= level);
-        newest.and_then(|entry| LogEntry::from_bytes(&entry.bytes).ok()).into_iter().collect()
+        let entry = newest.map(|entry| LogEntry::from_bytes(&entry.bytes)).transpose();
+        entry.map_err(|error| Halt::Invariant(format!("a recent log entry: {error}")))?.into_iter().collect()
     } else {
         let mut entries = Vec::new();
         for version in next.max(log.versions.first).0..=last.0 {
