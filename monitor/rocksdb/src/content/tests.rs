@@ -60,11 +60,8 @@ fn logs_go_when_their_time_is_up_though_nothing_is_written() {
     let flusher = Flusher::start(content.clone()).unwrap();
     put(&content, "k", 1);
     flusher.wake();
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while finished_logs(&content) > 0 {
-        assert!(Instant::now() < deadline, "the log stays");
-        std::thread::sleep(Duration::from_millis(10)); // allowed: polls the folder, with a deadline
-    }
+    let is_gone = || Ok((finished_logs(&content) == 0).then_some(()));
+    moncluster_wait::until("the log to go", Duration::from_secs(60), is_gone).unwrap();
     assert_eq!(raw::read(&content.db, "p", "k"), Ok(Some(value(1))));
 }
 
