@@ -175,6 +175,7 @@ impl Content {
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
         }
+        // A disk that cannot be measured gets no parking; `check_room` reports it before anything is written.
         let free = DiskSpace::measure(&self.path).map_or(0, |space| space.bytes_available);
         let logs_max = parking.logs_max.min(free / ROOM_FOR_PARKING / LOG_BYTES);
         work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())

@@ -1,4 +1,5 @@
-//! The thread that puts the content of finished logs into tables, and retires them. It is not that of compactions, which may take seconds.
+//! The thread that puts the content of finished logs into tables, and retires them. It is not that of compactions, which
+//! may take seconds.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
