@@ -16,7 +16,7 @@ use anyhow::Result;
 use crate::report::{Report, Track};
 use crate::rotation::Rotation;
 use crate::sim::{self, Effort};
-use crate::{crds, interop, k8s, native, nemesis, tidy};
+use crate::{crds, interop, k8s, native, nemesis, room, tidy};
 
 /// The crates that link RocksDB; left out where it cannot be installed.
 const NATIVE: [&str; 3] = ["mon-rocksdb", "mon-daemon", "mon-nemesis"];
@@ -32,6 +32,7 @@ pub(crate) type Build<'a> = &'a (dyn Fn(&[&str], &mut Report) -> bool + Sync);
 
 /// Everything, of the large suites what has its turn.
 pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Report) -> Result<()> {
+    room::ensure()?;
     let rotation = Rotation::choose(rotation);
     report.note(rotation.to_string());
     let native = native::all(report);

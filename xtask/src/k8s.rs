@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gate::Build;
 use crate::native::{self, on_path};
 use crate::report::Report;
-use crate::{chart, gate, image, place, stock};
+use crate::{chart, gate, image, place, room, stock};
 
 /// Where the versions of what is built are pinned.
 const PINS: &str = "tests/k8s/programs";
@@ -58,6 +58,7 @@ fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Repo
     let mut image = None;
     if heavy {
         if !existing {
+            room::ensure()?;
             provide(report)?;
         }
         if verb == "test" {

@@ -12,6 +12,7 @@ mod native;
 mod nemesis;
 mod place;
 mod report;
+mod room;
 mod rotation;
 mod sim;
 mod soak;

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{interop, k8s, native, nemesis};
+use crate::{interop, k8s, native, nemesis, room};
 
 /// How often faults strike real monitors.
 const ROUNDS: &str = "200";
@@ -15,6 +15,7 @@ const MORE: [(&str, &str); 2] = [("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFO
 
 /// Runs all of it, one thing after the other: some of it measures times.
 pub(crate) fn soak(report: &mut Report) -> Result<()> {
+    room::ensure()?;
     ensure!(native::all(report), "the monitor cannot be built without the packages above");
     gate::unit_tests(true, &MORE, report);
     interop::run("", None, &build_now, report)?;

@@ -152,7 +152,8 @@ impl StockTrio {
              auth_cluster_required = cephx\nauth_service_required = cephx\nauth_client_required = cephx\n\
              keyring = {inside}/keyring\nrun_dir = {inside}\nadmin_socket = {inside}/$name.asok\n\
              log_file = {inside}/$name.log\nmon_cluster_log_file = {inside}/cluster.log\n\
-             crash_dir = {inside}\npid_file = {inside}/$name.pid\nmon_data = {inside}/$name\n",
+             crash_dir = {inside}\npid_file = {inside}/$name.pid\nmon_data = {inside}/$name\n\
+             mon_data_avail_crit = 1\n",
             hosts.join(","),
             NAMES.join(","),
         );
