@@ -16,18 +16,26 @@ pub(crate) struct Choice {
     pub(crate) part: Option<Part>,
 }
 
+/// After so many failures in a row the cluster or the image is broken, and each further scenario would wait minutes for nothing.
+const FAILURES_IN_A_ROW_MAX: usize = 3;
+
 /// Runs what matches; true when nothing failed.
 pub(crate) fn run(world: &World, choice: &Choice) -> bool {
-    let mut failures = Vec::new();
+    let (mut failures, mut in_a_row) = (Vec::new(), 0);
     for scenario in choice.scenarios() {
         if let Some(reason) = obstacle(world, scenario) {
             println!("test {} ... skipped: {reason}", scenario.name);
+            continue;
+        }
+        if in_a_row == FAILURES_IN_A_ROW_MAX {
+            println!("test {} ... skipped: {in_a_row} scenarios in a row have failed", scenario.name);
             continue;
         }
         println!("--> {}", scenario.name);
         let start = Instant::now();
         let result = (scenario.run)(world);
         let seconds = start.elapsed().as_secs_f64();
+        in_a_row = if result.is_ok() { 0 } else { in_a_row + 1 };
         match result {
             Ok(()) => println!("test {} ... ok ({seconds:.0} s)", scenario.name),
             Err(error) => {
