@@ -84,7 +84,7 @@ impl Batch {
         &self.bytes
     }
 
-    /// Its entries, for [`ops`].
+    /// Its entries, for [`entries`].
     pub(crate) fn into_entries(self) -> Bytes {
         Bytes::from(self.bytes).slice(HEADER..)
     }
@@ -117,26 +117,54 @@ pub(crate) fn filling_header(zeros: usize) -> [u8; FILLING_HEADER] {
     [FILLING, zeros as u8 | 0x80, (zeros >> 7) as u8]
 }
 
-/// The changes in entries that a [`Batch`] has made. Their values are parts of them.
-pub(crate) fn ops(entries: &Bytes) -> impl Iterator<Item = Op> {
-    let mut rest = &entries[..];
+/// A change with RocksDB's keys.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Entry<'a> {
+    /// Without a value the key goes.
+    Set {
+        key: &'a [u8],
+        value: Option<&'a [u8]>,
+    },
+    EraseRange {
+        start: &'a [u8],
+        end: &'a [u8],
+    },
+}
+
+/// Reads entries that a [`Batch`] has made, each with the offset of its end.
+pub(crate) fn entries(bytes: &[u8]) -> impl Iterator<Item = (Entry<'_>, usize)> {
+    let mut rest = bytes;
     std::iter::from_fn(move || {
-        let kind = *rest.split_off_first()?;
-        let (prefix, key) = take_key(&mut rest);
-        Some(match kind {
-            PUT => Op::Put { prefix, key, value: entries.slice_ref(take_string(&mut rest)) },
-            ERASE => Op::Erase { prefix, key },
-            _ => Op::EraseRange { prefix, start: key, end: take_key(&mut rest).1 },
-        })
+        let (kind, key) = (*rest.split_off_first()?, take_string(&mut rest));
+        let entry = match kind {
+            PUT => Entry::Set { key, value: Some(take_string(&mut rest)) },
+            ERASE => Entry::Set { key, value: None },
+            _ => Entry::EraseRange { start: key, end: take_string(&mut rest) },
+        };
+        Some((entry, bytes.len() - rest.len()))
     })
 }
 
+/// The same as ops, whose values are parts of the bytes.
+pub(crate) fn ops(bytes: &Bytes) -> impl Iterator<Item = Op> {
+    entries(bytes).map(|(entry, _)| {
+        let (Entry::Set { key: raw, .. } | Entry::EraseRange { start: raw, .. }) = entry;
+        let (prefix, key) = split_key(raw);
+        let (prefix, key) = (Key::from(prefix), Key::from(key));
+        match entry {
+            Entry::Set { value: Some(value), .. } => Op::Put { prefix, key, value: bytes.slice_ref(value) },
+            Entry::Set { value: None, .. } => Op::Erase { prefix, key },
+            Entry::EraseRange { end, .. } => {
+                Op::EraseRange { prefix, start: key, end: split_key(end).1.into() }
+            }
+        }
+    })
+}
+
+/// Prefix and key of an [`Entry`].
 #[expect(clippy::expect_used, reason = "`Batch::key` made it of two strings and a NUL")]
-fn take_key(rest: &mut &[u8]) -> (Key, Key) {
-    let raw = take_string(rest);
-    let at = raw.iter().position(|byte| *byte == 0).expect("a key has a prefix");
-    let raw = std::str::from_utf8(raw).expect("a key is text");
-    (raw[..at].into(), raw[at + 1..].into())
+pub(crate) fn split_key(raw: &[u8]) -> (&str, &str) {
+    std::str::from_utf8(raw).ok().and_then(|raw| raw.split_once('\0')).expect("a key is text with a prefix")
 }
 
 fn take_string<'a>(rest: &mut &'a [u8]) -> &'a [u8] {

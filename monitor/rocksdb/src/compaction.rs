@@ -11,7 +11,7 @@ use mon_types::kv::StoreError;
 use rocksdb::CompactOptions;
 
 use crate::content::Content;
-use crate::raw::KeyRange;
+use crate::raw::{KeyRange, merged};
 
 /// Limit of waiting hints. Others are dropped, as RocksDB compacts by itself later.
 const WAITING_MAX: usize = 64;
@@ -106,29 +106,4 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
     left.into_iter().for_each(|done| done(Err(StoreError::Backend("it was closed first".into()))));
-}
-
-/// Joins ranges that overlap or touch; `ranges` are sorted.
-fn merged(ranges: Vec<KeyRange>) -> Vec<KeyRange> {
-    let mut out: Vec<KeyRange> = Vec::new();
-    for (start, end) in ranges {
-        match out.last_mut() {
-            Some(last) if start <= last.1 => last.1 = end.max(std::mem::take(&mut last.1)),
-            Some(_) | None => out.push((start, end)),
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn overlapping_ranges_are_compacted_once() {
-        let range = |start: &str, end: &str| (start.as_bytes().to_vec(), end.as_bytes().to_vec());
-        let ranges =
-            vec![range("a", "c"), range("b", "d"), range("d", "e"), range("x", "z"), range("y", "y")];
-        assert_eq!(merged(ranges), [range("a", "e"), range("x", "z")]);
-    }
 }

@@ -17,6 +17,7 @@ use rocksdb::checkpoint::Checkpoint;
 
 use crate::journal::{Appended, Journal, LOG_BYTES};
 use crate::next_table::NextTable;
+use crate::outcome::Outcome;
 use crate::parked::Parked;
 use crate::raw::{self, failed};
 use crate::recent::Recent;
@@ -98,28 +99,24 @@ impl Content {
     /// Puts all changes that were added into tables, or parks them.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         self.with_tables(|parking| {
-            let (changes, origins, sequence) = lock(&self.recent).freeze();
-            if !changes.is_empty() {
+            let (records, sequence) = lock(&self.recent).freeze();
+            if !records.is_empty() {
                 // Tables must never be ahead of the logs, whose replay would undo a part of what they have.
                 let current =
                     self.with_journal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
-                self.check_room(
-                    changes.keys().map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len)).sum(),
-                )?;
+                let outcome = Outcome::of(&records);
+                self.check_room(outcome.size_bytes())?;
                 // To read the log that is being written could leave its old pages in the cache.
-                let parks = |log| log < current && parking.logs_max > 0;
-                let place_of = |value: &[u8]| origins.place_of(value).filter(|place| parks(place.log));
-                let parked = lock(&self.recent).parked.take(&changes, place_of);
+                let parks_before = if parking.logs_max > 0 { current } else { 0 };
+                let others = lock(&self.recent).parked.take(&outcome, parks_before);
                 let mut table = NextTable::new(&self.db);
-                changes.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
-                for ((prefix, key, value), _) in
-                    changes.keys().zip(parked).filter(|(_, is_parked)| !is_parked)
-                {
-                    table.set(prefix, key, value.map(|value| &value[..]))?;
+                outcome.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
+                for change in others {
+                    table.set(change.prefix, change.key, change.value.map(|(value, _)| value))?;
                 }
                 table.finish()?;
             }
-            lock(&self.recent).forget_frozen();
+            let _frozen = lock(&self.recent).take_frozen();
             lock(&self.journal).note_flushed(sequence);
             Ok(())
         })

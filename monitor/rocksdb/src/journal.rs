@@ -22,7 +22,7 @@ use mon_types::kv::Transaction;
 
 use crate::batch::{self, Batch};
 use crate::history::log_files;
-use crate::log_writer::LogWriter;
+use crate::log_writer::{LogWriter, Place};
 use crate::mark::SyncedMark;
 
 /// More changes than all logs can hold.
@@ -60,15 +60,24 @@ pub(crate) struct Finished {
 /// A record that was written.
 #[derive(Debug, Clone)]
 pub(crate) struct Appended {
-    /// Those of its batch.
+    /// Those of its batch, and how many they are.
     pub(crate) entries: Bytes,
-    /// Where they lie: as in a [`Place`](crate::log_writer::Place).
+    pub(crate) count: u32,
+    /// Where they lie: as in a [`Place`].
     pub(crate) log: u32,
     pub(crate) start: u64,
     /// The number of its last change.
     pub(crate) sequence: u64,
     /// Whether it is the last of its log.
     pub(crate) finishes_log: bool,
+}
+
+impl Appended {
+    /// Of so many bytes that end at an offset in its entries.
+    pub(crate) fn place_before(&self, end: usize, length: usize) -> Place {
+        // RocksDB's strings, and Ceph's, have lengths of 32 bits.
+        Place { log: self.log, start: self.start + (end - length) as u64, length: length as u32 }
+    }
 }
 
 impl Journal {
@@ -112,6 +121,7 @@ impl Journal {
             self.finished.push_back(Finished { number: log, at: Instant::now(), last: self.written });
         }
         Ok(Appended {
+            count: batch.count(),
             entries: batch.into_entries(),
             log,
             start,

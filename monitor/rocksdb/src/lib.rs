@@ -28,6 +28,7 @@ mod next_table;
 mod open;
 mod open_error;
 mod options;
+mod outcome;
 mod parked;
 mod raw;
 mod recent;

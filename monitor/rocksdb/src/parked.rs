@@ -4,95 +4,99 @@
 //! cluster log. Those are never compressed, written a second time, or compacted.
 
 use std::collections::BTreeMap;
-use std::ops::Bound::{Included, Unbounded};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use mon_store::{Changes, Page};
+use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
 
 use crate::journal::log_path;
 use crate::log_writer::{Place, read_at};
+use crate::outcome::{Change, Outcome};
 
 /// Where such values lie. They are newer than what tables have of their keys.
 #[derive(Debug)]
 pub(crate) struct Parked {
     folder: PathBuf,
-    /// By prefix and key.
-    places: BTreeMap<Key, BTreeMap<Key, Place>>,
+    /// In the order of prefix and key. Thousands come and go at a time, so a list is quicker than a tree.
+    places: Vec<(Key, Key, Place)>,
 }
 
 /// A shorter value takes little more room than its place, and is likely to be a counter that is read again.
-const BYTES_MIN: usize = 192;
+const BYTES_MIN: u32 = 192;
 /// A prefix with a smaller part of the bytes saves little, and one value that lasts keeps its whole log.
-const SHARE_MIN: usize = 32;
-/// From some 5 MB of places on, no more are added.
+const SHARE_MIN: u64 = 32;
+/// From some 3 MB of places on, no more are added.
 const PLACES_MAX: usize = 50_000;
 
 impl Parked {
     pub(crate) fn new(folder: PathBuf) -> Self {
-        Self { folder, places: BTreeMap::new() }
+        Self { folder, places: Vec::new() }
     }
 
-    /// Follows later changes. Returns for each of [`Changes::keys`] whether it is parked; tables must get all else.
-    pub(crate) fn take(&mut self, changes: &Changes, place_of: impl Fn(&[u8]) -> Option<Place>) -> Vec<bool> {
-        for (prefix, start, end) in changes.erased() {
-            if let Some(places) = self.places.get_mut(prefix) {
-                places.extract_if(Key::from(start)..Key::from(end), |_, _| true).for_each(drop);
-            }
+    /// Follows later changes, and parks values of logs before one. Returns the other changes, which tables must get.
+    pub(crate) fn take<'a>(&mut self, outcome: &'a Outcome<'_>, before_log: u32) -> Vec<Change<'a>> {
+        for (prefix, start, end) in outcome.erased() {
+            self.places.drain(self.position(prefix, start)..self.position(prefix, end));
         }
-        let is_long = |value: &&Bytes| value.len() >= BYTES_MIN;
-        let long_bytes = |keys: &[(&str, &str, Option<&Bytes>)]| -> usize {
-            keys.iter().filter_map(|(.., value)| value.filter(is_long)).map(Bytes::len).sum()
+        let changes = outcome.changes();
+        let place_of = |change: &Change<'_>| {
+            change
+                .value
+                .map(|(_, place)| place)
+                .filter(|place| place.length >= BYTES_MIN && place.log < before_log)
         };
-        let keys: Vec<_> = changes.keys().collect();
-        let (all_bytes, has_room) =
-            (long_bytes(&keys), self.places.values().map(BTreeMap::len).sum::<usize>() < PLACES_MAX);
-        let mut parked = Vec::with_capacity(keys.len());
-        for of_prefix in keys.chunk_by(|a, b| a.0 == b.0) {
-            let parks = has_room && long_bytes(of_prefix) * SHARE_MIN >= all_bytes;
-            let places = self.places.entry(of_prefix[0].0.into()).or_default();
-            for (_, key, value) in of_prefix {
-                let place = value.filter(|value| parks && is_long(value)).and_then(|value| place_of(value));
-                match place {
-                    Some(place) => places.insert((*key).into(), place),
-                    None => places.remove(*key),
-                };
-                parked.push(place.is_some());
+        let bytes = |changes: &[Change<'_>]| {
+            changes.iter().filter_map(place_of).map(|place| u64::from(place.length)).sum::<u64>()
+        };
+        let (all_bytes, has_room) = (bytes(&changes), self.places.len() < PLACES_MAX);
+        let room = Vec::with_capacity(self.places.len() + changes.len());
+        let (mut earlier, mut others) =
+            (std::mem::replace(&mut self.places, room).into_iter().peekable(), Vec::new());
+        for of_prefix in changes.chunk_by(|a, b| a.prefix == b.prefix) {
+            let parks = has_room && bytes(of_prefix) * SHARE_MIN >= all_bytes;
+            for change in of_prefix {
+                let name = (change.prefix, change.key);
+                self.places.extend(std::iter::from_fn(|| earlier.next_if(|parked| name_of(parked) < name)));
+                earlier.next_if(|parked| name_of(parked) == name);
+                match place_of(change).filter(|_| parks) {
+                    Some(place) => self.places.push((change.prefix.into(), change.key.into(), place)),
+                    None => others.push(*change),
+                }
             }
         }
-        parked
+        self.places.extend(earlier);
+        others
     }
 
     /// Those that a log still has. They can be read without this one, until the log is retired.
     pub(crate) fn in_log(&self, log: u32) -> Self {
-        let of_log = |places: &BTreeMap<Key, Place>| {
-            places
-                .iter()
-                .filter(|(_, place)| place.log == log)
-                .map(|(key, place)| (key.clone(), *place))
-                .collect()
-        };
-        let places = self.places.iter().map(|(prefix, places)| (prefix.clone(), of_log(places)));
-        Self { folder: self.folder.clone(), places: places.collect() }
+        let places = self.places.iter().filter(|(.., place)| place.log == log).cloned().collect();
+        Self { folder: self.folder.clone(), places }
     }
 
     /// Tables have them now.
     pub(crate) fn forget_log(&mut self, log: u32) {
-        self.places.values_mut().for_each(|places| places.retain(|_, place| place.log != log));
+        self.places.retain(|(.., place)| place.log != log);
     }
 
     pub(crate) fn bytes_in_log(&self, log: u32) -> usize {
-        self.each().filter(|(.., place)| place.log == log).map(|(.., place)| place.length as usize).sum()
+        self.places
+            .iter()
+            .filter(|(.., place)| place.log == log)
+            .map(|(.., place)| place.length as usize)
+            .sum()
     }
 
     /// Prefix, key and value, in order.
     pub(crate) fn values(&self) -> impl Iterator<Item = Result<(&str, &str, Bytes), StoreError>> {
-        self.each().map(|(prefix, key, place)| Ok((prefix, key, self.load(place)?)))
+        self.places.iter().map(|(prefix, key, place)| Ok((prefix.as_str(), key.as_str(), self.load(*place)?)))
     }
 
     pub(crate) fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        self.places.get(prefix).and_then(|places| places.get(key)).map(|place| self.load(*place)).transpose()
+        let found =
+            self.places.get(self.position(prefix, key)).filter(|parked| name_of(parked) == (prefix, key));
+        found.map(|(.., place)| self.load(*place)).transpose()
     }
 
     /// A scan, given that of the tables.
@@ -103,12 +107,8 @@ impl Parked {
         limit: usize,
         below: Page,
     ) -> Result<Page, StoreError> {
-        let own = self
-            .places
-            .get(prefix)
-            .into_iter()
-            .flat_map(|places| places.range::<str, _>((Included(start), Unbounded)));
-        let own: Vec<_> = own.take(limit).map(|(key, place)| (key.to_string(), Err(*place))).collect();
+        let own = self.places[self.position(prefix, start)..].iter().take_while(|(own, ..)| own == prefix);
+        let own: Vec<_> = own.take(limit).map(|(_, key, place)| (key.to_string(), Err(*place))).collect();
         if own.is_empty() {
             return Ok(below);
         }
@@ -121,10 +121,9 @@ impl Parked {
             .collect()
     }
 
-    fn each(&self) -> impl Iterator<Item = (&str, &str, Place)> {
-        self.places.iter().flat_map(|(prefix, places)| {
-            places.iter().map(move |(key, place)| (prefix.as_str(), key.as_str(), *place))
-        })
+    /// Of the first that is not before a key.
+    fn position(&self, prefix: &str, key: &str) -> usize {
+        self.places.partition_point(|parked| name_of(parked) < (prefix, key))
     }
 
     fn load(&self, place: Place) -> Result<Bytes, StoreError> {
@@ -137,5 +136,64 @@ impl Parked {
             }
             _ => StoreError::Backend(format!("reading {}: {error}", path.display())),
         })
+    }
+}
+
+fn name_of((prefix, key, _): &(Key, Key, Place)) -> (&str, &str) {
+    (prefix, key)
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_types::kv::Transaction;
+
+    use super::*;
+    use crate::outcome::tests::record;
+
+    /// The keys that tables must get after a write into log 1.
+    fn left(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
+        let mut write = Transaction::new();
+        fill(&mut write);
+        let records = [record(1, &write)];
+        let outcome = Outcome::of(&records);
+        parked.take(&outcome, before_log).iter().map(|change| change.key.into()).collect()
+    }
+
+    fn keys(parked: &Parked) -> Vec<&str> {
+        parked.places.iter().map(|place| name_of(place).1).collect()
+    }
+
+    fn long(times: usize) -> Vec<u8> {
+        vec![0; times * BYTES_MIN as usize]
+    }
+
+    #[test]
+    fn long_values_of_a_heavy_prefix_in_a_finished_log_are_parked() {
+        let mut parked = Parked::new(PathBuf::new());
+        let write = |write: &mut Transaction| {
+            write.put("heavy", "long", long(SHARE_MIN as usize));
+            write.put("heavy", "short", vec![0; BYTES_MIN as usize - 1]);
+            write.put("light", "lasting", long(1));
+        };
+        assert_eq!(left(&mut parked, 2, write), ["short", "lasting"]);
+        assert_eq!(keys(&parked), ["long"]);
+        assert_eq!(left(&mut parked, 1, write), ["long", "short", "lasting"]);
+        assert!(keys(&parked).is_empty(), "the older value would hide the newer");
+    }
+
+    #[test]
+    fn no_more_are_parked_until_places_are_free_again() {
+        let (mut parked, value) = (Parked::new(PathBuf::new()), Bytes::from(long(1)));
+        let many = |write: &mut Transaction| {
+            (0..PLACES_MAX).for_each(|key| write.put("p", key.to_string(), value.clone()));
+        };
+        assert!(left(&mut parked, 2, many).is_empty());
+        assert_eq!(left(&mut parked, 2, |write| write.put("p", "more", long(1))), ["more"]);
+        let replace = |write: &mut Transaction| {
+            write.erase_range("p", "1", ":");
+            write.put("p", "more", long(1));
+        };
+        assert!(left(&mut parked, 2, replace).is_empty());
+        assert_eq!(keys(&parked), ["0", "more"]);
     }
 }

@@ -60,6 +60,18 @@ pub(crate) fn key_range(prefix: &str, range: Option<&(Key, Key)>) -> KeyRange {
     }
 }
 
+/// Joins ranges that overlap or touch; `ranges` are sorted.
+pub(crate) fn merged<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
+    let mut out: Vec<(T, T)> = Vec::new();
+    for (start, end) in ranges {
+        match out.last_mut() {
+            Some(last) if start <= last.1 => last.1 = end.max(std::mem::take(&mut last.1)),
+            Some(_) | None => out.push((start, end)),
+        }
+    }
+    out
+}
+
 /// Tells content that cannot be trusted from a backend that does not work.
 pub(crate) fn failed(what: &str, error: &rocksdb::Error) -> StoreError {
     match error.kind() {
@@ -90,5 +102,13 @@ mod tests {
             counts.metric(PerfMetric::InternalDeleteSkippedCount)
         });
         assert_eq!(passed, [0, 100]);
+    }
+
+    #[test]
+    fn overlapping_ranges_become_one() {
+        let range = |start: &str, end: &str| (start.as_bytes().to_vec(), end.as_bytes().to_vec());
+        let ranges =
+            vec![range("a", "c"), range("b", "d"), range("d", "e"), range("x", "z"), range("y", "y")];
+        assert_eq!(merged(ranges), [range("a", "e"), range("x", "z")]);
     }
 }

@@ -21,12 +21,6 @@ struct OfPrefix {
 }
 
 impl Changes {
-    /// Whether they would leave every store as it is.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// Adds a change after all earlier ones.
     pub fn apply(&mut self, op: Op) {
         match op {
@@ -76,20 +70,6 @@ impl Changes {
             }
         }
         Ok(found.into_iter().take(limit).collect())
-    }
-
-    /// Prefix, start and end of the ranges that go. They must be applied before [`Changes::keys`].
-    pub fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
-        self.0.iter().flat_map(|(prefix, own)| {
-            own.erased.iter().map(move |(start, end)| (prefix.as_str(), start.as_str(), end.as_str()))
-        })
-    }
-
-    /// Prefix, key and value, in order; none for a key that goes.
-    pub fn keys(&self) -> impl Iterator<Item = (&str, &str, Option<&Bytes>)> {
-        self.0.iter().flat_map(|(prefix, own)| {
-            own.keys.iter().map(move |(key, value)| (prefix.as_str(), key.as_str(), value.as_ref()))
-        })
     }
 }
 
@@ -143,16 +123,14 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn they_read_and_apply_as_the_writes_that_they_are_made_of() {
+    fn they_read_as_the_writes_that_they_are_made_of() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let (below, expected) = (MemoryStore::new(), MemoryStore::new());
         for _ in 0..500 {
             let mut changes = Changes::default();
-            for _ in 0..rng.random_range(0..12) {
-                let write = any_write(&mut rng);
-                write.ops().iter().for_each(|op| changes.apply(op.clone()));
-                expected.apply(&[write], true).unwrap();
-            }
+            let writes: Vec<_> = (0..rng.random_range(0..12)).map(|_| any_write(&mut rng)).collect();
+            writes.iter().flat_map(Transaction::ops).for_each(|op| changes.apply(op.clone()));
+            expected.apply(&writes, true).unwrap();
             for (prefix, key) in PREFIXES.into_iter().flat_map(|prefix| KEYS.map(|key| (prefix, key))) {
                 let found = changes.find(prefix, key).map(Option::<&Bytes>::cloned);
                 assert_eq!(found.map_or_else(|| below.read(prefix, key), Ok), expected.read(prefix, key));
@@ -161,14 +139,7 @@ pub(crate) mod tests {
                     assert_eq!(page, expected.scan(prefix, key, limit));
                 }
             }
-            let mut all = Transaction::new();
-            changes.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
-            changes.keys().for_each(|(prefix, key, value)| match value {
-                Some(value) => all.put(prefix, key, value.clone()),
-                None => all.erase(prefix, key),
-            });
-            below.apply(&[all], true).unwrap();
-            assert_eq!(below.dump(), expected.dump());
+            below.apply(&writes, true).unwrap();
         }
     }
 }

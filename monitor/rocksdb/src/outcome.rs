@@ -1,0 +1,160 @@
+//! What the records of a log leave behind: of each key only the last value (the counters that every commit changes, for one),
+//! in the order in which tables take them. No value is copied, and the keys are sorted once.
+
+use std::collections::BinaryHeap;
+use std::ops::Range;
+
+use crate::batch::{self, Entry, split_key};
+use crate::journal::Appended;
+use crate::log_writer::Place;
+use crate::raw::merged;
+
+/// Changes that have the effect of all records.
+#[derive(Debug)]
+pub(crate) struct Outcome<'a> {
+    /// Start and end of the ranges that go, in order.
+    erased: Vec<(&'a [u8], &'a [u8])>,
+    /// All keys side by side. In the records each lies on another page of memory, which makes sorting them slow.
+    keys: Vec<u8>,
+    /// In the order of their keys.
+    sets: Vec<Set<'a>>,
+}
+
+#[derive(Debug)]
+struct Set<'a> {
+    /// In [`Outcome::keys`]: a later change has a later key.
+    key: Range<usize>,
+    value: Option<(&'a [u8], Place)>,
+}
+
+/// The last change of a key.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Change<'a> {
+    pub(crate) prefix: &'a str,
+    pub(crate) key: &'a str,
+    /// None for a key that goes.
+    pub(crate) value: Option<(&'a [u8], Place)>,
+}
+
+impl<'a> Outcome<'a> {
+    /// Of records in the order in which they were written.
+    pub(crate) fn of(records: &'a [Appended]) -> Self {
+        let count = records.iter().map(|record| record.count as usize).sum();
+        let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::with_capacity(count), Vec::new());
+        for record in records {
+            for (entry, end) in batch::entries(&record.entries) {
+                let time = keys.len();
+                match entry {
+                    Entry::EraseRange { start, end } => ranges.push((start, end, time)),
+                    Entry::Set { key, value } => {
+                        keys.extend_from_slice(key);
+                        let value = value.map(|value| (value, record.place_before(end, value.len())));
+                        sets.push(Set { key: time..keys.len(), value });
+                    }
+                }
+            }
+        }
+        let key = |set: &Set<'_>| &keys[set.key.clone()];
+        // The newest of equal keys comes first, and stays.
+        sets.reverse();
+        sets.sort_by_key(key);
+        sets.dedup_by_key(|set| key(set));
+        ranges.sort_unstable();
+
+        // The ranges that have begun, the newest on top.
+        let (mut ahead, mut begun) = (ranges.iter().peekable(), BinaryHeap::new());
+        sets.retain(|set| {
+            while let Some(&(_, end, time)) = ahead.next_if(|(start, ..)| *start <= key(set)) {
+                begun.push((time, end));
+            }
+            while begun.peek().is_some_and(|(_, end)| *end <= key(set)) {
+                begun.pop();
+            }
+            begun.peek().is_none_or(|(time, _)| *time <= set.key.start)
+        });
+        Self { erased: merged(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
+    }
+
+    /// Prefix, start and end of the ranges that go. They must be applied before [`Outcome::changes`].
+    pub(crate) fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
+        self.erased.iter().map(|(start, end)| {
+            let (prefix, start) = split_key(start);
+            (prefix, start, split_key(end).1)
+        })
+    }
+
+    /// In the order of prefix and key.
+    pub(crate) fn changes(&self) -> Vec<Change<'_>> {
+        let changes = self.sets.iter().map(|set| (split_key(&self.keys[set.key.clone()]), set.value));
+        changes.map(|((prefix, key), value)| Change { prefix, key, value }).collect()
+    }
+
+    /// Of keys and values.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.sets.iter().map(|set| set.key.len() + set.value.map_or(0, |(value, _)| value.len())).sum()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use mon_store::{KvStore, MemoryStore};
+    use mon_types::kv::Transaction;
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
+
+    use super::*;
+    use crate::batch::Batch;
+
+    /// As if it were the first of a log.
+    pub(crate) fn record(log: u32, write: &Transaction) -> Appended {
+        let mut batch = Batch::new(0, 0);
+        write.ops().iter().for_each(|op| batch.add(op));
+        Appended {
+            count: batch.count(),
+            entries: batch.into_entries(),
+            log,
+            start: 0,
+            sequence: 0,
+            finishes_log: false,
+        }
+    }
+
+    fn any_write(rng: &mut ChaCha8Rng) -> Transaction {
+        let mut write = Transaction::new();
+        for _ in 0..rng.random_range(0..5) {
+            let prefix = ["p", "pa"][rng.random_range(0..2)];
+            let [key, end] = [(); 2].map(|()| ["", "a", "ab", "b", "b\0", "c", "d"][rng.random_range(0..7)]);
+            match rng.random_range(0..5) {
+                0 => write.erase(prefix, key),
+                1 => write.erase_range(prefix, key, end),
+                _ => write.put_u64(prefix, key, rng.random()),
+            }
+        }
+        write
+    }
+
+    #[test]
+    fn it_has_the_effect_of_the_writes_and_knows_where_their_values_lie() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let (store, expected) = (MemoryStore::new(), MemoryStore::new());
+        for _ in 0..2000 {
+            let writes: Vec<_> = (0..rng.random_range(0..12)).map(|_| any_write(&mut rng)).collect();
+            let records: Vec<_> = (0..).zip(&writes).map(|(log, write)| record(log, write)).collect();
+            let outcome = Outcome::of(&records);
+            assert!(outcome.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));
+            let mut all = Transaction::new();
+            outcome.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
+            for Change { prefix, key, value } in outcome.changes() {
+                let Some((value, Place { log, start, length })) = value else {
+                    all.erase(prefix, key);
+                    continue;
+                };
+                assert_eq!(records[log as usize].entries[start as usize..][..length as usize], *value);
+                all.put(prefix, key, value.to_vec());
+            }
+            store.apply(&[all], true).unwrap();
+            expected.apply(&writes, true).unwrap();
+            assert_eq!(store.dump(), expected.dump());
+        }
+    }
+}
