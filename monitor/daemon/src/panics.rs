@@ -1,7 +1,7 @@
 //! Handling of panics: usually an assumption of the program is wrong.
 //!
 //! A panic in a task of the network or of the HTTP endpoint ends only that task. Without the event loop (the main
-//! thread), the store's writer or a job, a monitor would look alive and do nothing. So a panic there ends the process, with
+//! thread), the store's writer, its flusher or a job, a monitor would look alive and do nothing. So a panic there ends the process, with
 //! its own exit code.
 
 use std::panic::PanicHookInfo;
@@ -9,7 +9,7 @@ use std::panic::PanicHookInfo;
 use crate::exit::Exit;
 
 /// Threads that a monitor cannot do without.
-const VITAL: [&str; 3] = ["main", "store-writer", "mon-job"];
+const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
 
 /// From now on the process ends silently when the reader of its output has closed it (`mon dev status | head`), where
 /// `println!` would panic.
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn a_panic_is_logged_and_ends_what_cannot_go_on() {
-        for (thread, code) in [("store-writer", 41), ("main", 41), ("mon-worker", 0)] {
+        for (thread, code) in [("store-writer", 41), ("store-flusher", 41), ("main", 41), ("mon-worker", 0)] {
             let output = Command::new(std::env::current_exe().unwrap())
                 .args(["panics::tests::panic_if_told_to", "--exact", "--nocapture"])
                 .env(THREAD, thread)
