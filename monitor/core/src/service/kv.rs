@@ -218,3 +218,24 @@ const DELTAS_KEPT: u64 = 50;
 /// More versions than this are removed together.
 const DELTAS_SLACK: u64 = 25;
 const SCAN_BATCH: usize = 256;
+
+#[cfg(test)]
+mod tests {
+    use mon_store::{KvStore, MemoryStore};
+    use mon_types::encode::Encode;
+
+    use super::*;
+
+    #[test]
+    fn a_missing_version_is_damage_and_a_trimmed_one_is_not() {
+        let (store, mut write) = (MemoryStore::new(), Transaction::new());
+        for version in [5, 7] {
+            write.put_version(Kv::NAME, Version(version), KvDelta([("k".into(), None)].into()).to_bytes());
+        }
+        store.apply(&[write], true).unwrap();
+        let versions = Versions { first: Version(5), last: Version(7) };
+        let since = |seen| changes_since(&store, Version(seen), versions).map(|all| all.map(|all| all.len()));
+        assert!(matches!((since(6), since(3)), (Ok(Some(1)), Ok(None))));
+        assert!(matches!(since(4), Err(Halt::StoreDamaged(_))), "watchers would miss a change");
+    }
+}
