@@ -57,7 +57,7 @@ pub enum Event {
     PeerCommand { peer: AddrVec, message: Box<Envelope>, parsed: Box<Parsed> },
 
     /// A client, OSD, MDS or mgr finished its handshake.
-    ClientOpened { session: SessionId, client: ClientInfo },
+    ClientOpened { session: SessionId, client: Box<ClientInfo> },
     /// A message from a client session.
     ClientMessage { session: SessionId, message: Box<Envelope> },
     /// The same for a command that [`Event::from_client`] has parsed.

@@ -138,7 +138,7 @@ fn route(
             route_peer(cx, consensus, operations, &peer, *message, Some(parsed))
         }
         Event::ClientOpened { session, client } => {
-            operations.client_opened(cx, session, client);
+            operations.client_opened(cx, session, *client);
             Ok(())
         }
         Event::ClientMessage { session, message } => operations.client_message(cx, session, *message, None),

@@ -83,7 +83,7 @@ pub struct Operations {
     held: Held,
     history: history::History,
     /// On a peon: operations that were sent to the leader, by the number that this monitor gave them.
-    forwarded: BTreeMap<u64, Operation>,
+    forwarded: BTreeMap<u64, Box<Operation>>,
     forward_counter: u64,
     /// Operations that arrived without a quorum, and wait for one.
     waiting: VecDeque<Operation>,

@@ -39,7 +39,7 @@ impl Operations {
             operation.forwarded = self.forward_counter;
         }
         self.send_forward(cx, &operation);
-        self.forwarded.insert(operation.forwarded, operation);
+        self.forwarded.insert(operation.forwarded, operation.into());
     }
 
     fn send_forward(&self, cx: &mut Cx<'_>, operation: &Operation) {
@@ -66,7 +66,7 @@ impl Operations {
     /// After an election: sends the new leader what the old one has not answered.
     pub(super) fn resume_forwarded(&mut self, cx: &mut Cx<'_>) {
         for (_, operation) in std::mem::take(&mut self.forwarded) {
-            self.resubmit(cx, operation);
+            self.resubmit(cx, *operation);
         }
     }
 
@@ -134,7 +134,7 @@ impl Operations {
         let Some(operation) = self.forwarded.remove(&number) else { return };
         if route.message.is_none() && route.send_osdmap_first > 0 {
             // As a read, because the map that answers it may still be on its way into our store.
-            return self.reads.answered(operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
+            return self.reads.answered(*operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
         }
         self.deliver_route(cx, &operation, route);
     }

@@ -25,7 +25,7 @@ impl Operations {
             .filter(|(_, operation)| late(operation.arrived))
             .map(|(tid, _)| *tid)
             .collect();
-        let forwarded = tids.into_iter().filter_map(|tid| self.forwarded.remove(&tid));
+        let forwarded = tids.into_iter().filter_map(|tid| self.forwarded.remove(&tid)).map(|boxed| *boxed);
         for operation in expired.into_iter().chain(forwarded) {
             match operation.origin {
                 Origin::Client(session) => {

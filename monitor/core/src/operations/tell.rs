@@ -209,7 +209,7 @@ impl Operations {
 
     fn operations(&self, cx: &Cx<'_>) -> Value {
         let proposed = self.in_flight.iter().chain(&self.uncertain).flat_map(InFlight::operations);
-        let in_line = self.queue.iter().chain(&self.waiting).chain(self.forwarded.values());
+        let in_line = self.queue.iter().chain(&self.waiting).chain(self.forwarded.values().map(Box::as_ref));
         let waiting = in_line.chain(proposed).chain(self.reads.operations());
         history::in_flight(cx.now, history::Form::from(self.state.identity.release), waiting)
     }

@@ -43,7 +43,7 @@ enum Item {
         from: usize,
         to: usize,
         link: u64,
-        message: Envelope,
+        message: Box<Envelope>,
     },
     Session {
         node: usize,
@@ -216,7 +216,7 @@ impl Cluster {
         let at = (self.time + delay).max(*last);
         *last = at;
         let link = self.links.get(&pair(from, to)).copied().unwrap_or(0);
-        self.push(at, Item::Deliver { from, to, link, message });
+        self.push(at, Item::Deliver { from, to, link, message: message.into() });
     }
 
     pub(crate) fn feed(&mut self, node: usize, event: Event) {
@@ -308,7 +308,7 @@ impl Cluster {
             Item::Deliver { from, to, link, message } => {
                 let current = self.links.get(&pair(from, to)).copied().unwrap_or(0);
                 if link == current {
-                    self.feed(to, Event::PeerMessage { peer: addrs(from), message: message.into() });
+                    self.feed(to, Event::PeerMessage { peer: addrs(from), message });
                 }
             }
             Item::Session { node, life, event } => {

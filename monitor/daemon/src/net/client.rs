@@ -138,7 +138,7 @@ impl Client<'_> {
         let event = match event {
             SessionEvent::Opened(peer) => {
                 self.opened = true;
-                Event::ClientOpened { session, client: self.info(peer.addrs, peer.features) }
+                Event::ClientOpened { session, client: self.info(peer.addrs, peer.features).into() }
             }
             SessionEvent::Message(raw) => match Envelope::decode(&raw) {
                 Ok(message) => {

@@ -101,7 +101,7 @@ impl<P: Process> World<P> {
         let (session, life, now) = (SessionId(SESSIONS + *sessions_opened), self.nodes[node].life, self.now);
         this.link = Some(Link { session, node, life, since: now, arrival_there: now, arrival_here: now });
         let client = me.clone();
-        self.send_as_daemon(host, |session| Event::ClientOpened { session, client });
+        self.send_as_daemon(host, |session| Event::ClientOpened { session, client: client.into() });
         self.run_daemon(host, |program, turn| {
             program.connected(turn);
             Ok(())

@@ -130,7 +130,7 @@ impl<P: Process> World<P> {
         let this = &self.users.list[user];
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         let client = this.info();
-        self.say(user, Event::ClientOpened { session, client });
+        self.say(user, Event::ClientOpened { session, client: client.into() });
         if !self.users.list[user].streams.is_empty() {
             self.subscribe(user, None);
         }
