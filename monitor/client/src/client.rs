@@ -9,7 +9,7 @@ use mon_types::addr::EntityAddr;
 use mon_types::encode::Decode;
 use mon_types::id::{Fsid, Version};
 use mon_types::message::{
-    Envelope, MCommand, MMonCommand, MMonSubscribe, Message, PaxosServiceMessage, SubscribeItem,
+    Envelope, MCommand, MMonCommand, MMonSubscribe, Message, PaxosServiceMessage, RawMessage, SubscribeItem,
 };
 use mon_types::monmap::MonMap;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -178,7 +178,7 @@ impl Client {
 
 /// A request that waits for its answer.
 struct Pending {
-    message: Box<Envelope>,
+    message: RawMessage,
     answer: Answer,
 }
 
@@ -247,7 +247,7 @@ impl Task {
             self.handle(&link, message)?;
         }
         for pending in self.pending.values() {
-            link.send(&pending.message)?;
+            link.send_raw(pending.message.clone())?;
         }
         self.monitor.send_replace(Some(link.monitor()));
         Ok(link)
@@ -286,8 +286,8 @@ impl Task {
             }
         };
         self.last_tid += 1;
-        let message = Box::new(message.with_tid(self.last_tid));
-        let sent = link.send(&message);
+        let message = message.with_tid(self.last_tid).to_raw();
+        let sent = link.send_raw(message.clone());
         self.pending.insert(self.last_tid, Pending { message, answer });
         sent
     }

@@ -31,6 +31,8 @@ pub(crate) struct Link {
     stream: TcpStream,
     session: Session,
     clock: Clock,
+    /// When the socket or the timer last had something. The session counts its time limits from those moments alone.
+    now: Duration,
     received: BytesMut,
     outgoing: Bytes,
     /// Rings no later than the session wants to know the time. To set it anew for each message would cost as much as that.
@@ -117,14 +119,23 @@ impl Link {
         let mut session = Session::new(Policy::Client, identity, AddrVec::msgr2(monitor), limits, global_seq);
         session.attach_outgoing(connection, rand::random());
         let timer = Box::pin(tokio::time::sleep(Duration::ZERO));
-        let mut link = Self { monitor, stream, session, clock, received, outgoing: Bytes::new(), timer };
+        let mut link = Self {
+            monitor,
+            stream,
+            session,
+            clock,
+            now: clock.now(),
+            received,
+            outgoing: Bytes::new(),
+            timer,
+        };
         link.wait_opened().await?;
         Ok((link, auth))
     }
 
     async fn wait_opened(&mut self) -> Result<(), LinkError> {
         loop {
-            while let Some(event) = self.session.poll_event(self.clock.now()) {
+            while let Some(event) = self.session.poll_event(self.now) {
                 match event {
                     SessionEvent::Opened(_) => return Ok(()),
                     SessionEvent::Message(_) | SessionEvent::Alive => {}
@@ -144,14 +155,18 @@ impl Link {
 
     /// Queues a message; it leaves while [`Link::next`] is awaited.
     pub(crate) fn send(&mut self, message: &Envelope) -> Result<(), LinkError> {
-        let now = self.clock.now();
-        self.session.send(now, message.to_raw()).map_err(|error| self.protocol(error.into()))
+        self.send_raw(message.to_raw())
+    }
+
+    /// The same for one that is encoded already.
+    pub(crate) fn send_raw(&mut self, message: RawMessage) -> Result<(), LinkError> {
+        self.session.send(self.now, message).map_err(|error| self.protocol(error.into()))
     }
 
     /// The next message. Cancelling loses nothing.
     pub(crate) async fn next(&mut self) -> Result<Envelope, LinkError> {
         loop {
-            while let Some(event) = self.session.poll_event(self.clock.now()) {
+            while let Some(event) = self.session.poll_event(self.now) {
                 match event {
                     SessionEvent::Message(raw) => return self.decode(&raw),
                     SessionEvent::Opened(_) | SessionEvent::Alive => {}
@@ -173,7 +188,7 @@ impl Link {
     /// cancel-safe: what was not written stays in `outgoing`.
     async fn exchange(&mut self) -> Result<(), LinkError> {
         if self.outgoing.is_empty() {
-            self.outgoing = self.session.poll_transmit(self.clock.now()).unwrap_or_default();
+            self.outgoing = self.session.poll_transmit(self.now).unwrap_or_default();
         }
         let due = self.session.poll_timeout().map(|due| tokio::time::Instant::from_std(self.clock.0 + due));
         if let Some(due) = due.filter(|due| self.timer.is_elapsed() || *due < self.timer.deadline()) {
@@ -190,14 +205,16 @@ impl Link {
                     Ok(())
                 }
                 Ok(_) => {
-                    self.session.handle_bytes(self.clock.now(), &self.received);
+                    self.now = self.clock.now();
+                    self.session.handle_bytes(self.now, &self.received);
                     self.received.clear();
                     Ok(())
                 }
                 Err(error) => Err(error),
             },
             () = &mut self.timer, if due.is_some() => {
-                self.session.handle_timeout(self.clock.now());
+                self.now = self.clock.now();
+                self.session.handle_timeout(self.now);
                 Ok(())
             }
         };
