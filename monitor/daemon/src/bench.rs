@@ -1,7 +1,7 @@
 //! `mon bench`: the same client measures our monitors and stock ones.
 //!
 //! Everything goes over msgr2 as the `ceph` command would send it. With `--peer` a trio of stock
-//! monitors or of etcd is started in a temporary folder, measured the same way after ours, and compared.
+//! monitors or of etcd is started in a temporary folder, measured the same way, and compared.
 
 mod args;
 mod etcd;
@@ -24,6 +24,7 @@ pub(crate) use self::args::BenchArgs;
 use self::args::{
     ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim, What,
 };
+use self::etcd::EtcdTrio;
 use crate::dev;
 use crate::exit::Failed;
 
@@ -141,16 +142,27 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
     };
     let progress = report::progress(args.cluster.output, plan.ticks() * args.cluster.subjects());
     let mut results = Vec::new();
+    let with_etcd = args.cluster.peer == Some(Peer::Etcd);
     for which in args.cluster.which() {
         let subject = args.cluster.subject(which)?;
         progress.set_prefix(subject.name.clone());
         wait_for_quorum(&subject.target).await?;
-        results.push((subject.name, load::measure(&subject.target, &plan, &progress).await?));
+        let mut etcd = with_etcd.then(|| EtcdTrio::start(&args.etcd)).transpose()?;
+        let clients = load::prepare(&subject.target, &plan).await?;
+        if let Some(etcd) = &mut etcd {
+            let (ours, theirs) =
+                load::steps_in_turns(&clients, &etcd.connect(&plan).await?, &plan, &progress).await?;
+            results.extend([(subject.name, ours), ("etcd".into(), theirs)]);
+        } else {
+            // Stock monitors take longer for an answer than a turn lasts.
+            results.push((subject.name, load::steps(&clients, &plan, &progress).await?));
+        }
+        load::clean_up(clients).await?;
     }
-    if args.cluster.peer == Some(Peer::Etcd) {
+    if with_etcd && args.cluster.conf.is_none() {
         progress.set_prefix("etcd");
-        let mut trio = etcd::EtcdTrio::start(&args.etcd)?;
-        results.push(("etcd".into(), load::steps(&trio.connect(&plan).await?, &plan, &progress).await?));
+        let mut etcd = EtcdTrio::start(&args.etcd)?;
+        results.push(("etcd".into(), load::steps(&etcd.connect(&plan).await?, &plan, &progress).await?));
     }
     progress.finish_and_clear();
     report::load(args.cluster.output, &plan, args.cluster.mode, &results);

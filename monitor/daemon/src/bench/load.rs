@@ -63,10 +63,22 @@ impl Step {
     }
 }
 
+/// What the turns of a step have come to so far.
+#[derive(Default)]
+struct Tally {
+    latencies: Vec<Duration>,
+    errors: usize,
+}
+
 /// Progress is shown so often.
 const TICK: Duration = Duration::from_millis(100);
 /// What is answered in this time at the start of a step does not count.
 const WARM_UP: Duration = Duration::from_millis(500);
+/// Two clusters that are compared are measured for so long at a time, after the shorter warm-up.
+const TURN: Duration = Duration::from_millis(500);
+const WARM_UP_AGAIN: Duration = Duration::from_millis(100);
+/// After the end of a turn. Stock monitors answer 256 clients within a few seconds.
+const LAST_ANSWER_WAIT: Duration = Duration::from_secs(60);
 
 impl Plan {
     pub(super) fn clients_max(&self) -> usize {
@@ -75,20 +87,15 @@ impl Plan {
 
     /// How many ticks of progress a measurement has.
     pub(super) fn ticks(&self) -> u64 {
-        let step = (self.duration + WARM_UP).as_millis() / TICK.as_millis();
-        self.clients.len() as u64 * step as u64
+        self.clients.len() as u64 * (self.duration.as_millis() / TICK.as_millis()) as u64
     }
 }
 
-/// Runs all steps.
+/// Connects the clients of the largest step, each with its command.
 ///
 /// # Errors
 /// When the clients cannot connect, or cannot write at all.
-pub(super) async fn measure(
-    target: &Target,
-    plan: &Plan,
-    progress: &ProgressBar,
-) -> Result<Vec<Step>, BenchError> {
+pub(super) async fn prepare(target: &Target, plan: &Plan) -> Result<Vec<(Client, String)>, BenchError> {
     let count = plan.clients_max();
     let clients = connect(target, count).await?;
     for (index, client) in
@@ -100,13 +107,16 @@ pub(super) async fn measure(
         Operation::Put => set_command(index, plan.value_size),
         Operation::Get => json!({ "prefix": "config-key get", "key": key(index) }).to_string(),
     };
-    let repeated: Vec<_> = clients.iter().cloned().zip((0..).map(command)).collect();
-    let steps = steps(&repeated, plan, progress).await?;
-    for (index, client) in clients.iter().enumerate() {
+    Ok(clients.into_iter().zip((0..).map(command)).collect())
+}
+
+/// Removes their keys.
+pub(super) async fn clean_up(clients: Vec<(Client, String)>) -> Result<(), BenchError> {
+    for (index, (client, _)) in clients.iter().enumerate() {
         let command = json!({ "prefix": "config-key rm", "key": key(index) }).to_string();
         client.command(command, Bytes::new()).await?;
     }
-    Ok(steps)
+    Ok(())
 }
 
 /// Opens clients spread evenly over the monitors, the first at the first.
@@ -162,58 +172,97 @@ pub(super) async fn steps(
     let mut steps = Vec::new();
     for &count in &plan.clients {
         progress.set_message(format!("{count} clients"));
-        steps.push(step(&clients[..count], plan, progress).await?);
+        let mut tally = Tally::default();
+        tally.turn(&clients[..count], WARM_UP, plan.duration, progress).await?;
+        steps.push(tally.into_step(count, plan));
     }
     Ok(steps)
 }
 
-async fn step(clients: &[impl Repeated], plan: &Plan, progress: &ProgressBar) -> Result<Step, BenchError> {
-    let from = Instant::now() + WARM_UP;
-    let until = from + plan.duration;
-    let mut loops: JoinSet<_> =
-        clients.iter().map(|client| closed_loop(client.clone(), from, until)).collect();
-    let mut ticks = tokio::time::interval(TICK);
-    let (mut latencies, mut errors) = (Vec::new(), 0);
-    loop {
-        tokio::select! {
-            _ = ticks.tick(), if Instant::now() < until => progress.inc(1),
-            joined = loops.join_next() => match joined {
-                Some(Ok(result)) => {
-                    let (of_one, errors_of_one) = result?;
-                    latencies.extend(of_one);
-                    errors += errors_of_one;
-                }
-                Some(Err(_)) => {}
-                None => break,
-            },
+/// The same for two clusters, which take short turns. The speed of a shared machine changes from one second to the next: so
+/// both get the same of it.
+pub(super) async fn steps_in_turns(
+    first: &[impl Repeated],
+    second: &[impl Repeated],
+    plan: &Plan,
+    progress: &ProgressBar,
+) -> Result<(Vec<Step>, Vec<Step>), BenchError> {
+    let mut steps = Vec::new();
+    for &count in &plan.clients {
+        progress.set_message(format!("{count} clients"));
+        let (mut of_first, mut of_second) = (Tally::default(), Tally::default());
+        let (mut warm_up, mut left) = (WARM_UP, plan.duration);
+        while !left.is_zero() {
+            let length = left.min(TURN);
+            of_first.turn(&first[..count], warm_up, length, progress).await?;
+            of_second.turn(&second[..count], warm_up, length, progress).await?;
+            (warm_up, left) = (WARM_UP_AGAIN, left - length);
         }
+        steps.push((of_first.into_step(count, plan), of_second.into_step(count, plan)));
     }
-    let latencies = Latencies::new(latencies);
-    Ok(Step { clients: clients.len(), duration: plan.duration, latencies, errors })
+    Ok(steps.into_iter().unzip())
 }
 
-/// The latencies of the answers between two times, and how many of the answers were errors.
-async fn closed_loop(
-    mut client: impl Repeated,
-    from: Instant,
-    until: Instant,
-) -> Result<(Vec<Duration>, usize), BenchError> {
-    let (mut latencies, mut errors) = (Vec::new(), 0);
-    let ask = async {
-        let mut asked = Instant::now();
-        while asked < until {
-            let is_done = client.once().await?;
-            let answered = Instant::now();
-            match is_done {
-                true if answered >= from => latencies.push(answered - asked),
-                true => {}
-                false => errors += 1,
+impl Tally {
+    /// Returns when no client waits for an answer any more.
+    async fn turn(
+        &mut self,
+        clients: &[impl Repeated],
+        warm_up: Duration,
+        length: Duration,
+        progress: &ProgressBar,
+    ) -> Result<(), BenchError> {
+        let from = Instant::now() + warm_up;
+        let until = from + length;
+        let mut loops: JoinSet<_> =
+            clients.iter().map(|client| closed_loop(client.clone(), from, until)).collect();
+        // One timer for all: the clients share the processors with what they measure.
+        let mut ticks = tokio::time::interval_at(from, TICK);
+        loop {
+            tokio::select! {
+                now = ticks.tick() => match now.checked_duration_since(until) {
+                    None => progress.inc(1),
+                    Some(over) if over >= LAST_ANSWER_WAIT => return Err(BenchError::Unfinished("the load", over)),
+                    Some(_) => {}
+                },
+                joined = loops.join_next() => match joined {
+                    Some(Ok(result)) => {
+                        let Self { latencies, errors } = result?;
+                        self.latencies.extend(latencies);
+                        self.errors += errors;
+                    }
+                    Some(Err(_)) => {}
+                    None => return Ok(()),
+                },
             }
-            asked = answered;
         }
-        Ok::<(), BenchError>(())
-    };
-    // One timer for all: the clients share the processors with what they measure.
-    tokio::time::timeout_at(until, ask).await.unwrap_or(Ok(()))?;
-    Ok((latencies, errors))
+    }
+
+    fn into_step(self, clients: usize, plan: &Plan) -> Step {
+        Step {
+            clients,
+            duration: plan.duration,
+            latencies: Latencies::new(self.latencies),
+            errors: self.errors,
+        }
+    }
 }
+
+/// Counts the answers between two times, and all errors.
+async fn closed_loop(mut client: impl Repeated, from: Instant, until: Instant) -> Result<Tally, BenchError> {
+    let (mut tally, mut asked) = (Tally::default(), Instant::now());
+    while asked < until {
+        let is_done = client.once().await?;
+        let answered = Instant::now();
+        match is_done {
+            true if (from..until).contains(&answered) => tally.latencies.push(answered - asked),
+            true => {}
+            false => tally.errors += 1,
+        }
+        asked = answered;
+    }
+    Ok(tally)
+}
+
+#[cfg(test)]
+mod tests;
