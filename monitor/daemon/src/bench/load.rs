@@ -231,7 +231,8 @@ impl Tally {
                         self.latencies.extend(latencies);
                         self.errors += errors;
                     }
-                    Some(Err(_)) => {}
+                    // Nothing cancels a loop. Without one that has panicked the figures would be too low.
+                    Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
                     None => return Ok(()),
                 },
             }
