@@ -97,6 +97,7 @@ impl<'a> Outcome<'a> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use mon_store::conformance::any_write;
     use mon_store::{KvStore, MemoryStore};
     use mon_types::kv::Transaction;
     use rand::{RngExt, SeedableRng};
@@ -119,26 +120,13 @@ pub(crate) mod tests {
         }
     }
 
-    fn any_write(rng: &mut ChaCha8Rng) -> Transaction {
-        let mut write = Transaction::new();
-        for _ in 0..rng.random_range(0..5) {
-            let prefix = ["p", "pa"][rng.random_range(0..2)];
-            let [key, end] = [(); 2].map(|()| ["", "a", "ab", "b", "b\0", "c", "d"][rng.random_range(0..7)]);
-            match rng.random_range(0..5) {
-                0 => write.erase(prefix, key),
-                1 => write.erase_range(prefix, key, end),
-                _ => write.put_u64(prefix, key, rng.random()),
-            }
-        }
-        write
-    }
-
     #[test]
     fn it_has_the_effect_of_the_writes_and_knows_where_their_values_lie() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let (store, expected) = (MemoryStore::new(), MemoryStore::new());
         for _ in 0..2000 {
-            let writes: Vec<_> = (0..rng.random_range(0..12)).map(|_| any_write(&mut rng)).collect();
+            let writes: Vec<_> =
+                (0..rng.random_range(0..12)).map(|_| any_write(|end| rng.random_range(0..end))).collect();
             let records: Vec<_> = (0..).zip(&writes).map(|(log, write)| record(log, write)).collect();
             let outcome = Outcome::of(&records);
             assert!(outcome.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));

@@ -103,23 +103,11 @@ pub(crate) mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
+    pub(crate) use crate::conformance::{KEYS, PREFIXES};
     use crate::{KvStore, MemoryStore};
 
-    pub(crate) const PREFIXES: [&str; 2] = ["p", "pa"];
-    pub(crate) const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
-
     pub(crate) fn any_write(rng: &mut ChaCha8Rng) -> Transaction {
-        let mut write = Transaction::new();
-        for _ in 0..rng.random_range(0..5) {
-            let prefix = PREFIXES[rng.random_range(0..PREFIXES.len())];
-            let [key, end] = [(); 2].map(|()| KEYS[rng.random_range(0..KEYS.len())]);
-            match rng.random_range(0..5) {
-                0 => write.erase(prefix, key),
-                1 => write.erase_range(prefix, key, end),
-                _ => write.put_u64(prefix, key, rng.random()),
-            }
-        }
-        write
+        crate::conformance::any_write(|end| rng.random_range(0..end))
     }
 
     #[test]

@@ -22,6 +22,26 @@ pub fn conformance<S: KvStore>(mut make: impl FnMut() -> S) {
     digests(&make(), &make());
 }
 
+/// The prefixes of [`any_write`]: one begins with the other.
+pub const PREFIXES: [&str; 2] = ["p", "pa"];
+/// Its keys: so few that writes often meet.
+pub const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
+
+/// A few puts, erases and ranges. `below` gives a random number that is less than its argument.
+pub fn any_write(mut below: impl FnMut(usize) -> usize) -> Transaction {
+    let mut write = Transaction::new();
+    for _ in 0..below(5) {
+        let prefix = PREFIXES[below(PREFIXES.len())];
+        let [key, end] = [(); 2].map(|()| KEYS[below(KEYS.len())]);
+        match below(5) {
+            0 => write.erase(prefix, key),
+            1 => write.erase_range(prefix, key, end),
+            _ => write.put_u64(prefix, key, below(usize::MAX) as u64),
+        }
+    }
+    write
+}
+
 fn apply(store: &impl KvStore, fill: impl FnOnce(&mut Transaction)) {
     let mut transaction = Transaction::new();
     fill(&mut transaction);
