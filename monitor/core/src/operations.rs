@@ -16,6 +16,7 @@
 mod admin;
 mod answer;
 mod audit;
+mod bundle;
 mod client;
 mod digest;
 mod forward;

@@ -71,7 +71,7 @@ pub use osd::{
     MOSDMarkMeDead, MOSDMarkMeDown, MOSDPGCreate2, MOSDPGCreated, MOSDPGReadyToMerge, MOSDPGTemp,
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
-pub use own::{Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp, StepDown};
+pub use own::{Bundle, Bundled, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp, StepDown};
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
 pub use ping::MPing;
@@ -198,7 +198,9 @@ macro_rules! messages {
                 }
             }
 
-            fn to_raw(&self) -> RawMessage {
+            /// As [`Envelope::to_raw`], without an id.
+            #[must_use]
+            pub fn to_raw(&self) -> RawMessage {
                 match self {
                     $(Self::$variant(body) => encode_body(body, $priority),)*
                     Self::Unknown(raw) => raw.clone(),
@@ -363,6 +365,8 @@ messages! {
     Heartbeat(Heartbeat), PRIORITY_MON;
     /// Our own: the answer to it.
     HeartbeatAck(HeartbeatAck), PRIORITY_MON;
+    /// Our own: answers to forwarded commands.
+    Bundle(Bundle), PRIORITY_MON;
 }
 
 macro_rules! numbers {
@@ -434,6 +438,7 @@ numbers! {
     Follow = 0x6d03, 1/1;
     Heartbeat = 0x6d04, 1/1;
     HeartbeatAck = 0x6d05, 1/1;
+    Bundle = 0x6d06, 1/1;
 }
 
 impl Envelope {

@@ -84,8 +84,17 @@ impl Operations {
     }
 
     pub(super) fn deliver(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
+        self.note_end(cx, operation, &answer);
+        self.send_answer(cx, operation, answer);
+    }
+
+    /// For those who ask what became of it.
+    pub(super) fn note_end(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
         self.history.note(cx.now, operation, &self.state.settings.history);
-        self.tell_answered(cx, operation, &answer);
+        self.tell_answered(cx, operation, answer);
+    }
+
+    pub(super) fn send_answer(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
         let answer = match (answer, &operation.call) {
             (Answer::Command(reply), Some(call)) => {
                 Answer::Command(xml::reply(&call.arguments, call.xml_root(), reply))
@@ -111,7 +120,7 @@ impl Operations {
                     }
                 }
             }
-            Origin::Peer { addrs, tid } => {
+            Origin::Peer { addrs, tid, .. } => {
                 // The peon has the maps, too. Copies for thousands of OSDs would keep heartbeats waiting.
                 let send_osdmap_first = if let Answer::OsdMaps(from) = &answer { from.0.max(1) } else { 0 };
                 let message = to_message(operation, answer).map(|message| message.with_tid(operation.tid));

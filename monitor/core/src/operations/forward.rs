@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   client --> peon --- Forward(number) ---> leader: prepared, result put into the same value (see `reply_cache`)
-//!                 <---- Route(number) ------
+//!                 <---- Route(number) ------ or with others in a `bundle`
 //! ```
 //! After an election, or when the session with the leader was replaced, the peon sends all unanswered operations again.
 //! A leader that finds an operation's result in the store returns that, and does nothing else. The upper half of a
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::entity::{EntityInstanceName, EntityType};
 use mon_types::id::{GlobalId, MapEpoch};
-use mon_types::message::{EmbeddedMessage, Envelope, MForward, MRoute, Message};
+use mon_types::message::{EmbeddedMessage, Envelope, MForward, MRoute, Message, RawMessage};
 
 use rand_chacha::rand_core::Rng;
 
@@ -45,7 +45,12 @@ impl Operations {
     fn send_forward(&self, cx: &mut Cx<'_>, operation: &Operation) {
         let Some(quorum) = &self.state.quorum else { return };
         let requester = &operation.requester;
-        let envelope = Envelope { tid: operation.tid, message: operation.message.clone() };
+        let takes_bundles = quorum.all_ours && matches!(operation.message, Message::MonCommand(_));
+        let message = EmbeddedMessage {
+            seq: if takes_bundles { MForward::TAKES_BUNDLES } else { 0 },
+            source: requester.instance(),
+            raw: RawMessage { tid: operation.tid, ..operation.message.to_raw() },
+        };
         let kind = if requester.socket.is_some() { AddrType::Any } else { AddrType::None };
         let forward = MForward {
             tid: operation.forwarded,
@@ -53,7 +58,7 @@ impl Operations {
             client_addrs: requester.addrs.clone(),
             client_socket_addr: EntityAddr { kind, nonce: 0, socket: requester.socket },
             client_caps: requester.caps.clone(),
-            message: EmbeddedMessage::new(requester.instance(), &envelope),
+            message,
             con_features: requester.features,
             entity_name: requester.entity.clone(),
         };
@@ -121,22 +126,28 @@ impl Operations {
             release: 0,
         };
         let Envelope { tid, message } = envelope;
-        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid };
+        let takes_bundles = forward.message.seq == MForward::TAKES_BUNDLES;
+        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid, takes_bundles };
         self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
     /// On a peon: takes the leader's answer.
     pub(super) fn take_route(&mut self, cx: &mut Cx<'_>, route: MRoute) {
-        let number = match self.forwarded.first_key_value() {
-            Some((oldest, _)) if bug::is_on(Bug::RoutedToAnother) => *oldest,
-            _ => route.session_mon_tid,
-        };
-        let Some(operation) = self.forwarded.remove(&number) else { return };
+        let Some(operation) = self.take_forwarded(route.session_mon_tid) else { return };
         if route.message.is_none() && route.send_osdmap_first > 0 {
             // As a read, because the map that answers it may still be on its way into our store.
             return self.reads.answered(*operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
         }
         self.deliver_route(cx, &operation, route);
+    }
+
+    /// The operation that an answer of the leader is for, unless it has had one.
+    pub(super) fn take_forwarded(&mut self, number: u64) -> Option<Box<Operation>> {
+        let number = match self.forwarded.first_key_value() {
+            Some((oldest, _)) if bug::is_on(Bug::RoutedToAnother) => *oldest,
+            _ => number,
+        };
+        self.forwarded.remove(&number)
     }
 
     fn deliver_route(&mut self, cx: &mut Cx<'_>, operation: &Operation, route: MRoute) {

@@ -23,7 +23,7 @@ impl Operations {
     pub(super) fn tell_came(&self, cx: &mut Cx<'_>, operation: &Operation) {
         self.tell_of(cx, operation, || match &operation.origin {
             Origin::Client(_) | Origin::Admin(_) => text(operation),
-            Origin::Peer { addrs, tid } => {
+            Origin::Peer { addrs, tid, .. } => {
                 format!("{}, from the monitor at {addrs} as number {tid}", text(operation))
             }
         });

@@ -17,7 +17,7 @@ pub(super) enum Origin {
     /// A client of this monitor.
     Client(SessionId),
     /// A client of another monitor, which forwarded the operation under a number of its own.
-    Peer { addrs: AddrVec, tid: u64 },
+    Peer { addrs: AddrVec, tid: u64, takes_bundles: bool },
     /// The admin socket or the HTTP endpoint.
     Admin(RequestId),
 }

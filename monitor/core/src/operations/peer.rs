@@ -30,6 +30,7 @@ impl Operations {
         match message {
             Message::Forward(forward) => self.take_forward(cx, from, forward, parsed)?,
             Message::Route(route) => self.take_route(cx, route),
+            Message::Bundle(bundle) => self.take_bundle(cx, bundle),
             message if matches!(message, Message::MonCommand(_)) || takes(&message).is_some() => {
                 self.take_request(cx, from, tid, message);
             }
@@ -52,7 +53,7 @@ impl Operations {
             return;
         }
         // Number 0: no client waits for the answer.
-        let origin = Origin::Peer { addrs: from.clone(), tid: 0 };
+        let origin = Origin::Peer { addrs: from.clone(), tid: 0, takes_bundles: false };
         let requester = Arc::new(Requester { addrs: from.clone(), ..Requester::own() });
         self.submit(cx, Operation::new(origin, requester, tid, message, cx.now.mono));
     }

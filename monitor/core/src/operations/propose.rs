@@ -203,9 +203,7 @@ impl Operations {
             // Daemons do not send another message because one was answered.
             let commands = in_flight.operations().filter(|operation| operation.call.is_some()).count();
             self.gather.committed(cx.now.mono, commands, self.queue.len());
-            for (operation, answer) in in_flight.waiters {
-                self.deliver(cx, &operation, answer);
-            }
+            self.deliver_all(cx, in_flight.waiters);
         }
     }
 

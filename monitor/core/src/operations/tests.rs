@@ -2,6 +2,7 @@
 
 mod audit;
 mod auth;
+mod bundles;
 mod commands;
 mod config;
 mod config_replay;

@@ -1,6 +1,6 @@
 //! A half-synced store, or a process without a quorum, serves nothing that is agreed on.
 
-use mon_types::message::{Envelope, MRoute, Message, RawMessage};
+use mon_types::message::{Envelope, MMonCommandAck, MRoute, Message, RawMessage};
 
 use super::{Finding, Invariant, Subject};
 
@@ -10,6 +10,16 @@ pub struct Served {
     /// Answers that leaders have sent for clients of other members. A member may pass such an answer on, whatever
     /// happened to its own store meanwhile.
     routed: Vec<(usize, RawMessage)>,
+    /// The same for the texts of those that went in bundles.
+    bundled: Vec<(usize, String)>,
+}
+
+impl Served {
+    /// Whether it is one of them. Each excuses one answer, as texts come again.
+    fn takes_bundled(&mut self, node: usize, ack: &MMonCommandAck) -> bool {
+        let found = self.bundled.iter().rposition(|(to, text)| *to == node && *text == ack.message);
+        found.filter(|_| ack.output.is_empty()).map(|at| self.bundled.remove(at)).is_some()
+    }
 }
 
 impl Invariant for Served {
@@ -18,8 +28,15 @@ impl Invariant for Served {
     }
 
     fn sent_to(&mut self, _at: &Subject<'_>, to: usize, message: &Envelope) -> Finding {
-        if let Message::Route(MRoute { message: Some(answer), .. }) = &message.message {
-            self.routed.push((to, answer.raw.clone()));
+        match &message.message {
+            Message::Route(MRoute { message: Some(answer), .. }) => {
+                self.routed.push((to, answer.raw.clone()))
+            }
+            Message::Bundle(bundle) => {
+                let done = bundle.answers.iter().filter(|answer| answer.code == 0);
+                self.bundled.extend(done.map(|answer| (to, answer.message.clone())));
+            }
+            _ => {}
         }
         Ok(())
     }
@@ -33,6 +50,11 @@ impl Invariant for Served {
             _ => return Ok(()),
         };
         if !at.disk().seen.in_sync || self.routed.contains(&(at.node, message.to_raw())) {
+            return Ok(());
+        }
+        if let Message::MonCommandAck(ack) = &message.message
+            && self.takes_bundled(at.node, ack)
+        {
             return Ok(());
         }
         Err(format!("serves {what} from a half-synced store"))

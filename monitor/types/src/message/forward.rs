@@ -42,6 +42,12 @@ pub struct MRoute {
     pub send_osdmap_first: u32,
 }
 
+impl MForward {
+    /// Our own, as `seq` of an embedded command, which no session counts up to: it may be answered in a
+    /// [`Bundle`](super::Bundle).
+    pub const TAKES_BUNDLES: u64 = u64::MAX;
+}
+
 impl Payload for MForward {
     const KIND: u16 = 46;
     const VERSION: u16 = 4;

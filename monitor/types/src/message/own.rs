@@ -1,7 +1,7 @@
 //! Messages that Ceph does not have, for quorums made of our monitors alone.
 //!
-//! Their numbers lie in a range that Ceph does not use, and they are only sent to peers that named the
-//! capability in their election metadata: a stock monitor never sees one.
+//! Their numbers lie in a range that Ceph does not use, and they are only sent to peers that have said
+//! that they take them: a stock monitor never sees one.
 
 use std::collections::BTreeSet;
 
@@ -87,4 +87,24 @@ pub struct HeartbeatAck {
     pub round: u64,
     /// What the sender has.
     pub last_committed: Version,
+}
+
+/// The leader's answers to forwarded commands that have no output. Sent for those alone that came with
+/// [`MForward::TAKES_BUNDLES`](super::MForward::TAKES_BUNDLES).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct Bundle {
+    /// In the order in which the commands were carried out.
+    pub answers: Vec<Bundled>,
+}
+
+/// One answer of a [`Bundle`].
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Bundled {
+    /// The peon's number for the command.
+    pub session_mon_tid: u64,
+    /// 0, or a negative errno.
+    pub code: i32,
+    /// One line for people.
+    pub message: String,
 }

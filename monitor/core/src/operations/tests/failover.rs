@@ -133,17 +133,26 @@ fn a_new_leader_hears_again_what_the_old_one_did_not_answer() {
     assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "1");
 }
 
+/// The answers to forwarded commands, whichever way they go.
 pub(super) fn routes(world: &mut World, to: u16) -> Vec<MMonCommandAck> {
-    let sent = world.sent_to(&addrs(to));
-    sent.into_iter()
-        .filter_map(|message| match message {
-            Message::Route(route) => match route.message?.envelope().unwrap().message {
-                Message::MonCommandAck(ack) => Some(ack),
-                other => panic!("unexpected {other:?}"),
-            },
-            _ => None,
-        })
-        .collect()
+    let mut acks = Vec::new();
+    for message in world.sent_to(&addrs(to)) {
+        match message {
+            Message::Route(MRoute { message: Some(answer), .. }) => {
+                match answer.envelope().unwrap().message {
+                    Message::MonCommandAck(ack) => acks.push(ack),
+                    other => panic!("unexpected {other:?}"),
+                }
+            }
+            Message::Bundle(bundle) => acks.extend(bundle.answers.into_iter().map(|answer| MMonCommandAck {
+                code: answer.code,
+                message: answer.message,
+                ..Default::default()
+            })),
+            _ => {}
+        }
+    }
+    acks
 }
 
 #[test]

@@ -1,0 +1,85 @@
+//! The answers that a commit owes to a peon.
+
+use mon_types::message::{Bundle, Bundled, MForward, MMonCommandAck, Message};
+use serde_json::{Value, json};
+
+use super::failover::{become_peon, forwards, set};
+use super::harness::{World, addrs, command_message};
+
+fn peon() -> World {
+    let mut peon = World::new();
+    become_peon(&mut peon);
+    peon
+}
+
+/// What a leader answers if they all get into one value.
+fn answers(forwards: Vec<MForward>) -> Vec<Message> {
+    let mut leader = World::new();
+    leader.commits = false;
+    leader.send(&set("first"), b"");
+    leader.settle();
+    forwards.into_iter().for_each(|forward| leader.peer_says(&addrs(3301), forward));
+    assert_eq!(leader.sent_to(&addrs(3301)), [], "nothing is answered before its commit");
+    leader.commits = true;
+    leader.settle();
+    leader.sent_to(&addrs(3301))
+}
+
+fn commands() -> [Value; 5] {
+    let with_output = json!({"prefix": "config-key cas", "key": "new", "expected_version": 0, "val": "x"});
+    let refused = json!({"prefix": "config-key set", "key": "", "val": "x"});
+    [
+        set("1"),
+        refused,
+        with_output,
+        set("2"),
+        json!({"prefix": "config-key rm", "key": "x", "format": "xml"}),
+    ]
+}
+
+#[test]
+fn a_client_hears_the_same_in_the_same_order_with_bundles_and_without() {
+    let [bundled, routed] = [true, false].map(|takes_bundles| {
+        let mut peon = peon();
+        let session = peon.open_session(1, "client.admin", "allow *");
+        (1..).zip(commands()).for_each(|(tid, command)| peon.say(session, tid, command_message(&command)));
+        let mut forwards = forwards(&mut peon);
+        if !takes_bundles {
+            // As a stock monitor sends them, or an earlier version of ours.
+            forwards.iter_mut().for_each(|forward| forward.message.seq = 0);
+        }
+        let answers = answers(forwards);
+        let names: Vec<_> = answers.iter().map(Message::name).collect();
+        answers.into_iter().for_each(|answer| peon.peer_says(&addrs(3301), answer));
+        assert!(!peon.services.owes_answers());
+        (names, peon.heard(session))
+    });
+    assert_eq!((bundled.0, routed.0), (vec!["Bundle", "Route", "Bundle"], vec!["Route"; 5]));
+    assert_eq!(bundled.1, routed.1);
+    assert_eq!(bundled.1.iter().map(|answer| answer.tid).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
+    assert!(matches!(bundled.1[1].message, Message::MonCommandAck(MMonCommandAck { code: -22, .. })));
+}
+
+#[test]
+fn a_stock_leader_is_not_asked_for_bundles() {
+    let mut peon = peon();
+    peon.lose_quorum();
+    peon.view.all_ours = false;
+    peon.form_quorum();
+    peon.send(&set("1"), b"");
+    let [forward] = forwards(&mut peon).try_into().unwrap();
+    assert_eq!(forward.message.seq, 0);
+}
+
+#[test]
+fn answers_that_nobody_waits_for_do_not_keep_others_from_theirs() {
+    let mut peon = peon();
+    let request = peon.send(&set("1"), b"");
+    let [forward] = forwards(&mut peon).try_into().unwrap();
+    let answer =
+        |session_mon_tid, message: &str| Bundled { session_mon_tid, code: 0, message: message.into() };
+    let answers = vec![answer(0, "nobody's"), answer(forward.tid, "first"), answer(forward.tid, "again")];
+    peon.peer_says(&addrs(3301), Bundle { answers });
+    assert_eq!(peon.reply_to(request).unwrap().message, "first");
+    assert_eq!(peon.reply_to(request), None);
+}
