@@ -60,9 +60,8 @@ pub(crate) struct Finished {
 /// A record that was written.
 #[derive(Debug, Clone)]
 pub(crate) struct Appended {
-    /// Those of its batch, and how many they are.
+    /// Those of its batch.
     pub(crate) entries: Bytes,
-    pub(crate) count: u32,
     /// Where they lie: as in a [`Place`].
     pub(crate) log: u32,
     pub(crate) start: u64,
@@ -121,7 +120,6 @@ impl Journal {
             self.finished.push_back(Finished { number: log, at: Instant::now(), last: self.written });
         }
         Ok(Appended {
-            count: batch.count(),
             entries: batch.into_entries(),
             log,
             start,

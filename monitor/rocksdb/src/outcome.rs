@@ -1,8 +1,10 @@
 //! What the records of a log leave behind: of each key only the last value (the counters that every commit changes, for one),
-//! in the order in which tables take them. No value is copied, and the keys are sorted once.
+//! in the order in which tables take them. No value is copied, and each key is sorted once, however often it was written.
 
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, HashMap};
 use std::ops::Range;
+
+use foldhash::fast::RandomState;
 
 use crate::batch::{self, Entry, split_key};
 use crate::journal::Appended;
@@ -22,8 +24,10 @@ pub(crate) struct Outcome<'a> {
 
 #[derive(Debug)]
 struct Set<'a> {
-    /// In [`Outcome::keys`]: a later change has a later key.
+    /// In [`Outcome::keys`].
     key: Range<usize>,
+    /// How many changes came before it.
+    time: usize,
     value: Option<(&'a [u8], Place)>,
 }
 
@@ -39,26 +43,28 @@ pub(crate) struct Change<'a> {
 impl<'a> Outcome<'a> {
     /// Of records in the order in which they were written.
     pub(crate) fn of(records: &'a [Appended]) -> Self {
-        let count = records.iter().map(|record| record.count as usize).sum();
-        let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::with_capacity(count), Vec::new());
-        for record in records {
-            for (entry, end) in batch::entries(&record.entries) {
-                let time = keys.len();
-                match entry {
-                    Entry::EraseRange { start, end } => ranges.push((start, end, time)),
-                    Entry::Set { key, value } => {
+        let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::<Set<'a>>::new(), Vec::new());
+        let mut positions = HashMap::with_hasher(RandomState::default());
+        let entries = records
+            .iter()
+            .flat_map(|record| batch::entries(&record.entries).map(move |(entry, end)| (record, entry, end)));
+        for (time, (record, entry, end)) in entries.enumerate() {
+            match entry {
+                Entry::EraseRange { start, end } => ranges.push((start, end, time)),
+                Entry::Set { key, value } => {
+                    let value = value.map(|value| (value, record.place_before(end, value.len())));
+                    let position = *positions.entry(key).or_insert(sets.len());
+                    if let Some(set) = sets.get_mut(position) {
+                        (set.time, set.value) = (time, value);
+                    } else {
+                        sets.push(Set { key: keys.len()..keys.len() + key.len(), time, value });
                         keys.extend_from_slice(key);
-                        let value = value.map(|value| (value, record.place_before(end, value.len())));
-                        sets.push(Set { key: time..keys.len(), value });
                     }
                 }
             }
         }
         let key = |set: &Set<'_>| &keys[set.key.clone()];
-        // The newest of equal keys comes first, and stays.
-        sets.reverse();
         sets.sort_by_key(key);
-        sets.dedup_by_key(|set| key(set));
         ranges.sort_unstable();
 
         // The ranges that have begun, the newest on top.
@@ -70,7 +76,7 @@ impl<'a> Outcome<'a> {
             while begun.peek().is_some_and(|(_, end)| *end <= key(set)) {
                 begun.pop();
             }
-            begun.peek().is_none_or(|(time, _)| *time <= set.key.start)
+            begun.peek().is_none_or(|(time, _)| *time < set.time)
         });
         Self { erased: merged(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
     }
@@ -110,14 +116,7 @@ pub(crate) mod tests {
     pub(crate) fn record(log: u32, write: &Transaction) -> Appended {
         let mut batch = Batch::new(0, 0);
         write.ops().iter().for_each(|op| batch.add(op));
-        Appended {
-            count: batch.count(),
-            entries: batch.into_entries(),
-            log,
-            start: 0,
-            sequence: 0,
-            finishes_log: false,
-        }
+        Appended { entries: batch.into_entries(), log, start: 0, sequence: 0, finishes_log: false }
     }
 
     #[test]
