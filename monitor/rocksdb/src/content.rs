@@ -30,8 +30,8 @@ pub(crate) struct Content {
     pub(crate) db: DB,
     /// Held while tables are written. Taken before the others.
     flushing: Mutex<Parking>,
-    /// When the disk was last found to have room.
-    had_room: Mutex<Option<Instant>>,
+    /// When the disk was last found to have room, and how many bytes were appended since.
+    had_room: Mutex<Option<(Instant, u64)>>,
     /// After it nothing is written: what reached the disk is unknown.
     failure: OnceLock<StoreError>,
     pub(crate) path: PathBuf,
@@ -54,9 +54,9 @@ const ROOM_FOR_PARKING: u64 = 16;
 /// What a log or a compaction may want to write at any moment.
 const RESERVE_BYTES: u64 = 4 << 20;
 
-/// Writes below this size do not use the reserve up in the time for which a measurement counts.
-const SMALL_BYTES: u64 = 32 << 10;
-const MEASURED_FOR: Duration = Duration::from_millis(5);
+/// A measurement counts for so many bytes of writes, and for so long.
+const MEASURED_BYTES: u64 = RESERVE_BYTES / 4;
+const MEASURED_FOR: Duration = Duration::from_millis(20);
 
 impl Content {
     /// What was replayed from logs must be in tables.
@@ -84,8 +84,11 @@ impl Content {
             // Tables are written more slowly than logs: writers wait, instead of filling the memory.
             drop(lock(&self.flushing));
         }
-        let is_small = writes.iter().map(|write| write.size_bytes()).sum::<u64>() < SMALL_BYTES;
-        if !is_small || lock(&self.had_room).is_none_or(|at| at.elapsed() >= MEASURED_FOR) {
+        let had_room = lock(&self.had_room).as_mut().is_some_and(|(at, since)| {
+            *since += writes.iter().map(|write| write.size_bytes()).sum::<u64>();
+            *since < MEASURED_BYTES && at.elapsed() < MEASURED_FOR
+        });
+        if !had_room {
             self.check_room(0)?;
         }
         self.with_journal(|journal| journal.append(writes, sync))
@@ -209,7 +212,7 @@ impl Content {
         let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
         let needed = RESERVE_BYTES + bytes as u64;
         let has_room = free.bytes_available >= needed;
-        *lock(&self.had_room) = has_room.then(Instant::now);
+        *lock(&self.had_room) = has_room.then(|| (Instant::now(), 0));
         if has_room {
             return Ok(());
         }
