@@ -4,12 +4,12 @@
 //! A log file that cannot be opened does not end the monitor, as in Ceph: after a reboot its folder may be missing on
 //! all hosts at once. The lines go to standard error until `SIGHUP` finds the file writable.
 
-use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use compact_str::ToCompactString;
 use mon_types::log::{LogEntryKey, Priority, StoredEntry, StoredLog};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::fmt::MakeWriter;
@@ -143,10 +143,10 @@ impl Logs {
             && let Some(file) = file.lock().as_mut()
         {
             // A full disk has its own warning, and the entries are in the store, too.
-            let _ = file.write_all(lines.as_bytes());
+            let _ = file.write_all(&lines);
         }
         if to_stderr {
-            let _ = io::stderr().write_all(lines.as_bytes());
+            let _ = io::stderr().write_all(&lines);
         }
     }
 
@@ -167,8 +167,8 @@ impl ClusterLog {
 }
 
 /// Lines as stock monitors write them: stamp, who, count, channel, priority, text.
-fn cluster_lines(versions: &[StoredLog], level: Priority) -> String {
-    let mut lines = String::with_capacity(versions.iter().map(StoredLog::size_bytes).sum());
+fn cluster_lines(versions: &[StoredLog], level: Priority) -> Vec<u8> {
+    let mut lines = Vec::with_capacity(versions.iter().map(StoredLog::size_bytes).sum());
     let (mut start, mut start_of) = (String::new(), None);
     for entry in versions.iter().flat_map(StoredLog::iter).filter(|entry| entry.priority >= level) {
         let StoredEntry { name, key: LogEntryKey { rank, stamp, seq }, priority, message, channel, .. } =
@@ -181,12 +181,13 @@ fn cluster_lines(versions: &[StoredLog], level: Priority) -> String {
                 "{} {}.{} ({rank}) ",
                 time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"),
                 name.0.as_str(),
-                name.1
+                String::from_utf8_lossy(name.1)
             );
         }
-        // Writing to a string does not fail.
-        let _ = write!(lines, "{start}{seq}");
-        lines.extend([" : ", channel, " ", priority.tag(), " ", message, "\n"]);
+        let (seq, tag) = (seq.to_compact_string(), priority.tag().as_bytes());
+        for part in [start.as_bytes(), seq.as_bytes(), b" : ", channel, b" ", tag, b" ", message, b"\n"] {
+            lines.extend_from_slice(part);
+        }
     }
     lines
 }

@@ -19,13 +19,12 @@ mod subscribe;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::caps::Access;
 use mon_types::id::{Rank, Version};
-use mon_types::kv::{Key, KvRead, Transaction, format_key};
+use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::log::{
-    CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogEntryKey, LogSummary, Priority, StoredLog,
+    CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogSummary, Priority, StoredEntry, StoredLog,
 };
 use mon_types::message::{MLog, MLogAck, Message};
 
@@ -52,17 +51,9 @@ pub(crate) struct Committed {
     full: Version,
     loaded: bool,
     summary: LogSummary,
-    /// The newest entries of all channels, for subscribers and to recognise duplicates.
-    recent: VecDeque<Recent>,
-}
-
-#[derive(Debug, Clone)]
-struct Recent {
-    key: LogEntryKey,
-    channel: Key,
-    priority: Priority,
-    /// The whole entry.
-    bytes: Bytes,
+    /// The newest versions that have entries, for subscribers and to recognise duplicates.
+    recent: VecDeque<StoredLog>,
+    recent_count: usize,
 }
 
 /// Entries of this process that are not committed yet.
@@ -248,7 +239,14 @@ impl Committed {
         let tail = self.summary.tails.get(&entry.channel);
         keys.into_iter().any(|key| *key == entry.key())
             || tail.is_some_and(|tail| tail.iter().any(|(_, known)| is_same(known, entry)))
-            || self.recent.iter().any(|known| known.key == entry.key() && known.channel == entry.channel)
+            || self
+                .recent()
+                .any(|known| known.key == entry.key() && known.channel == entry.channel.as_bytes())
+    }
+
+    /// The newest entries of all channels, the last one first.
+    fn recent(&self) -> impl Iterator<Item = StoredEntry<'_>> {
+        self.recent.iter().flat_map(StoredLog::iter).rev().take(RECENT_MAX)
     }
 
     /// Loads one version.
@@ -258,37 +256,31 @@ impl Committed {
             for (channel, begin) in pruned_to {
                 counters.channels.entry(channel.clone()).or_default().0 = *begin;
             }
-        }
-        for (entry, later) in log.iter().zip((0..log.count()).rev()) {
-            match self.summary.counters.as_mut().filter(|_| log.pruned_to().is_some()) {
-                Some(counters) => {
-                    match counters.channels.get_mut(entry.channel) {
-                        Some((_, end)) => *end += 1,
-                        None => drop(counters.channels.insert(entry.channel.into(), (0, 1))),
-                    }
-                    counters.recent.extend((later < TAIL_MAX).then_some(entry.key));
-                }
-                None => {
-                    let tail = self.summary.tails.entry(entry.channel.into()).or_default();
-                    self.summary.seq += 1;
-                    tail.push((self.summary.seq, entry.to_entry()));
-                    tail.drain(..tail.len().saturating_sub(TAIL_MAX));
-                }
+            let mut channels = log.iter().map(|entry| entry.channel).peekable();
+            while let Some(channel) = channels.next() {
+                let count = 1 + std::iter::from_fn(|| channels.next_if_eq(&channel)).count() as u64;
+                counters.channels.entry(String::from_utf8_lossy(channel).into()).or_default().1 += count;
             }
-            if later < 2 * TAIL_MAX {
-                let (key, channel, priority) = (entry.key, entry.channel.into(), entry.priority);
-                self.recent.push_back(Recent { key, channel, priority, bytes: log.bytes_of(&entry) });
-            }
-        }
-        if let Some(counters) = self.summary.counters.as_mut().filter(|_| log.pruned_to().is_some()) {
+            counters.recent.extend(log.iter().rev().take(TAIL_MAX).rev().map(|entry| entry.key));
             counters.recent.drain(..counters.recent.len().saturating_sub(TAIL_MAX));
+        } else {
+            for entry in log.iter().map(|entry| entry.to_entry()) {
+                let tail = self.summary.tails.entry(entry.channel.clone()).or_default();
+                self.summary.seq += 1;
+                tail.push((self.summary.seq, entry));
+                tail.drain(..tail.len().saturating_sub(TAIL_MAX));
+            }
         }
-        self.recent.drain(..self.recent.len().saturating_sub(2 * TAIL_MAX));
+        self.recent.extend((log.count() > 0).then(|| log.clone()));
+        self.recent_count += log.count();
+        while let Some(old) = self.recent.pop_front_if(|old| self.recent_count - old.count() >= RECENT_MAX) {
+            self.recent_count -= old.count();
+        }
     }
 
     /// Starts again from the newest full value, and returns its version.
     fn load(&mut self, store: &dyn KvRead, full: Version) -> Result<Version, Halt> {
-        self.recent.clear();
+        (self.recent, self.recent_count) = Default::default();
         if full.0 == 0 {
             self.summary = LogSummary::default();
             return Ok(Version(0));
@@ -302,3 +294,4 @@ const KEY_FULL_LATEST: &str = "full_latest";
 /// Entries per channel in a summary of 16, and keys that duplicates are looked for among
 /// (`mon_log_max_summary`: 50).
 const TAIL_MAX: usize = 50;
+const RECENT_MAX: usize = 2 * TAIL_MAX;

@@ -2,6 +2,8 @@
 //! each: to decode them into [`LogEntry`]s would take more than the rest of a commit.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -14,21 +16,33 @@ use crate::time::UTime;
 /// A [`LogIncremental`] as the store has it, known to be well formed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredLog {
-    entries: Bytes,
-    count: usize,
+    bytes: Bytes,
+    /// One for each entry, so that they are read once.
+    marks: Arc<Vec<Marks>>,
     pruned_to: Option<BTreeMap<String, u64>>,
 }
 
-/// A [`LogEntry`] in a [`StoredLog`].
+/// A [`LogEntry`] in a [`StoredLog`]. Its texts are UTF-8.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredEntry<'a> {
     /// Type and id of its author.
-    pub name: (EntityType, &'a str),
+    pub name: (EntityType, &'a [u8]),
     pub key: LogEntryKey,
     pub priority: Priority,
-    pub message: &'a str,
-    pub channel: &'a str,
+    pub message: &'a [u8],
+    pub channel: &'a [u8],
     bytes: &'a [u8],
+}
+
+/// A [`StoredEntry`] with the places of its parts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Marks {
+    name: (EntityType, Range<usize>),
+    key: LogEntryKey,
+    priority: Priority,
+    message: Range<usize>,
+    channel: Range<usize>,
+    bytes: Range<usize>,
 }
 
 impl StoredLog {
@@ -38,31 +52,36 @@ impl StoredLog {
         let mut input = Reader::new(bytes);
         let is_keyed = input.version_byte("logm value", 2)? >= 2;
         let announced = is_keyed.then(|| input.count(LogEntry::SIZE_MIN)).transpose()?;
-        let (start, mut count) = (bytes.len() - input.remaining(), 0);
-        while announced.map_or_else(|| input.remaining() > 0, |announced| count < announced) {
-            StoredEntry::read(&mut input)?;
-            count += 1;
+        let mut marks = Vec::with_capacity(announced.unwrap_or(0));
+        while announced.map_or_else(|| input.remaining() > 0, |announced| marks.len() < announced) {
+            marks.push(Marks::read(bytes, &mut input)?);
         }
-        let entries = bytes.slice(start..bytes.len() - input.remaining());
         let pruned_to = is_keyed.then(|| Decode::from_bytes(input.take_rest())).transpose()?;
-        Ok(Self { entries, count, pruned_to })
+        Ok(Self { bytes: bytes.clone(), marks: marks.into(), pruned_to })
     }
 
     /// Oldest first.
-    pub fn iter(&self) -> impl Iterator<Item = StoredEntry<'_>> {
-        let mut input = Reader::new(&self.entries);
-        std::iter::from_fn(move || StoredEntry::read(&mut input).ok())
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = StoredEntry<'_>> + ExactSizeIterator {
+        let part = |range: &Range<usize>| &self.bytes[range.clone()];
+        self.marks.iter().map(move |Marks { name, key, priority, message, channel, bytes }| StoredEntry {
+            name: (name.0, part(&name.1)),
+            key: *key,
+            priority: *priority,
+            message: part(message),
+            channel: part(channel),
+            bytes: part(bytes),
+        })
     }
 
     /// Of entries.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.count
+        self.marks.len()
     }
 
     #[must_use]
     pub fn size_bytes(&self) -> usize {
-        self.entries.len()
+        self.bytes.len()
     }
 
     /// That of [`LogIncremental::Keyed`]; none in the form of 16.
@@ -74,33 +93,40 @@ impl StoredLog {
     /// The encoding of one of its entries, without a copy.
     #[must_use]
     pub fn bytes_of(&self, entry: &StoredEntry<'_>) -> Bytes {
-        self.entries.slice_ref(entry.bytes)
+        self.bytes.slice_ref(entry.bytes)
     }
 }
 
 impl From<Vec<LogEntry>> for StoredLog {
+    #[expect(clippy::expect_used, reason = "entries that were just encoded can be read")]
     fn from(entries: Vec<LogEntry>) -> Self {
-        let count = entries.len();
-        Self { entries: LogIncremental::Embedded(entries).to_bytes().slice(1..), count, pruned_to: None }
+        Self::new(&LogIncremental::Embedded(entries).to_bytes()).expect("entries can be read")
     }
 }
 
-impl<'a> StoredEntry<'a> {
-    /// Takes exactly what [`LogEntry::decode`] takes.
-    fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {
-        let all = input.clone().take_rest();
-        let entry = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
+impl Marks {
+    /// Takes exactly what [`LogEntry::decode`] takes. The input reads `all` up to its end.
+    fn read(all: &[u8], input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let text = |input: &mut Reader<'_>| {
+            let text = input.text()?;
+            let start = text.as_ptr().addr() - all.as_ptr().addr();
+            Ok(start..start + text.len())
+        };
+        let start = all.len() - input.remaining();
+        let marks = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
-            let name = (EntityType::decode(input)?, input.text()?);
+            let name = (EntityType::decode(input)?, text(input)?);
             let rank = EntityInstanceName::decode(input)?;
             AddrVec::pass_over(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };
             let priority = Priority::decode(input)?;
-            Ok(Self { name, key, priority, message: input.text()?, channel: input.text()?, bytes: all })
+            Ok(Self { name, key, priority, message: text(input)?, channel: text(input)?, bytes: 0..0 })
         })?;
-        Ok(Self { bytes: &all[..all.len() - input.remaining()], ..entry })
+        Ok(Self { bytes: start..all.len() - input.remaining(), ..marks })
     }
+}
 
+impl StoredEntry<'_> {
     /// All of it.
     #[must_use]
     #[expect(clippy::expect_used, clippy::missing_panics_doc, reason = "`read` has taken these bytes")]
@@ -143,10 +169,10 @@ mod tests {
         for (entry, read) in decoded.entries().iter().zip(stored.iter()) {
             assert_eq!(read.to_entry(), *entry);
             assert_eq!(LogEntry::from_bytes(&stored.bytes_of(&read)).as_ref(), Ok(entry));
-            assert_eq!((read.name, read.key), ((entry.name.kind, &*entry.name.id), entry.key()));
+            assert_eq!((read.name, read.key), ((entry.name.kind, entry.name.id.as_bytes()), entry.key()));
             assert_eq!(
                 (read.priority, read.message, read.channel),
-                (entry.priority, &*entry.message, &*entry.channel)
+                (entry.priority, entry.message.as_bytes(), entry.channel.as_bytes())
             );
         }
         match &decoded {

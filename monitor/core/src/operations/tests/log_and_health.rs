@@ -81,6 +81,35 @@ fn an_entry_that_comes_again_after_a_restart_is_known_whenever_that_is() {
 }
 
 #[test]
+fn versions_with_many_entries_of_several_channels_are_counted_and_their_newest_known_again() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let entry = |number: u32| LogEntry {
+        name: "client.x".parse().unwrap(),
+        rank: EntityInstanceName { kind: 8, number: 5 },
+        addrs: addrs(0),
+        stamp: UTime { sec: 1_000_000 + number, nsec: 0 },
+        seq: number.into(),
+        priority: Priority::INFO,
+        message: format!("entry {number}"),
+        channel: if number.is_multiple_of(3) { "cephadm" } else { "cluster" }.into(),
+        tail: Default::default(),
+    };
+    // The last one repeats the newest hundred, which lie in three versions.
+    for numbers in [0..150, 150..300, 300..330, 330..360, 260..360] {
+        world.say(
+            session,
+            1,
+            MLog { fsid: fsid(), entries: numbers.map(entry).collect(), ..MLog::default() },
+        );
+    }
+    for (channel, count, last) in [("cephadm", 120, "entry 357\n"), ("cluster", 240, "entry 359\n")] {
+        let text = world.text(&json!({"prefix": "log last", "num": 1000, "channel": channel}));
+        assert_eq!((text.matches("[INF] entry").count(), text.contains(last)), (count, true), "{text}");
+    }
+}
+
+#[test]
 fn secrets_stay_out_of_the_audit_log() {
     let mut world = World::new();
     world.run(&json!({"prefix": "config-key set", "key": "k", "val": "hush"}));
@@ -95,7 +124,7 @@ fn the_log_is_offered_to_the_log_file() {
     world.effects.clear();
     world.run(&json!({"prefix": "log", "logtext": ["hello"]}));
     let logged = world.effects.iter().any(|effect| match effect {
-        Effect::ClusterLog(entries) => entries.iter().any(|entry| entry.message == "hello"),
+        Effect::ClusterLog(entries) => entries.iter().any(|entry| entry.message == b"hello"),
         _ => false,
     });
     assert!(logged);

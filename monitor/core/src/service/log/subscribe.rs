@@ -1,9 +1,8 @@
 //! `log-LEVEL`: entries of the cluster log from a level up, for `ceph -w`.
 
 use mon_types::caps::Access;
-use mon_types::encode::Decode;
 use mon_types::id::Version;
-use mon_types::log::{LogEntry, Priority};
+use mon_types::log::{LogEntry, Priority, StoredEntry};
 use mon_types::message::paxos_service::PaxosServiceMessage;
 use mon_types::message::{MLog, Message};
 
@@ -32,9 +31,8 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
     let last = log.versions.last;
     let entries: Vec<LogEntry> = if next.0 == 0 {
         // A new subscriber first gets the newest entry, which shows that the subscription works.
-        let newest = log.recent.iter().rev().find(|entry| entry.priority >= level);
-        let entry = newest.map(|entry| LogEntry::from_bytes(&entry.bytes)).transpose();
-        entry.map_err(|error| Halt::Invariant(format!("a recent log entry: {error}")))?.into_iter().collect()
+        let newest = log.recent().find(|entry| entry.priority >= level);
+        newest.iter().map(StoredEntry::to_entry).collect()
     } else {
         let mut entries = Vec::new();
         for version in next.max(log.versions.first).0..=last.0 {
