@@ -102,6 +102,11 @@ impl Engine {
     }
 
     async fn next(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
+        // Connections get their turn also while events keep coming.
+        tokio::task::consume_budget().await;
+        if let Some(event) = events.next_now(deadline.is_some_and(|at| at <= Instant::now())) {
+            return Some(event);
+        }
         if !events.is_empty() {
             return events.next(deadline).await;
         }
@@ -140,10 +145,10 @@ impl Driver for Engine {
     }
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
-        self.latencies.heard(&event);
         let now = self.clock.now();
+        self.latencies.heard(self.clock.instant(now.mono), &event);
         self.monitor.handle(now, self.storage.view(), event);
-        self.latencies.turn(self.clock.mono() - now.mono);
+        self.latencies.turn(Instant::now());
 
         let consensus = self.monitor.consensus();
         self.latencies.paxos(consensus.in_flight(), consensus.last_committed());

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use mon_core::event::{Event, SessionId};
 use mon_types::id::Version;
@@ -17,6 +16,8 @@ pub(crate) struct Latencies {
     waiting: BTreeMap<(SessionId, u64), Instant>,
     /// Its version, and since when it is proposed.
     proposal: Option<(Version, Instant)>,
+    /// The start or the end of the core's last turn. The clock is not read again for each of its answers.
+    now: Instant,
 }
 
 /// More are not measured; without a quorum commands can wait for long.
@@ -25,17 +26,18 @@ const WAITING_MAX: usize = 4096;
 impl Latencies {
     /// Measures into these metrics.
     pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics, waiting: BTreeMap::new(), proposal: None }
+        Self { metrics, waiting: BTreeMap::new(), proposal: None, now: Instant::now() }
     }
 
     /// An event is about to reach the core.
-    pub(crate) fn heard(&mut self, event: &Event) {
+    pub(crate) fn heard(&mut self, now: Instant, event: &Event) {
+        self.now = now;
         if let Event::ClientMessage { session, message } | Event::ClientCommand { session, message, .. } =
             event
             && let Envelope { tid, message: Message::MonCommand(_) } = &**message
             && self.waiting.len() < WAITING_MAX
         {
-            self.waiting.insert((*session, *tid), Instant::now());
+            self.waiting.insert((*session, *tid), now);
         }
         if let Event::ClientClosed { session } = event {
             let of_session = self.waiting.range((*session, 0)..=(*session, u64::MAX));
@@ -46,9 +48,9 @@ impl Latencies {
         }
     }
 
-    /// The core took so long for the event.
-    pub(crate) fn turn(&self, took: Duration) {
-        self.metrics.observe_turn(took);
+    /// The core is done with the event.
+    pub(crate) fn turn(&mut self, now: Instant) {
+        self.metrics.observe_turn(now - std::mem::replace(&mut self.now, now));
     }
 
     /// A reply is about to leave.
@@ -56,7 +58,7 @@ impl Latencies {
         if let Envelope { tid, message: Message::MonCommandAck(_) } = reply
             && let Some(since) = self.waiting.remove(&(session, *tid))
         {
-            self.metrics.observe_command(since.elapsed());
+            self.metrics.observe_command(self.now - since);
         }
     }
 
@@ -76,6 +78,8 @@ impl Latencies {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
@@ -87,12 +91,13 @@ mod tests {
             message: Envelope { tid, message: Message::MonCommand(Default::default()) }.into(),
         };
         let ack = |tid| Envelope { tid, message: Message::MonCommandAck(Default::default()) };
-        latencies.heard(&command(1, 7));
-        latencies.heard(&command(2, 7));
+        latencies.heard(Instant::now(), &command(1, 7));
+        latencies.heard(Instant::now(), &command(2, 7));
         tokio::time::advance(Duration::from_millis(30)).await;
+        latencies.turn(Instant::now());
         latencies.said(SessionId(1), &ack(7));
         latencies.said(SessionId(1), &ack(7));
-        latencies.heard(&Event::ClientClosed { session: SessionId(2) });
+        latencies.heard(Instant::now(), &Event::ClientClosed { session: SessionId(2) });
         assert!(latencies.waiting.is_empty());
         let text = metrics.render(&mon_core::status::Status::default());
         assert!(text.contains("moncluster_command_seconds_count 1\n"), "{text}");

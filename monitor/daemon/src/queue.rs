@@ -7,7 +7,8 @@
 use std::sync::Arc;
 
 use mon_core::event::Event;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
 
 use crate::alarm::Alarm;
 
@@ -19,11 +20,18 @@ pub(crate) struct EventSender {
     clients: Lane,
 }
 
-/// A queue that is bounded in events and in bytes.
+/// A queue that is bounded in bytes, and so in events: each counts for its share at least.
 #[derive(Debug, Clone)]
 struct Lane {
-    events: mpsc::Sender<Weighed>,
-    /// One permit for each byte of messages that may wait.
+    events: mpsc::UnboundedSender<Weighed>,
+    /// One permit for each byte that may wait.
+    room: Arc<Semaphore>,
+    weight_min: u32,
+}
+
+#[derive(Debug)]
+struct LaneEnd {
+    events: mpsc::UnboundedReceiver<Weighed>,
     room: Arc<Semaphore>,
 }
 
@@ -31,13 +39,13 @@ struct Lane {
 #[derive(Debug)]
 pub(crate) struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
-    peers: mpsc::Receiver<Weighed>,
-    clients: mpsc::Receiver<Weighed>,
+    peers: LaneEnd,
+    clients: LaneEnd,
     alarm: Alarm,
 }
 
 /// An event with its part of the bytes that may wait.
-type Weighed = (Event, Option<OwnedSemaphorePermit>);
+type Weighed = (Event, u32);
 
 /// Bytes of messages that may wait in a queue; one message may exceed it.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
@@ -47,7 +55,7 @@ const QUEUE_BYTES_MAX: u32 = 64 << 20;
 pub(crate) struct Stopping;
 
 /// Makes an inbox with these limits of waiting events.
-pub(crate) fn channel(peers_max: usize, clients_max: usize) -> (EventSender, EventReceiver) {
+pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventReceiver) {
     let (internal_tx, internal) = mpsc::unbounded_channel();
     let (peers_tx, peers) = Lane::new(peers_max);
     let (clients_tx, clients) = Lane::new(clients_max);
@@ -58,20 +66,37 @@ pub(crate) fn channel(peers_max: usize, clients_max: usize) -> (EventSender, Eve
 }
 
 impl Lane {
-    fn new(events_max: usize) -> (Self, mpsc::Receiver<Weighed>) {
-        let (events, receiver) = mpsc::channel(events_max);
-        (Self { events, room: Arc::new(Semaphore::new(QUEUE_BYTES_MAX as usize)) }, receiver)
+    fn new(events_max: u32) -> (Self, LaneEnd) {
+        let (events, receiver) = mpsc::unbounded_channel();
+        let room = Arc::new(Semaphore::new(QUEUE_BYTES_MAX as usize));
+        let end = LaneEnd { events: receiver, room: room.clone() };
+        (Self { events, room, weight_min: QUEUE_BYTES_MAX / events_max }, end)
     }
 
-    async fn put(&self, event: Event) -> Result<(), Stopping> {
-        self.events.send((event, None)).await.map_err(|_| Stopping)
+    /// Waits until there is room for so many bytes.
+    async fn put(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
+        let weight = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(self.weight_min, QUEUE_BYTES_MAX);
+        self.room.acquire_many(weight).await.map_err(|_| Stopping)?.forget();
+        self.events.send((event, weight)).map_err(|_| Stopping)
+    }
+}
+
+impl LaneEnd {
+    fn take_now(&mut self) -> Option<Event> {
+        let weighed = self.events.try_recv().ok()?;
+        Some(self.release(weighed))
     }
 
-    /// Waits until there is room for so many bytes as well.
-    async fn put_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(QUEUE_BYTES_MAX);
-        let permit = self.room.clone().acquire_many_owned(bytes).await.map_err(|_| Stopping)?;
-        self.events.send((event, Some(permit))).await.map_err(|_| Stopping)
+    /// The core has its own limits.
+    fn release(&self, (event, weight): Weighed) -> Event {
+        self.room.add_permits(weight as usize);
+        event
+    }
+}
+
+impl Drop for LaneEnd {
+    fn drop(&mut self) {
+        self.room.close();
     }
 }
 
@@ -89,7 +114,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has ended.
     pub(crate) async fn peer(&self, event: Event) -> Result<(), Stopping> {
-        self.peers.put(event).await
+        self.peers.put(event, 0).await
     }
 
     /// As [`EventSender::peer`], for a message of so many bytes: waits until there is room for them.
@@ -97,7 +122,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has ended.
     pub(crate) async fn peer_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
-        self.peers.put_message(event, bytes).await
+        self.peers.put(event, bytes).await
     }
 
     /// Sends an event of a client. Waits while the queue is full.
@@ -105,7 +130,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has ended.
     pub(crate) async fn client(&self, event: Event) -> Result<(), Stopping> {
-        self.clients.put(event).await
+        self.clients.put(event, 0).await
     }
 
     /// As [`EventSender::client`], for a message of so many bytes: waits until there is room for them.
@@ -113,30 +138,35 @@ impl EventSender {
     /// # Errors
     /// When the engine has ended.
     pub(crate) async fn client_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
-        self.clients.put_message(event, bytes).await
+        self.clients.put(event, bytes).await
     }
 }
 
 impl EventReceiver {
     /// Whether no event waits.
     pub(crate) fn is_empty(&self) -> bool {
-        self.internal.is_empty() && self.peers.is_empty() && self.clients.is_empty()
+        self.internal.is_empty() && self.peers.events.is_empty() && self.clients.events.is_empty()
     }
 
     /// An event of another monitor that waits already.
     pub(crate) fn of_peer(&mut self) -> Option<Event> {
-        self.peers.try_recv().ok().map(|(event, _permit)| event)
+        self.peers.take_now()
+    }
+
+    /// What [`EventReceiver::next`] would give at once. This costs less, as nothing is prepared for waiting.
+    pub(crate) fn next_now(&mut self, is_due: bool) -> Option<Event> {
+        let urgent = self.internal.try_recv().ok().or_else(|| self.peers.take_now());
+        if urgent.is_some() || is_due { urgent } else { self.clients.take_now() }
     }
 
     /// The next event in order of priority; none if the deadline comes first.
-    pub(crate) async fn next(&mut self, deadline: Option<tokio::time::Instant>) -> Option<Event> {
+    pub(crate) async fn next(&mut self, deadline: Option<Instant>) -> Option<Event> {
         tokio::select! {
             biased;
             Some(event) = self.internal.recv() => Some(event),
-            // This releases the bytes: the core has its own limits.
-            Some((event, _permit)) = self.peers.recv() => Some(event),
+            Some(weighed) = self.peers.events.recv() => Some(self.peers.release(weighed)),
             () = self.alarm.until(deadline) => None,
-            Some((event, _permit)) = self.clients.recv() => Some(event),
+            Some(weighed) = self.clients.events.recv() => Some(self.clients.release(weighed)),
         }
     }
 }
@@ -157,6 +187,33 @@ mod tests {
         assert!(matches!(receiver.next(None).await, Some(Event::Persisted(WriteId(7)))));
         assert!(matches!(receiver.next(None).await, Some(Event::PeerDown { .. })));
         assert!(matches!(receiver.next(None).await, Some(Event::ClientClosed { .. })));
+    }
+
+    #[tokio::test]
+    async fn without_waiting_the_order_is_the_same_and_a_deadline_comes_before_clients() {
+        let (sender, mut receiver) = channel(4, 4);
+        sender.client(Event::ClientClosed { session: SessionId(1) }).await.unwrap();
+        sender.peer(Event::PeerDown { peer: Default::default(), refused: false }).await.unwrap();
+        sender.internal(Event::Persisted(WriteId(7))).unwrap();
+        assert!(matches!(receiver.next_now(true), Some(Event::Persisted(WriteId(7)))));
+        assert!(matches!(receiver.next_now(true), Some(Event::PeerDown { .. })));
+        assert!(receiver.next_now(true).is_none());
+        assert!(matches!(receiver.next_now(false), Some(Event::ClientClosed { .. })));
+        assert!(receiver.next_now(false).is_none());
+    }
+
+    #[tokio::test]
+    async fn events_wait_for_room_in_number_until_the_engine_ends() {
+        let (sender, mut receiver) = channel(2, 2);
+        let alive = || Box::pin(sender.client(Event::ClientAlive { session: SessionId(1) }));
+        assert!(alive().await.is_ok() && alive().await.is_ok());
+        let (mut third, mut fourth) = (alive(), alive());
+        assert!(poll_once(&mut third).await.is_none() && poll_once(&mut fourth).await.is_none());
+        assert!(receiver.next_now(false).is_some());
+        assert!(matches!(poll_once(&mut third).await, Some(Ok(()))));
+        assert!(poll_once(&mut fourth).await.is_none());
+        drop(receiver);
+        assert!(matches!(poll_once(&mut fourth).await, Some(Err(Stopping))));
     }
 
     #[tokio::test]

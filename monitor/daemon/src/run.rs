@@ -53,8 +53,8 @@ use crate::storage::Storage;
 use crate::{detach, endpoints, host, panics};
 
 /// Limits of waiting events, of monitors and of clients.
-const PEER_EVENTS_MAX: usize = 4096;
-const CLIENT_EVENTS_MAX: usize = 4096;
+const PEER_EVENTS_MAX: u32 = 4096;
+const CLIENT_EVENTS_MAX: u32 = 4096;
 /// Most threads that are started by default.
 const THREADS_MAX: usize = 8;
 /// How often the disk is measured.
