@@ -9,6 +9,7 @@
 //! refuses and the connection has to be made anew.
 
 use std::fmt;
+use std::sync::Arc;
 
 use hmac::{Hmac, KeyInit, Mac};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -74,13 +75,16 @@ pub enum CipherError {
 
 /// One direction of a secure connection.
 pub(crate) struct Cipher {
-    /// "Less safe" as the nonces are ours to count. Boxed, so that moves leave no copies.
-    aead: Box<LessSafeKey>,
+    /// The same in both directions. On the heap, so that moves leave no copies.
+    key: Arc<Key>,
     fixed: [u8; 4],
     counter: u64,
     counter_first: u64,
     used_up: bool,
 }
+
+/// "Less safe" as the nonces are ours to count.
+struct Key(LessSafeKey);
 
 /// Both directions, from one side's view.
 pub(crate) struct CipherPair {
@@ -96,18 +100,18 @@ impl CipherPair {
         };
         let (a, b) = nonces.split_at(12);
         let (rx, tx) = if connector { (a, b) } else { (b, a) };
-        Ok(Self { rx: Cipher::new(key, rx)?, tx: Cipher::new(key, tx)? })
+        let key = Arc::new(Key(expand(key).ok_or(CipherError::SecretTooShort(bytes.len()))?));
+        Ok(Self { rx: Cipher::new(key.clone(), rx)?, tx: Cipher::new(key, tx)? })
     }
 }
 
 impl Cipher {
-    fn new(key: &[u8], nonce: &[u8]) -> Result<Self, CipherError> {
-        let short = |_| CipherError::SecretTooShort(key.len() + nonce.len());
-        let aead = Box::new(expand(key).ok_or(CipherError::SecretTooShort(key.len()))?);
+    fn new(key: Arc<Key>, nonce: &[u8]) -> Result<Self, CipherError> {
+        let short = |_| CipherError::SecretTooShort(nonce.len());
         let (fixed, counter) = nonce.split_at(4);
         let counter = u64::from_le_bytes(counter.try_into().map_err(short)?);
         Ok(Self {
-            aead,
+            key,
             fixed: fixed.try_into().map_err(short)?,
             counter,
             counter_first: counter,
@@ -132,7 +136,8 @@ impl Cipher {
         let nonce = self.next_nonce()?;
         // Fails only for inputs beyond 64 GiB.
         let tag = self
-            .aead
+            .key
+            .0
             .seal_in_place_separate_tag(nonce, Aad::empty(), block)
             .map_err(|_| CipherError::NotAuthentic)?;
         tag.as_ref().try_into().map_err(|_| CipherError::NotAuthentic)
@@ -142,17 +147,17 @@ impl Cipher {
     pub(crate) fn open(&mut self, block: &mut [u8]) -> Result<usize, CipherError> {
         let nonce = self.next_nonce()?;
         let text =
-            self.aead.open_in_place(nonce, Aad::empty(), block).map_err(|_| CipherError::NotAuthentic)?;
+            self.key.0.open_in_place(nonce, Aad::empty(), block).map_err(|_| CipherError::NotAuthentic)?;
         Ok(text.len())
     }
 }
 
-impl Drop for Cipher {
+impl Drop for Key {
     /// ring does not wipe its keys, so another is written over this one.
     fn drop(&mut self) {
         if let Some(blank) = expand(&[0; 16]) {
-            *self.aead = blank;
-            std::hint::black_box(&*self.aead);
+            self.0 = blank;
+            std::hint::black_box(&self.0);
         }
     }
 }

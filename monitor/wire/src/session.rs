@@ -306,6 +306,12 @@ impl Session {
             let polled = self.connection.as_mut()?.poll_event();
             let result = match polled {
                 Ok(None) => return None,
+                Ok(Some(Event::Frame(SessionFrame::Message { seq, ack_seq, message }))) if self.is_open() => {
+                    if self.note_message(seq, ack_seq, &message) {
+                        return Some(SessionEvent::Message(message));
+                    }
+                    Ok(())
+                }
                 Ok(Some(Event::Frame(frame))) => self.handle_frame(now, frame),
                 Ok(Some(Event::Alive)) => {
                     self.events.push_back(SessionEvent::Alive);
@@ -356,19 +362,21 @@ impl Session {
         Ok(())
     }
 
+    /// Returns whether it is new.
+    fn note_message(&mut self, seq: u64, ack_seq: u64, message: &RawMessage) -> bool {
+        self.queue.acknowledge(ack_seq);
+        if self.policy == Policy::Peer {
+            self.unacknowledged += message.payload_len().max(MESSAGE_WEIGHT_MIN);
+            if seq <= self.in_seq {
+                return false;
+            }
+        }
+        self.in_seq = seq;
+        true
+    }
+
     fn handle_frame(&mut self, now: Duration, frame: SessionFrame) -> Result<(), ConnectionError> {
         match (self.state, frame) {
-            (State::Open, SessionFrame::Message { seq, ack_seq, message }) => {
-                self.queue.acknowledge(ack_seq);
-                if self.policy == Policy::Peer {
-                    self.unacknowledged += message.payload_len().max(MESSAGE_WEIGHT_MIN);
-                }
-                if seq > self.in_seq || self.policy != Policy::Peer {
-                    self.in_seq = seq;
-                    self.events.push_back(SessionEvent::Message(message));
-                }
-                Ok(())
-            }
             (State::Open, SessionFrame::Ack { seq }) => {
                 self.queue.acknowledge(seq);
                 Ok(())
