@@ -1,6 +1,6 @@
 //! The handle that callers have, and the task behind it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Instant;
 
@@ -82,7 +82,7 @@ impl Client {
             inbox,
             monitor: monitor_out,
             monmap: monmap_out,
-            pending: BTreeMap::new(),
+            pending: VecDeque::new(),
             subscribers: Vec::new(),
             what: BTreeMap::new(),
             last_tid: 0,
@@ -190,8 +190,8 @@ struct Task {
     inbox: mpsc::UnboundedReceiver<Request>,
     monitor: watch::Sender<Option<SocketAddr>>,
     monmap: watch::Sender<Option<MonMap>>,
-    /// By tid, so that requests are sent again in the order in which they came.
-    pending: BTreeMap<u64, Pending>,
+    /// In the order of their tids, in which they came and are sent again.
+    pending: VecDeque<Pending>,
     subscribers: Vec<mpsc::UnboundedSender<Message>>,
     /// What is subscribed to besides the monmap.
     what: BTreeMap<String, SubscribeItem>,
@@ -246,7 +246,7 @@ impl Task {
             let message = link.next().await?;
             self.handle(&link, message)?;
         }
-        for pending in self.pending.values() {
+        for pending in &self.pending {
             link.send_raw(pending.message.clone())?;
         }
         self.monitor.send_replace(Some(link.monitor()));
@@ -288,7 +288,7 @@ impl Task {
         self.last_tid += 1;
         let message = message.with_tid(self.last_tid).to_raw();
         let sent = link.send_raw(message.clone());
-        self.pending.insert(self.last_tid, Pending { message, answer });
+        self.pending.push_back(Pending { message, answer });
         sent
     }
 
@@ -341,14 +341,15 @@ impl Task {
 
     fn answer(&mut self, tid: u64, reply: CommandReply) {
         // A request that was sent twice may be answered twice.
-        if let Some(pending) = self.pending.remove(&tid) {
+        let found = self.pending.binary_search_by_key(&tid, |pending| pending.message.tid);
+        if let Some(pending) = found.ok().and_then(|at| self.pending.remove(at)) {
             // The caller may have stopped waiting.
             let _ = pending.answer.send(Ok(reply));
         }
     }
 
     fn give_up(&mut self, error: &ClientError) {
-        for (_, pending) in std::mem::take(&mut self.pending) {
+        for pending in std::mem::take(&mut self.pending) {
             // The caller may have stopped waiting.
             let _ = pending.answer.send(Err(error.clone()));
         }

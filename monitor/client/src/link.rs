@@ -1,8 +1,11 @@
 //! One connection to one monitor, from the dial to its end.
 
+use std::io;
+use std::mem::MaybeUninit;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -18,7 +21,7 @@ use mon_wire::{
     Connection, ConnectionError, Event, GlobalSeq, Identity, Limits, Policy, Secret, Session, SessionEvent,
     Side,
 };
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::Sleep;
 
@@ -33,7 +36,6 @@ pub(crate) struct Link {
     clock: Clock,
     /// When the socket or the timer last had something. The session counts its time limits from those moments alone.
     now: Duration,
-    received: BytesMut,
     outgoing: Bytes,
     /// Rings no later than the session wants to know the time. To set it anew for each message would cost as much as that.
     timer: Pin<Box<Sleep>>,
@@ -119,16 +121,8 @@ impl Link {
         let mut session = Session::new(Policy::Client, identity, AddrVec::msgr2(monitor), limits, global_seq);
         session.attach_outgoing(connection, rand::random());
         let timer = Box::pin(tokio::time::sleep(Duration::ZERO));
-        let mut link = Self {
-            monitor,
-            stream,
-            session,
-            clock,
-            now: clock.now(),
-            received,
-            outgoing: Bytes::new(),
-            timer,
-        };
+        let mut link =
+            Self { monitor, stream, session, clock, now: clock.now(), outgoing: Bytes::new(), timer };
         link.wait_opened().await?;
         Ok((link, auth))
     }
@@ -184,41 +178,56 @@ impl Link {
         Envelope::decode(raw).map_err(|error| LinkError::Message { monitor, kind: raw.kind, error })
     }
 
-    /// Writes or reads some bytes, or lets time pass until the session wants to know of it. Each branch is
-    /// cancel-safe: what was not written stays in `outgoing`.
+    /// Writes or reads some bytes, or lets time pass until the session wants to know of it. Cancelling loses nothing: what
+    /// was not written stays in `outgoing`.
     async fn exchange(&mut self) -> Result<(), LinkError> {
-        if self.outgoing.is_empty() {
-            self.outgoing = self.session.poll_transmit(self.now).unwrap_or_default();
+        let result = std::future::poll_fn(|cx| self.poll_exchange(cx)).await;
+        result.map_err(|error| LinkError::Socket { monitor: self.monitor, error: Arc::new(error) })
+    }
+
+    fn poll_exchange(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.poll_write(cx)?.is_ready() || self.poll_read(cx)?.is_ready() {
+            return Poll::Ready(Ok(()));
         }
-        let due = self.session.poll_timeout().map(|due| tokio::time::Instant::from_std(self.clock.0 + due));
-        if let Some(due) = due.filter(|due| self.timer.is_elapsed() || *due < self.timer.deadline()) {
+        self.poll_timer(cx).map(Ok)
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.outgoing.is_empty() {
+            let Some(bytes) = self.session.poll_transmit(self.now) else { return Poll::Pending };
+            self.outgoing = bytes;
+        }
+        match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.outgoing))? {
+            // An empty rest would keep the session from using its memory again.
+            all if all == self.outgoing.len() => self.outgoing = Bytes::new(),
+            some => self.outgoing.advance(some),
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // On the stack, which all links share: a buffer of its own is seldom in the processor's cache.
+        let mut space = [MaybeUninit::uninit(); READ_BYTES];
+        let mut buffer = ReadBuf::uninit(&mut space);
+        ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+        self.now = self.clock.now();
+        match buffer.filled() {
+            [] => self.session.handle_lost(self.now, "closed by the monitor"),
+            received => self.session.handle_bytes(self.now, received),
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(due) = self.session.poll_timeout() else { return Poll::Pending };
+        let due = tokio::time::Instant::from_std(self.clock.0 + due);
+        if self.timer.is_elapsed() || due < self.timer.deadline() {
             self.timer.as_mut().reset(due);
         }
-        let (mut reader, mut writer) = self.stream.split();
-        let result = tokio::select! {
-            written = writer.write(&self.outgoing), if !self.outgoing.is_empty() => {
-                written.map(|count| self.outgoing.advance(count))
-            }
-            read = reader.read_buf(&mut self.received) => match read {
-                Ok(0) => {
-                    self.session.handle_lost(self.clock.now(), "closed by the monitor");
-                    Ok(())
-                }
-                Ok(_) => {
-                    self.now = self.clock.now();
-                    self.session.handle_bytes(self.now, &self.received);
-                    self.received.clear();
-                    Ok(())
-                }
-                Err(error) => Err(error),
-            },
-            () = &mut self.timer, if due.is_some() => {
-                self.now = self.clock.now();
-                self.session.handle_timeout(self.now);
-                Ok(())
-            }
-        };
-        result.map_err(|error| LinkError::Socket { monitor: self.monitor, error: Arc::new(error) })
+        ready!(self.timer.as_mut().poll(cx));
+        self.now = self.clock.now();
+        self.session.handle_timeout(self.now);
+        Poll::Ready(())
     }
 
     fn protocol(&self, error: ConnectionError) -> LinkError {
