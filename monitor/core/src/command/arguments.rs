@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mon_types::kv::Key;
 use serde_json::Value;
 
-use crate::command::sent::Sent;
+use crate::command::sent::{Given, Sent};
 use crate::command::signature::{Kind, Param, Signature};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
@@ -87,28 +87,26 @@ impl Arguments {
     pub fn check(desc: &CommandDesc, sent: &Sent) -> Result<Self, CommandError> {
         let command = &desc.signature;
         let strict = !LOOSE.contains(&desc.module.as_str());
-        let mut values = Vec::new();
+        let mut values = Vec::with_capacity(sent.iter().count().saturating_sub(1).min(command.params.len()));
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
-            match sent.get(&param.name) {
-                Some(Value::Null) | None if param.required => {
+            let read = match sent.get(&param.name).filter(|given| !given.is_null()) {
+                None if param.required => {
                     return Err(CommandError::Missing {
                         command: command.prefix(),
                         name: param.name.clone(),
                     });
                 }
-                Some(Value::Null) | None => {}
-                Some(value) => {
-                    let read = if param.repeated {
-                        list(command, param, value, strict)
-                    } else {
-                        one(command, param, value, strict)
-                    };
-                    values.push((param.name.as_str().into(), read?));
+                None => continue,
+                Some(given) if param.repeated => list(command, param, &given.to_json(), strict)?,
+                Some(Given::Text(text)) if param.kind == Kind::Text && param.allows_characters(text) => {
+                    Argument::Text(text.clone())
                 }
-            }
+                Some(given) => one(command, param, &given.to_json(), strict)?,
+            };
+            values.push((param.name.as_str().into(), read));
         }
         // A command may have a parameter `format` with another meaning. Stock then reads it as the output format, too.
-        let format = sent.get("format").and_then(Value::as_str).unwrap_or_default();
+        let format = sent.get("format").and_then(Given::as_str).unwrap_or_default();
         Ok(Self { values, format: Format::parse(format), xml: Layout::of(format) })
     }
 

@@ -1,17 +1,26 @@
 //! A command as its sender wrote it: a JSON object.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use mon_types::kv::Key;
 use serde::de::{MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 use super::arguments::CommandError;
 
 /// Names and values in their order, each name once. There are three or four, so a list is quicker than a table.
 #[derive(Debug, Clone, Default)]
-pub struct Sent(Vec<(Key, Value)>);
+pub struct Sent(Vec<(Key, Given)>);
+
+/// A value. Most are short texts, which so need no allocation.
+#[derive(Debug, Clone, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Given {
+    Text(Key),
+    Other(Box<Value>),
+}
 
 /// More names are left to a table, which finds those that come twice in less than quadratic time.
 const LISTED_MAX: usize = 16;
@@ -33,7 +42,7 @@ impl Sent {
     }
 
     #[must_use]
-    pub fn get(&self, name: &str) -> Option<&Value> {
+    pub(crate) fn get(&self, name: &str) -> Option<&Given> {
         self.iter().find_map(|(known, value)| (known == name).then_some(value))
     }
 
@@ -43,19 +52,47 @@ impl Sent {
         self.get("prefix")?.as_str()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &Value)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &Given)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
+    }
+
+    pub(crate) fn to_json(&self) -> Map<String, Value> {
+        self.iter().map(|(name, value)| (name.into(), value.to_json().into_owned())).collect()
+    }
+}
+
+impl Given {
+    pub(crate) fn as_str(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) => Some(text),
+            Self::Other(_) => None,
+        }
+    }
+
+    pub(crate) fn is_null(&self) -> bool {
+        matches!(self, Self::Other(value) if value.is_null())
+    }
+
+    pub(crate) fn to_json(&self) -> Cow<'_, Value> {
+        match self {
+            Self::Text(text) => Cow::Owned(text.as_str().into()),
+            Self::Other(value) => Cow::Borrowed(value),
+        }
     }
 }
 
 impl From<Map<String, Value>> for Sent {
     fn from(object: Map<String, Value>) -> Self {
-        Self(object.into_iter().map(|(name, value)| (name.into(), value)).collect())
+        let given = |value| match value {
+            Value::String(text) => Given::Text(text.into()),
+            other => Given::Other(other.into()),
+        };
+        Self(object.into_iter().map(|(name, value)| (name.into(), given(value))).collect())
     }
 }
 
-/// An object of few names that all differ.
-struct Short(Vec<(Key, Value)>);
+/// An object of few texts, whose names all differ.
+struct Short(Vec<(Key, Given)>);
 
 impl<'de> Deserialize<'de> for Short {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -71,11 +108,11 @@ impl<'de> Visitor<'de> for Short {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<Self, A::Error> {
-        while let Some((name, value)) = object.next_entry::<&str, Value>()? {
+        while let Some((name, value)) = object.next_entry::<&str, Key>()? {
             if self.0.len() == LISTED_MAX || self.0.iter().any(|(known, _)| known == name) {
                 return Err(serde::de::Error::custom("not a short object"));
             }
-            self.0.push((name.into(), value));
+            self.0.push((name.into(), Given::Text(value)));
         }
         Ok(self)
     }
@@ -94,12 +131,15 @@ mod tests {
             r#"{"b": [1], "a": null}"#,
             r#"{"a": 1, "b": 2, "a": 3}"#,
             r#"{"a": 1, "\u0061": 2}"#,
+            r#"{"b": "1", "a": "\n", "b": "3"}"#,
+            r#"{"b": "1", "a": "\u00e4"}"#,
             &long,
         ] {
             let object: Map<String, Value> = serde_json::from_str(text).unwrap();
             let sent = Sent::parse(text).unwrap();
-            assert!(sent.iter().eq(object.iter().map(|(name, value)| (name.as_str(), value))), "{text}");
-            assert_eq!(sent.get("a"), object.get("a"));
+            assert!(sent.to_json().iter().eq(&object), "{text}");
+            assert_eq!(sent.iter().count(), object.len());
+            assert_eq!(sent.get("a").map(Given::to_json).as_deref(), object.get("a"));
         }
         for text in ["", "[]", "7", r#"{"a": 1} x"#, r#"{"a": }"#] {
             assert!(matches!(Sent::parse(text), Err(CommandError::Malformed(_))), "{text}");

@@ -71,8 +71,7 @@ impl Operations {
             let text = format!("access denied: {} has no caps for '{prefix}'", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }
-        let arguments = sent.iter().filter(|(name, _)| *name != "prefix");
-        Ok((prefix.into(), arguments.map(|(name, value)| (name.into(), value.clone())).collect()))
+        Ok((prefix.into(), sent.to_json().into_iter().filter(|(name, _)| name != "prefix").collect()))
     }
 
     /// A command of the admin socket.

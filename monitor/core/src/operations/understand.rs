@@ -145,7 +145,7 @@ pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, 
             entity: &requester.entity,
             service: &desc.module,
             command: name,
-            args: &caps::arguments(sent.iter()),
+            args: &caps::arguments(&sent.to_json()),
             need,
             addr: requester.ip(),
         })
