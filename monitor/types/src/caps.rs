@@ -7,10 +7,13 @@
 //! A capability is a list of grants. They add up: a request passes as soon as the grants seen so far
 //! cover everything that it needs. `parse` reads the text, `profile` expands the named profiles.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::ops::{BitOr, BitOrAssign};
+
+use compact_str::CompactString;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::EntityName;
@@ -30,9 +33,14 @@ pub use syntax::{CapError, Import, check, judge_import};
 /// Text that does not parse grants nothing; it is kept, because it is stored and passed on unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MonCap {
-    text: String,
-    grants: Vec<Grant>,
+    text: CompactString,
+    grants: Cow<'static, [Grant]>,
 }
+
+/// What most writers have. It goes with each forwarded command, and so is neither parsed nor copied.
+const ALLOW_ALL: &str = "allow *";
+static ALL: [Grant; 1] =
+    [Grant { scope: Scope::Blanket { access: Access::ANY, fs_name: None }, network: None }];
 
 /// One `allow ...` of a capability.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -189,8 +197,7 @@ impl MonCap {
     /// `allow *`.
     #[must_use]
     pub fn allow_all() -> Self {
-        let scope = Scope::Blanket { access: Access::ANY, fs_name: None };
-        Self { text: "allow *".into(), grants: vec![Grant { scope, network: None }] }
+        Self { text: CompactString::const_new(ALLOW_ALL), grants: Cow::Borrowed(&ALL) }
     }
 
     /// The text as it was given.
@@ -209,7 +216,7 @@ impl MonCap {
     #[must_use]
     pub fn allows(&self, request: &Request<'_>) -> bool {
         let mut granted = Access::NONE;
-        for grant in &self.grants {
+        for grant in self.grants() {
             if grant.network.as_ref().is_some_and(|network| !network.contains(request.addr)) {
                 continue;
             }
@@ -357,9 +364,8 @@ impl Encode for MonCap {
 impl Decode for MonCap {
     /// Text that does not parse gives a capability without grants, as at a stock monitor.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let text = input.envelope("MonCap", 4, |_, input| String::decode(input))?;
-        let grants = parse::grants(&text).unwrap_or_default();
-        Ok(Self { text, grants })
+        let text = input.envelope("MonCap", 4, |_, input| input.text())?;
+        Ok(text.parse().unwrap_or_else(|_| Self { text: text.into(), ..Self::default() }))
     }
     const SIZE_MIN: usize = 10;
 }
@@ -367,6 +373,11 @@ impl Decode for MonCap {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_grant_that_is_not_parsed_is_what_parsing_gives() {
+        assert_eq!(cap(ALLOW_ALL).grants(), cap("allow  *").grants());
+    }
 
     fn cap(text: &str) -> MonCap {
         text.parse().expect("a valid capability")

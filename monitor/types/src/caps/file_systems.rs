@@ -19,7 +19,7 @@ impl MonCap {
             addr: None,
         };
         let mut names = Vec::new();
-        for grant in &self.grants {
+        for grant in self.grants() {
             match &grant.scope {
                 Scope::Blanket { fs_name: Some(name), .. } => names.push(name.as_str()),
                 scope if scope.allowed(&look).covers(Access::READ) => return None,

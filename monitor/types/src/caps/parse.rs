@@ -22,12 +22,11 @@ impl FromStr for MonCap {
     type Err = BadCap;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Ok(Self { text: text.into(), grants: grants(text)? })
+        if text == super::ALLOW_ALL {
+            return Ok(Self::allow_all());
+        }
+        Ok(Self { text: text.into(), grants: Cursor(text).list("mon", grant)?.into() })
     }
-}
-
-pub(super) fn grants(text: &str) -> Result<Vec<Grant>, BadCap> {
-    Cursor(text).list("mon", grant)
 }
 
 fn grant(cursor: &mut Cursor<'_>) -> Option<Grant> {
