@@ -136,7 +136,7 @@ pub struct KvVersion {
 impl KvVersion {
     /// The changes of keys that begin with a text.
     pub fn changes(&self, prefix: &str) -> impl Iterator<Item = KvChange> {
-        self.delta.iter().filter(move |(key, _)| key.starts_with(prefix)).map(|(key, value)| KvChange {
+        self.delta.under(prefix).map(|(key, value)| KvChange {
             version: self.version,
             key: key.into(),
             value: value.map(Bytes::copy_from_slice),

@@ -262,24 +262,26 @@ impl Encode for Op {
     }
 }
 
-fn text(input: &mut Reader<'_>) -> Result<Key, DecodeError> {
-    input.text().map(Key::new)
-}
-
 impl Op {
-    fn read(input: &mut Reader<'_>, keep: impl Fn(&[u8]) -> Bytes) -> Result<Self, DecodeError> {
+    /// Neighbours mostly have the same prefix, which then is known to be text.
+    fn read(
+        input: &mut Reader<'_>,
+        before: &str,
+        keep: impl Fn(&[u8]) -> Bytes,
+    ) -> Result<Self, DecodeError> {
+        let text = |bytes| std::str::from_utf8(bytes).map(Key::new).map_err(|_| DecodeError::NotUtf8);
         input.envelope("transaction op", 2, |_, input| {
             let code = u8::decode(input)?;
-            let prefix = text(input)?;
-            let key = text(input)?;
-            let value = input.slice()?;
-            let end = text(input)?;
+            let prefix = input.slice()?;
+            let prefix = if prefix == before.as_bytes() { Key::new(before) } else { text(prefix)? };
+            let key = text(input.slice()?)?;
+            let (value, end) = (input.slice()?, input.slice()?);
             Ok(match code {
                 OP_PUT => Self::Put { prefix, key, value: keep(value) },
                 OP_ERASE => Self::Erase { prefix, key },
                 OP_COMPACT if key.is_empty() && end.is_empty() => Self::Compact { prefix, range: None },
-                OP_COMPACT => Self::Compact { prefix, range: Some((key, end)) },
-                OP_ERASE_RANGE => Self::EraseRange { prefix, start: key, end },
+                OP_COMPACT => Self::Compact { prefix, range: Some((key, text(end)?)) },
+                OP_ERASE_RANGE => Self::EraseRange { prefix, start: key, end: text(end)? },
                 _ => return Err(DecodeError::Invalid { what: "transaction op", value: code.into() }),
             })
         })
@@ -310,7 +312,8 @@ impl Transaction {
             let count = input.count(Op::FIXED_BYTES)?;
             let mut ops = Vec::with_capacity(count);
             for _ in 0..count {
-                ops.push(Op::read(input, &keep)?);
+                let op = Op::read(input, ops.last().map_or("", |op: &Op| op.prefix_and_key().0), &keep)?;
+                ops.push(op);
             }
             let (bytes, keys) = if version >= 2 { Decode::decode(input)? } else { (0, 0) };
             Ok(Self { ops, bytes, keys })

@@ -25,15 +25,26 @@ impl StoredKvDelta {
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(&bytes);
         for _ in 0..u32::decode(&mut input)? {
-            change(&mut input)?;
+            let (key, _) = change(&mut input)?;
+            if !key.is_ascii() {
+                std::str::from_utf8(key).map_err(|_| DecodeError::NotUtf8)?;
+            }
         }
         input.end().map(|()| Self(bytes))
     }
 
     /// The keys with what they hold since.
     pub fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
+        self.under("")
+    }
+
+    /// Those that begin with a text.
+    pub fn under(&self, prefix: &str) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
         let mut input = Reader::new(&self.0[size_of::<u32>()..]);
-        std::iter::from_fn(move || change(&mut input).ok())
+        let changes = std::iter::from_fn(move || change(&mut input).ok());
+        changes
+            .filter(move |(key, _)| key.starts_with(prefix.as_bytes()))
+            .filter_map(|(key, value)| Some((std::str::from_utf8(key).ok()?, value)))
     }
 
     #[must_use]
@@ -48,8 +59,8 @@ impl From<&KvDelta> for StoredKvDelta {
     }
 }
 
-fn change<'a>(input: &mut Reader<'a>) -> Result<(&'a str, Option<&'a [u8]>), DecodeError> {
-    Ok((input.text()?, bool::decode(input)?.then(|| input.slice()).transpose()?))
+fn change<'a>(input: &mut Reader<'a>) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
+    Ok((input.slice()?, bool::decode(input)?.then(|| input.slice()).transpose()?))
 }
 
 #[cfg(test)]
@@ -64,6 +75,10 @@ mod tests {
         let bytes = delta.to_bytes();
         let stored = StoredKvDelta::new(bytes.clone()).unwrap();
         assert!(stored.iter().eq([("a", Some(&b"1"[..])), ("b", None), ("c", Some(&b""[..]))]));
+        assert!(stored.under("b").eq([("b", None)]));
+        let with_key = |key: &[u8]| StoredKvDelta::new((1u32, (key, false)).to_bytes());
+        assert!(with_key("ä".as_bytes()).unwrap().iter().eq([("ä", None)]));
+        assert_eq!(with_key(&[0xff]), Err(DecodeError::NotUtf8));
         assert!((0..bytes.len()).all(|length| StoredKvDelta::new(bytes.slice(..length)).is_err()));
         assert!(StoredKvDelta::new([&bytes[..], &[0]].concat().into()).is_err());
     }
