@@ -14,6 +14,9 @@ use crate::cx::Cx;
 use crate::effect::CommandReply;
 use crate::service::request::Answer;
 
+/// A text may repeat what a client sent. A bundle must stay far below the largest message that a peon takes.
+const TEXT_BYTES_MAX: usize = 1024;
+
 impl Operations {
     /// As [`Operations::deliver`] for each. Every peon gets its answers in their order.
     pub(super) fn deliver_all(&mut self, cx: &mut Cx<'_>, answers: Vec<(Operation, Answer)>) {
@@ -22,7 +25,7 @@ impl Operations {
             self.note_end(cx, &operation, &answer);
             match (&operation.origin, answer) {
                 (Origin::Peer { addrs, tid, takes_bundles: true }, Answer::Command(reply))
-                    if reply.output.is_empty() =>
+                    if reply.output.is_empty() && reply.message.len() <= TEXT_BYTES_MAX =>
                 {
                     let answer = Bundled { session_mon_tid: *tid, code: reply.code, message: reply.message };
                     bundles.entry(addrs.clone()).or_default().answers.push(answer);

@@ -61,6 +61,13 @@ fn a_client_hears_the_same_in_the_same_order_with_bundles_and_without() {
 }
 
 #[test]
+fn a_long_text_goes_alone() {
+    let mut peon = peon();
+    peon.send(&json!({"prefix": "config-key set", "key": "k".repeat(1024), "val": "x"}), b"");
+    assert!(matches!(answers(forwards(&mut peon))[..], [Message::Route(_)]));
+}
+
+#[test]
 fn a_stock_leader_is_not_asked_for_bundles() {
     let mut peon = peon();
     peon.lose_quorum();
