@@ -16,8 +16,8 @@ use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
 
 use crate::journal::{Appended, Journal, LOG_BYTES};
+use crate::net_effect::NetEffect;
 use crate::next_table::NextTable;
-use crate::outcome::Outcome;
 use crate::parked::Parked;
 use crate::raw::{self, failed};
 use crate::recent::Recent;
@@ -107,13 +107,13 @@ impl Content {
                 // Tables must never be ahead of the logs, whose replay would undo a part of what they have.
                 let current =
                     self.with_journal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
-                let outcome = Outcome::of(&records);
-                self.check_room(outcome.size_bytes())?;
+                let net = NetEffect::of(&records);
+                self.check_room(net.size_bytes())?;
                 // To read the log that is being written could leave its old pages in the cache.
                 let parks_before = if parking.logs_max > 0 { current } else { 0 };
-                let others = lock(&self.recent).parked.take(&outcome, parks_before);
+                let others = lock(&self.recent).parked.take(&net, parks_before);
                 let mut table = NextTable::new(&self.db);
-                outcome.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
+                net.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
                 for change in others {
                     table.set(change.prefix, change.key, change.value.map(|(value, _)| value))?;
                 }

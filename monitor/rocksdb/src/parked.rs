@@ -12,7 +12,7 @@ use mon_types::kv::{Key, StoreError};
 
 use crate::journal::log_path;
 use crate::log_writer::{Place, read_at};
-use crate::outcome::{Change, Outcome};
+use crate::net_effect::{Change, NetEffect};
 
 /// Where such values lie. They are newer than what tables have of their keys.
 #[derive(Debug)]
@@ -35,11 +35,11 @@ impl Parked {
     }
 
     /// Follows later changes, and parks values of logs before one. Returns the other changes, which tables must get.
-    pub(crate) fn take<'a>(&mut self, outcome: &'a Outcome<'_>, before_log: u32) -> Vec<Change<'a>> {
-        for (prefix, start, end) in outcome.erased() {
+    pub(crate) fn take<'a>(&mut self, net: &'a NetEffect<'_>, before_log: u32) -> Vec<Change<'a>> {
+        for (prefix, start, end) in net.erased() {
             self.places.drain(self.position(prefix, start)..self.position(prefix, end));
         }
-        let changes = outcome.changes();
+        let changes = net.changes();
         let place_of = |change: &Change<'_>| {
             change
                 .value
@@ -148,15 +148,15 @@ mod tests {
     use mon_types::kv::Transaction;
 
     use super::*;
-    use crate::outcome::tests::record;
+    use crate::net_effect::tests::record;
 
     /// The keys that tables must get after a write into log 1.
     fn left(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
         let mut write = Transaction::new();
         fill(&mut write);
         let records = [record(1, &write)];
-        let outcome = Outcome::of(&records);
-        parked.take(&outcome, before_log).iter().map(|change| change.key.into()).collect()
+        let net = NetEffect::of(&records);
+        parked.take(&net, before_log).iter().map(|change| change.key.into()).collect()
     }
 
     fn keys(parked: &Parked) -> Vec<&str> {

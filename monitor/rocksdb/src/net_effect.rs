@@ -13,7 +13,7 @@ use crate::raw::merged;
 
 /// Changes that have the effect of all records.
 #[derive(Debug)]
-pub(crate) struct Outcome<'a> {
+pub(crate) struct NetEffect<'a> {
     /// Start and end of the ranges that go, in order.
     erased: Vec<(&'a [u8], &'a [u8])>,
     /// All keys side by side. In the records each lies on another page of memory, which makes sorting them slow.
@@ -24,7 +24,7 @@ pub(crate) struct Outcome<'a> {
 
 #[derive(Debug)]
 struct Set<'a> {
-    /// In [`Outcome::keys`].
+    /// In [`NetEffect::keys`].
     key: Range<usize>,
     /// How many changes came before it.
     time: usize,
@@ -40,7 +40,7 @@ pub(crate) struct Change<'a> {
     pub(crate) value: Option<(&'a [u8], Place)>,
 }
 
-impl<'a> Outcome<'a> {
+impl<'a> NetEffect<'a> {
     /// Of records in the order in which they were written.
     pub(crate) fn of(records: &'a [Appended]) -> Self {
         let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::<Set<'a>>::new(), Vec::new());
@@ -81,7 +81,7 @@ impl<'a> Outcome<'a> {
         Self { erased: merged(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
     }
 
-    /// Prefix, start and end of the ranges that go. They must be applied before [`Outcome::changes`].
+    /// Prefix, start and end of the ranges that go. They must be applied before [`NetEffect::changes`].
     pub(crate) fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
         self.erased.iter().map(|(start, end)| {
             let (prefix, start) = split_key(start);
@@ -127,11 +127,11 @@ pub(crate) mod tests {
             let writes: Vec<_> =
                 (0..rng.random_range(0..12)).map(|_| any_write(|end| rng.random_range(0..end))).collect();
             let records: Vec<_> = (0..).zip(&writes).map(|(log, write)| record(log, write)).collect();
-            let outcome = Outcome::of(&records);
-            assert!(outcome.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));
+            let net = NetEffect::of(&records);
+            assert!(net.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));
             let mut all = Transaction::new();
-            outcome.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
-            for Change { prefix, key, value } in outcome.changes() {
+            net.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
+            for Change { prefix, key, value } in net.changes() {
                 let Some((value, Place { log, start, length })) = value else {
                     all.erase(prefix, key);
                     continue;
