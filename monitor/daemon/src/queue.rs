@@ -178,12 +178,18 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
-    async fn own_reports_come_before_peers_and_peers_before_clients() {
-        let (sender, mut receiver) = channel(4, 4);
+    /// Sent in the reverse of their priority.
+    async fn with_one_of_each() -> EventReceiver {
+        let (sender, receiver) = channel(4, 4);
         sender.client(Event::ClientClosed { session: SessionId(1) }).await.unwrap();
         sender.peer(Event::PeerDown { peer: Default::default(), refused: false }).await.unwrap();
         sender.internal(Event::Persisted(WriteId(7))).unwrap();
+        receiver
+    }
+
+    #[tokio::test]
+    async fn own_reports_come_before_peers_and_peers_before_clients() {
+        let mut receiver = with_one_of_each().await;
         assert!(matches!(receiver.next(None).await, Some(Event::Persisted(WriteId(7)))));
         assert!(matches!(receiver.next(None).await, Some(Event::PeerDown { .. })));
         assert!(matches!(receiver.next(None).await, Some(Event::ClientClosed { .. })));
@@ -191,10 +197,7 @@ mod tests {
 
     #[tokio::test]
     async fn without_waiting_the_order_is_the_same_and_a_deadline_comes_before_clients() {
-        let (sender, mut receiver) = channel(4, 4);
-        sender.client(Event::ClientClosed { session: SessionId(1) }).await.unwrap();
-        sender.peer(Event::PeerDown { peer: Default::default(), refused: false }).await.unwrap();
-        sender.internal(Event::Persisted(WriteId(7))).unwrap();
+        let mut receiver = with_one_of_each().await;
         assert!(matches!(receiver.next_now(true), Some(Event::Persisted(WriteId(7)))));
         assert!(matches!(receiver.next_now(true), Some(Event::PeerDown { .. })));
         assert!(receiver.next_now(true).is_none());

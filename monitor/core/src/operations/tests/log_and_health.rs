@@ -16,6 +16,20 @@ use crate::effect::{CommandReply, Effect};
 use crate::event::{DiskUse, IdOrigin};
 use crate::quorum::{ConsensusCommand, Difference, ScrubReport};
 
+fn entry(number: u32, channel: &str) -> LogEntry {
+    LogEntry {
+        name: "client.x".parse().unwrap(),
+        rank: EntityInstanceName { kind: 8, number: 5 },
+        addrs: addrs(0),
+        stamp: UTime { sec: 1_000_000 + number, nsec: 0 },
+        seq: number.into(),
+        priority: Priority::INFO,
+        message: format!("entry {number}"),
+        channel: channel.into(),
+        tail: Default::default(),
+    }
+}
+
 #[test]
 fn lines_come_back_in_order_whatever_the_form() {
     for release in [Release::Pacific, Release::Reef, Release::Tentacle] {
@@ -51,18 +65,7 @@ fn an_entry_that_comes_again_after_a_restart_is_known_whenever_that_is() {
     for release in [Release::Pacific, Release::Tentacle] {
         let mut world = World::of_release(release);
         for number in 1..=120 {
-            let entry = LogEntry {
-                name: "client.x".parse().unwrap(),
-                rank: EntityInstanceName { kind: 8, number: 5 },
-                addrs: addrs(0),
-                stamp: UTime { sec: 1_000_000 + number, nsec: 0 },
-                seq: number.into(),
-                priority: Priority::INFO,
-                message: format!("entry {number}"),
-                channel: "cluster".into(),
-                tail: Default::default(),
-            };
-            let log = MLog { fsid: fsid(), entries: vec![entry], ..MLog::default() };
+            let log = MLog { fsid: fsid(), entries: vec![entry(number, "cluster")], ..MLog::default() };
             let session = world.open_session(2 * u64::from(number), "client.x", "allow *");
             world.say(session, 1, log.clone());
             let version = world.store.read_u64("logm", "last_committed").unwrap();
@@ -84,17 +87,7 @@ fn an_entry_that_comes_again_after_a_restart_is_known_whenever_that_is() {
 fn versions_with_many_entries_of_several_channels_are_counted_and_their_newest_known_again() {
     let mut world = World::new();
     let session = world.open_session(1, "client.x", "allow *");
-    let entry = |number: u32| LogEntry {
-        name: "client.x".parse().unwrap(),
-        rank: EntityInstanceName { kind: 8, number: 5 },
-        addrs: addrs(0),
-        stamp: UTime { sec: 1_000_000 + number, nsec: 0 },
-        seq: number.into(),
-        priority: Priority::INFO,
-        message: format!("entry {number}"),
-        channel: if number.is_multiple_of(3) { "cephadm" } else { "cluster" }.into(),
-        tail: Default::default(),
-    };
+    let entry = |number: u32| entry(number, if number.is_multiple_of(3) { "cephadm" } else { "cluster" });
     // The last one repeats the newest hundred, which lie in three versions.
     for numbers in [0..150, 150..300, 300..330, 330..360, 260..360] {
         world.say(
