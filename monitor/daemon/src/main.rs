@@ -53,9 +53,10 @@ mod docs;
 
 use std::process::ExitCode;
 
-/// A write makes many small allocations, which the store's thread frees. This allocator takes no lock for that.
+/// A write makes many small allocations. This allocator hands out what its thread has just freed, which is still in the processor's
+/// cache. `.cargo/config.toml` has its settings.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     panics::end_with_the_reader();
