@@ -236,10 +236,7 @@ impl Connection {
 
     /// Bytes to write to the socket; call again until it has none.
     pub fn poll_transmit(&mut self) -> Option<Bytes> {
-        if self.out.len() > crate::frame::BUFFER_KEPT_MAX {
-            return Some(std::mem::take(&mut self.out).freeze());
-        }
-        (!self.out.is_empty()).then(|| self.out.split().freeze())
+        (!self.out.is_empty()).then(|| std::mem::take(&mut self.out).freeze())
     }
 
     /// When [`Self::handle_timeout`] wants to be called.

@@ -18,8 +18,9 @@ use crate::tag::Tag;
 
 /// Most segments of a frame.
 pub const SEGMENTS_MAX: usize = 4;
-/// A larger buffer goes with its frame: thousands of connections must not each keep room for their largest message.
-pub(crate) const BUFFER_KEPT_MAX: usize = 16 << 10;
+/// A larger buffer goes with its frame, also if the next frame has begun: thousands of connections must not each keep room for
+/// their largest message.
+const BUFFER_KEPT_MAX: usize = 16 << 10;
 
 const PREAMBLE_LEN: usize = 32;
 const PREAMBLE_CRC_AT: usize = 28;
@@ -201,7 +202,8 @@ impl FrameReader {
                 return Ok(None);
             }
             let rest = self.buffer.split_to(rest_len);
-            if rest_len > BUFFER_KEPT_MAX.max(self.buffer.len()) {
+            // An empty one goes, too. By the next message it would have left the processor's cache, where a new one is.
+            if self.buffer.is_empty() || rest_len > BUFFER_KEPT_MAX.max(self.buffer.len()) {
                 self.buffer = BytesMut::from(&self.buffer[..]);
             }
             if let Some(transcript) = transcript.as_deref_mut() {

@@ -34,11 +34,15 @@ fn an_ack_in_crc_mode_byte_by_byte() {
 }
 
 #[test]
-fn the_reader_keeps_no_room_for_a_large_frame_that_is_gone() {
-    let (mut writer, mut reader) = codecs(true);
-    reader.push(&written(&mut writer, Tag::Message, &[vec![1], vec![2; MAX / 2], vec![], vec![]]));
-    assert!(reader.next(MAX, None).unwrap().is_some());
-    assert!(!reader.pending().try_reclaim(BUFFER_KEPT_MAX));
+fn the_reader_keeps_no_room_for_a_frame_that_is_gone() {
+    for (size, following, room_max) in [(100, 0, 0), (MAX / 2, 0, 0), (MAX / 2, 1, BUFFER_KEPT_MAX)] {
+        let (mut writer, mut reader) = codecs(true);
+        let mut bytes = written(&mut writer, Tag::Message, &[vec![1], vec![2; size], vec![], vec![]]);
+        bytes.resize(bytes.len() + following, 0);
+        reader.push(&bytes);
+        assert!(reader.next(MAX, None).unwrap().is_some());
+        assert!(!reader.pending().try_reclaim(room_max + 1), "{size}");
+    }
 }
 
 #[test]

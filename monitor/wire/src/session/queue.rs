@@ -43,6 +43,10 @@ impl Queue {
     /// Takes the next message to write. Its number stays the same when it is sent again.
     pub(super) fn next(&mut self, keep: bool) -> Option<(u64, RawMessage)> {
         let (seq, message) = self.unsent.pop_front()?;
+        // Clients are many and mostly idle: their queues keep no room.
+        if !keep && self.unsent.is_empty() {
+            self.unsent = VecDeque::new();
+        }
         let seq = seq.unwrap_or_else(|| {
             self.seq_last += 1;
             self.seq_last
