@@ -18,6 +18,7 @@ mod dial;
 mod handshake;
 mod legacy;
 mod listener;
+mod mailbox;
 mod peer;
 mod registry;
 mod socket;

@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_types::message::{Envelope, Message};
-use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
+
+use super::mailbox;
 
 /// How many large messages are written at a time.
 pub(super) const TURNS: usize = 8;
@@ -21,7 +23,7 @@ type NextTurn = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, Acquire
 
 /// The core's replies to one client, in their order.
 pub(super) struct Replies {
-    from_core: mpsc::Receiver<Box<Envelope>>,
+    from_core: mailbox::Receiver,
     turns: Arc<Semaphore>,
     waiting: Option<(Box<Envelope>, NextTurn)>,
     /// With the time at which it ends.
@@ -29,7 +31,7 @@ pub(super) struct Replies {
 }
 
 impl Replies {
-    pub(super) fn new(from_core: mpsc::Receiver<Box<Envelope>>, turns: Arc<Semaphore>) -> Self {
+    pub(super) fn new(from_core: mailbox::Receiver, turns: Arc<Semaphore>) -> Self {
         Self { from_core, turns, waiting: None, turn: None }
     }
 
@@ -40,7 +42,7 @@ impl Replies {
             self.turn = None;
         }
         if self.waiting.is_none() {
-            let reply = self.from_core.recv().await?;
+            let reply = self.from_core.next().await?;
             if let Some(reply) = self.admit(reply) {
                 return Some(reply);
             }
@@ -55,7 +57,7 @@ impl Replies {
         if self.waiting.is_some() {
             return None;
         }
-        let reply = self.from_core.try_recv().ok()?;
+        let reply = self.from_core.next_now()?;
         self.admit(reply)
     }
 
@@ -91,10 +93,10 @@ mod tests {
 
     /// A client that is owed maps of these sizes, numbered from 0.
     fn owed(sizes: &[usize], turns: &Arc<Semaphore>) -> Replies {
-        let (core, replies) = mpsc::channel(8);
+        let (core, replies) = mailbox::new(8);
         for (tid, size) in (0..).zip(sizes) {
             let maps = MOSDMap { maps: [(1, vec![0; *size].into())].into(), ..MOSDMap::default() };
-            core.try_send(Message::from(maps).with_tid(tid).into()).unwrap();
+            core.send(Message::from(maps).with_tid(tid).into()).unwrap();
         }
         Replies::new(replies, turns.clone())
     }

@@ -10,13 +10,13 @@ use mon_types::caps::MonCap;
 use mon_types::features::Features;
 use mon_types::message::Envelope;
 use mon_wire::{Identity, Incoming, Policy, Session, SessionEvent, SessionFrame};
-use tokio::sync::mpsc;
 use tracing::debug;
 
 use super::Shared;
 use super::bulk::Replies;
 use super::complaints::Reason;
 use super::handshake::Established;
+use super::mailbox;
 use super::socket::Socket;
 use crate::alarm::Alarm;
 use crate::queue::Stopping;
@@ -62,7 +62,7 @@ pub(super) async fn serve(
         }
         Ok(Incoming::Answered(_)) | Err(_) => return,
     }
-    let (sender, replies) = mpsc::channel(shared.config.client_limits.queue_messages_max);
+    let (sender, replies) = mailbox::new(shared.config.client_limits.queue_messages_max);
     let Some(id) = shared.registry.add_client(shared.config.client_limits.sessions_max, sender) else {
         let text = format_args!(
             "client {} from {remote} refused: the most sessions allowed are open; see mon_sessions_max",

@@ -9,10 +9,8 @@ use mon_types::message::Envelope;
 use mon_wire::SessionKey;
 use tokio::sync::{mpsc, oneshot};
 
+use super::mailbox;
 use super::peer::PeerCommand;
-
-/// Sends replies to a client's task. Dropping the sender closes the session.
-pub(super) type ClientSender = mpsc::Sender<Box<Envelope>>;
 
 /// The task of a monitor's session.
 #[derive(Debug, Clone)]
@@ -39,12 +37,13 @@ pub(super) struct Registry {
     handshakes_max: usize,
     /// Sorted by age. Dropping the sender ends the handshake.
     handshakes: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
-    clients: Mutex<HashMap<SessionId, ClientSender>>,
+    /// Dropping the sender closes the session.
+    clients: Mutex<HashMap<SessionId, mailbox::Sender>>,
     peers: Mutex<BTreeMap<SessionKey, PeerEntry>>,
 }
 
 /// Insertions and removals leave the tables whole even if a holder panicked.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -82,7 +81,7 @@ impl Registry {
     }
 
     /// Adds a client session, unless there are too many.
-    pub(super) fn add_client(&self, sessions_max: usize, sender: ClientSender) -> Option<SessionId> {
+    pub(super) fn add_client(&self, sessions_max: usize, sender: mailbox::Sender) -> Option<SessionId> {
         let mut clients = lock(&self.clients);
         if clients.len() >= sessions_max {
             return None;
@@ -95,11 +94,8 @@ impl Registry {
     /// Passes a message on to a client's task, if it is still there.
     pub(super) fn reply(&self, session: SessionId, message: Box<Envelope>) {
         let mut clients = lock(&self.clients);
-        if let Some(sender) = clients.get(&session)
-            && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(message)
-        {
-            // The client requests more than it reads. (If the task has just ended, the message is lost with the
-            // session.)
+        if clients.get(&session).is_some_and(|sender| sender.send(message).is_err()) {
+            // The client requests more than it reads.
             clients.remove(&session);
         }
     }
