@@ -1,26 +1,40 @@
 //! A timer for loops whose deadline moves on with nearly every turn.
 
 use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
 
 use tokio::time::{Instant, Sleep};
 
 /// Setting and clearing one of tokio's timers costs as much as a small message. This one stays set when the deadline
 /// becomes later, and finds that out when it rings.
 #[derive(Debug, Default)]
-pub(crate) struct Alarm(Option<Pin<Box<Sleep>>>);
+pub(crate) struct Alarm {
+    sleep: Option<Pin<Box<Sleep>>>,
+    /// When it rings, and whom it wakes then. Asking the timer would fetch it from memory, for each message.
+    set: Option<(Instant, Waker)>,
+}
 
 impl Alarm {
     /// Waits for the deadline; for ever without one. Nothing is lost when the future is dropped.
     pub(crate) async fn until(&mut self, deadline: Option<Instant>) {
-        let Some(deadline) = deadline else { return std::future::pending().await };
-        let sleep = self.0.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
-        if sleep.deadline() < deadline {
-            sleep.as_mut().await;
+        std::future::poll_fn(|cx| deadline.map_or(Poll::Pending, |deadline| self.poll(cx, deadline))).await;
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
+        let rings_in_time = |(at, waker): &(Instant, Waker)| {
+            *at <= deadline && waker.will_wake(cx.waker()) && Instant::now() < *at
+        };
+        if self.set.as_ref().is_some_and(rings_in_time) {
+            return Poll::Pending;
         }
+        let sleep = self.sleep.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
         if sleep.deadline() != deadline {
             sleep.as_mut().reset(deadline);
         }
-        sleep.await;
+        // A task that has used up its budget would get `Pending` from a timer that has not noted the waker.
+        let polled = Pin::new(&mut tokio::task::coop::unconstrained(sleep)).poll(cx);
+        self.set = polled.is_pending().then(|| (deadline, cx.waker().clone()));
+        polled
     }
 }
 
@@ -42,5 +56,30 @@ mod tests {
             assert_eq!(start.elapsed(), seconds(second.max(1)));
             assert!(tokio::time::timeout(seconds(60), alarm.until(None)).await.is_err());
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn it_wakes_the_task_that_waits_now() {
+        let (mut alarm, deadline) = (Alarm::default(), Instant::now() + Duration::from_secs(5));
+        assert!(alarm.poll(&mut Context::from_waker(Waker::noop()), deadline).is_pending());
+        assert_rings(async move { alarm.until(Some(deadline)).await }, deadline).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn it_rings_if_it_was_set_by_a_task_that_had_to_give_way() {
+        let deadline = Instant::now() + Duration::from_secs(5);
+        let busy = async move {
+            while tokio::task::coop::has_budget_remaining() {
+                tokio::task::consume_budget().await;
+            }
+            Alarm::default().until(Some(deadline)).await;
+        };
+        assert_rings(busy, deadline).await;
+    }
+
+    async fn assert_rings(waiting: impl Future<Output = ()> + Send + 'static, at: Instant) {
+        let waited = tokio::time::timeout_at(at + Duration::from_secs(1), tokio::spawn(waiting)).await;
+        waited.unwrap().unwrap();
+        assert_eq!(Instant::now(), at);
     }
 }
