@@ -82,16 +82,18 @@ impl Engine {
                 }
                 continue;
             }
+            // Connections get their turn also while events keep coming.
+            tokio::task::consume_budget().await;
+            // Most events are urgent, and need no look at the deadlines.
+            if let Some(event) = events.urgent() {
+                self.take(event);
+                continue;
+            }
             let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
             let deadline =
                 [of_core, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
             match self.next(events, deadline).await {
-                Some(Event::Persisted(id)) => {
-                    if self.storage.advance(id) {
-                        self.feed(Event::Persisted(id));
-                    }
-                }
-                Some(event) => self.feed(event),
+                Some(event) => self.take(event),
                 None if deadline == of_core => self.feed(Event::Deadline),
                 None => {
                     self.storage.wake_writer();
@@ -101,16 +103,23 @@ impl Engine {
         }
     }
 
+    fn take(&mut self, event: Event) {
+        match event {
+            Event::Persisted(id) if !self.storage.advance(id) => {}
+            event => self.feed(event),
+        }
+    }
+
     async fn next(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
-        // Connections get their turn also while events keep coming.
-        tokio::task::consume_budget().await;
-        if let Some(event) = events.next_now(deadline.is_some_and(|at| at <= Instant::now())) {
+        let start = Instant::now();
+        if deadline.is_none_or(|at| start < at)
+            && let Some(event) = events.of_client()
+        {
             return Some(event);
         }
         if !events.is_empty() {
             return events.next(deadline).await;
         }
-        let start = Instant::now();
         self.polling.until(start, || !events.is_empty()).await;
         let event = events.next(deadline).await;
         self.polling.waited(start.elapsed());

@@ -153,10 +153,15 @@ impl EventReceiver {
         self.peers.take_now()
     }
 
-    /// What [`EventReceiver::next`] would give at once. This costs less, as nothing is prepared for waiting.
-    pub(crate) fn next_now(&mut self, is_due: bool) -> Option<Event> {
-        let urgent = self.internal.try_recv().ok().or_else(|| self.peers.take_now());
-        if urgent.is_some() || is_due { urgent } else { self.clients.take_now() }
+    /// An event that waits already, and comes before any deadline. This costs less than [`EventReceiver::next`], as nothing is
+    /// prepared for waiting.
+    pub(crate) fn urgent(&mut self) -> Option<Event> {
+        self.internal.try_recv().ok().or_else(|| self.of_peer())
+    }
+
+    /// An event of a client that waits already.
+    pub(crate) fn of_client(&mut self) -> Option<Event> {
+        self.clients.take_now()
     }
 
     /// The next event in order of priority; none if the deadline comes first.
@@ -196,13 +201,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_waiting_the_order_is_the_same_and_a_deadline_comes_before_clients() {
+    async fn without_waiting_the_order_is_the_same_and_clients_are_not_urgent() {
         let mut receiver = with_one_of_each().await;
-        assert!(matches!(receiver.next_now(true), Some(Event::Persisted(WriteId(7)))));
-        assert!(matches!(receiver.next_now(true), Some(Event::PeerDown { .. })));
-        assert!(receiver.next_now(true).is_none());
-        assert!(matches!(receiver.next_now(false), Some(Event::ClientClosed { .. })));
-        assert!(receiver.next_now(false).is_none());
+        assert!(matches!(receiver.urgent(), Some(Event::Persisted(WriteId(7)))));
+        assert!(matches!(receiver.urgent(), Some(Event::PeerDown { .. })));
+        assert!(receiver.urgent().is_none());
+        assert!(matches!(receiver.of_client(), Some(Event::ClientClosed { .. })));
+        assert!(receiver.of_client().is_none());
     }
 
     #[tokio::test]
@@ -212,7 +217,7 @@ mod tests {
         assert!(alive().await.is_ok() && alive().await.is_ok());
         let (mut third, mut fourth) = (alive(), alive());
         assert!(poll_once(&mut third).await.is_none() && poll_once(&mut fourth).await.is_none());
-        assert!(receiver.next_now(false).is_some());
+        assert!(receiver.of_client().is_some());
         assert!(matches!(poll_once(&mut third).await, Some(Ok(()))));
         assert!(poll_once(&mut fourth).await.is_none());
         drop(receiver);
