@@ -198,7 +198,8 @@ impl Link {
             self.outgoing = bytes;
         }
         match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.outgoing))? {
-            // An empty rest would keep the session from using its memory again.
+            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+            // An empty rest would hold on to its memory.
             all if all == self.outgoing.len() => self.outgoing = Bytes::new(),
             some => self.outgoing.advance(some),
         }
