@@ -18,7 +18,7 @@ use crate::time::UTime;
 pub struct StoredLog {
     bytes: Bytes,
     /// One for each entry, so that they are read once.
-    marks: Arc<Vec<Marks>>,
+    spans: Arc<Vec<Spans>>,
     pruned_to: Option<BTreeMap<String, u64>>,
 }
 
@@ -36,7 +36,7 @@ pub struct StoredEntry<'a> {
 
 /// A [`StoredEntry`] with the places of its parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Marks {
+struct Spans {
     name: (EntityType, Range<usize>),
     key: LogEntryKey,
     priority: Priority,
@@ -52,18 +52,18 @@ impl StoredLog {
         let mut input = Reader::new(bytes);
         let is_keyed = input.version_byte("logm value", 2)? >= 2;
         let announced = is_keyed.then(|| input.count(LogEntry::SIZE_MIN)).transpose()?;
-        let mut marks = Vec::with_capacity(announced.unwrap_or(0));
-        while announced.map_or_else(|| input.remaining() > 0, |announced| marks.len() < announced) {
-            marks.push(Marks::read(bytes, &mut input)?);
+        let mut spans = Vec::with_capacity(announced.unwrap_or(0));
+        while announced.map_or_else(|| input.remaining() > 0, |announced| spans.len() < announced) {
+            spans.push(Spans::read(bytes, &mut input)?);
         }
         let pruned_to = is_keyed.then(|| Decode::from_bytes(input.take_rest())).transpose()?;
-        Ok(Self { bytes: bytes.clone(), marks: marks.into(), pruned_to })
+        Ok(Self { bytes: bytes.clone(), spans: spans.into(), pruned_to })
     }
 
     /// Oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = StoredEntry<'_>> + ExactSizeIterator {
         let part = |range: &Range<usize>| &self.bytes[range.clone()];
-        self.marks.iter().map(move |Marks { name, key, priority, message, channel, bytes }| StoredEntry {
+        self.spans.iter().map(move |Spans { name, key, priority, message, channel, bytes }| StoredEntry {
             name: (name.0, part(&name.1)),
             key: *key,
             priority: *priority,
@@ -76,7 +76,7 @@ impl StoredLog {
     /// Of entries.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.marks.len()
+        self.spans.len()
     }
 
     #[must_use]
@@ -104,7 +104,7 @@ impl From<Vec<LogEntry>> for StoredLog {
     }
 }
 
-impl Marks {
+impl Spans {
     /// Takes exactly what [`LogEntry::decode`] takes. The input reads `all` up to its end.
     fn read(all: &[u8], input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let text = |input: &mut Reader<'_>| {
@@ -113,7 +113,7 @@ impl Marks {
             Ok(start..start + text.len())
         };
         let start = all.len() - input.remaining();
-        let marks = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
+        let spans = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
             let name = (EntityType::decode(input)?, text(input)?);
             let rank = EntityInstanceName::decode(input)?;
@@ -122,7 +122,7 @@ impl Marks {
             let priority = Priority::decode(input)?;
             Ok(Self { name, key, priority, message: text(input)?, channel: text(input)?, bytes: 0..0 })
         })?;
-        Ok(Self { bytes: start..all.len() - input.remaining(), ..marks })
+        Ok(Self { bytes: start..all.len() - input.remaining(), ..spans })
     }
 }
 
