@@ -320,3 +320,22 @@ impl Transaction {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_end_key_must_be_text_only_where_it_is_used() {
+        let with_bad_end = |code: u8| {
+            let mut bytes = Vec::new();
+            envelope(&mut bytes, 2, 1, |out| {
+                code.encode(out);
+                [&b"p"[..], b"k", b"", &[0xff]].into_iter().for_each(|part| part.encode(out));
+            });
+            Op::read(&mut Reader::new(&bytes), "", Bytes::copy_from_slice)
+        };
+        assert_eq!(with_bad_end(OP_ERASE), Ok(Op::Erase { prefix: "p".into(), key: "k".into() }));
+        assert_eq!([OP_ERASE_RANGE, OP_COMPACT].map(with_bad_end), [const { Err(DecodeError::NotUtf8) }; 2]);
+    }
+}

@@ -65,3 +65,11 @@ async fn a_cluster_that_does_not_answer_ends_the_measurement() {
     let ended = steps(&silent, &plan(&[1]), &ProgressBar::hidden()).await;
     assert!(matches!(ended, Err(BenchError::Unfinished(..))), "{ended:?}");
 }
+
+#[tokio::test(start_paused = true)]
+#[should_panic(expected = "both clusters work at once")]
+async fn a_client_that_panics_leaves_no_figures() {
+    let [clients, _] = clusters([2, 2], Duration::ZERO);
+    let _other_works = clients[0].busy[1].read().await;
+    let _figures = steps(&clients, &plan(&[4]), &ProgressBar::hidden()).await;
+}
