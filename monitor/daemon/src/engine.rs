@@ -84,7 +84,7 @@ impl Engine {
             }
             // Connections get their turn also while events keep coming.
             tokio::task::consume_budget().await;
-            // Most events are urgent, and need no look at the deadlines.
+            // These need no look at the deadlines, and on a leader they are the most.
             if let Some(event) = events.urgent() {
                 self.take(event);
                 continue;
@@ -112,9 +112,7 @@ impl Engine {
 
     async fn next(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
         let start = Instant::now();
-        if deadline.is_none_or(|at| start < at)
-            && let Some(event) = events.of_client()
-        {
+        if let Some(event) = events.of_client(start, deadline) {
             return Some(event);
         }
         if !events.is_empty() {

@@ -159,9 +159,9 @@ impl EventReceiver {
         self.internal.try_recv().ok().or_else(|| self.of_peer())
     }
 
-    /// An event of a client that waits already.
-    pub(crate) fn of_client(&mut self) -> Option<Event> {
-        self.clients.take_now()
+    /// An event of a client that waits already, unless the deadline has come.
+    pub(crate) fn of_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
+        if deadline.is_some_and(|at| at <= now) { None } else { self.clients.take_now() }
     }
 
     /// The next event in order of priority; none if the deadline comes first.
@@ -201,13 +201,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_waiting_the_order_is_the_same_and_clients_are_not_urgent() {
+    async fn without_waiting_the_order_is_the_same_and_a_deadline_comes_before_clients() {
         let mut receiver = with_one_of_each().await;
         assert!(matches!(receiver.urgent(), Some(Event::Persisted(WriteId(7)))));
         assert!(matches!(receiver.urgent(), Some(Event::PeerDown { .. })));
         assert!(receiver.urgent().is_none());
-        assert!(matches!(receiver.of_client(), Some(Event::ClientClosed { .. })));
-        assert!(receiver.of_client().is_none());
+        let now = Instant::now();
+        let later = Some(now + std::time::Duration::from_millis(1));
+        assert!(receiver.of_client(now, Some(now)).is_none());
+        assert!(matches!(receiver.of_client(now, later), Some(Event::ClientClosed { .. })));
+        assert!(receiver.of_client(now, later).is_none());
     }
 
     #[tokio::test]
@@ -217,7 +220,7 @@ mod tests {
         assert!(alive().await.is_ok() && alive().await.is_ok());
         let (mut third, mut fourth) = (alive(), alive());
         assert!(poll_once(&mut third).await.is_none() && poll_once(&mut fourth).await.is_none());
-        assert!(receiver.of_client().is_some());
+        assert!(receiver.of_client(Instant::now(), None).is_some());
         assert!(matches!(poll_once(&mut third).await, Some(Ok(()))));
         assert!(poll_once(&mut fourth).await.is_none());
         drop(receiver);
