@@ -1,7 +1,7 @@
 //! Where the engine leaves replies for a client's task.
 //!
 //! Between two messages of one client among hundreds, all that belongs to it drops out of the processor's caches. One of tokio's
-//! channels is spread over five or more of their lines. A mailbox with one reply in it takes two at most.
+//! channels is spread over several of their lines. An empty mailbox is one small block.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

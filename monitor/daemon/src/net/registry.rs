@@ -42,7 +42,7 @@ pub(super) struct Registry {
     peers: Mutex<BTreeMap<SessionKey, PeerEntry>>,
 }
 
-/// Insertions and removals leave the tables whole even if a holder panicked.
+/// Insertions and removals leave tables and mailboxes whole even if a holder panicked.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
