@@ -14,6 +14,7 @@ use std::net::IpAddr;
 use std::ops::{BitOr, BitOrAssign};
 
 use compact_str::CompactString;
+use regex_lite::Regex;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::EntityName;
@@ -21,11 +22,15 @@ use crate::entity::EntityName;
 mod arguments;
 mod cursor;
 mod file_systems;
+mod mds;
+mod osd;
 mod parse;
 mod profile;
 mod syntax;
 
 pub use arguments::arguments;
+pub use mds::MdsGrant;
+pub use osd::{OsdGrant, PoolTag};
 pub use syntax::{CapError, Import, check, judge_import};
 
 /// A monitor capability: its text, and what the text grants.
@@ -56,7 +61,7 @@ pub struct Grant {
 pub enum Scope {
     /// Every service but `config-key`.
     Blanket {
-        /// How far; [`Access::ANY`] passes everything, `config-key` too.
+        /// How far; [`Access::ANY`] without `fs_name` passes everything, `config-key` too.
         access: Access,
         /// `fsname=`: the only file system that its holder may see.
         fs_name: Option<String>,
@@ -234,14 +239,13 @@ impl MonCap {
     /// Whether it passes every request, wherever it comes from: `allow *`.
     #[must_use]
     pub fn is_unlimited(&self) -> bool {
-        let whole = |scope: &Scope| matches!(scope, Scope::Blanket { access: Access::ANY, fs_name: None });
-        self.grants.iter().any(|grant| grant.network.is_none() && whole(&grant.scope))
+        self.grants.iter().any(|grant| grant.network.is_none() && grant.is_allow_all())
     }
 }
 
 impl Grant {
     fn is_allow_all(&self) -> bool {
-        matches!(self.scope, Scope::Blanket { access: Access::ANY, .. })
+        matches!(self.scope, Scope::Blanket { access: Access::ANY, fs_name: None })
     }
 }
 
@@ -274,10 +278,23 @@ impl Constraint {
             Self::Equal(text) => value == text,
             Self::Prefix(text) => value.starts_with(text.as_str()),
             Self::Regex(text) => {
-                regex_lite::Regex::new(&format!("^(?:{text})$")).is_ok_and(|regex| regex.is_match(value))
+                // Unbalanced parentheses would escape the anchors.
+                let is_valid = !has_class_escape(text) && Regex::new(text).is_ok();
+                is_valid && Regex::new(&format!("^(?:{text})$")).is_ok_and(|regex| regex.is_match(value))
             }
         }
     }
+}
+
+/// Whether a pattern has an escape such as `\d`. Ceph uses POSIX extended expressions, in which those match nothing.
+fn has_class_escape(pattern: &str) -> bool {
+    let mut characters = pattern.chars();
+    while let Some(character) = characters.next() {
+        if character == '\\' && characters.next().is_some_and(|next| next.is_ascii_alphanumeric()) {
+            return true;
+        }
+    }
+    false
 }
 
 impl Network {
@@ -371,113 +388,4 @@ impl Decode for MonCap {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_grant_that_is_not_parsed_is_what_parsing_gives() {
-        assert_eq!(cap(ALLOW_ALL).grants(), cap("allow  *").grants());
-    }
-
-    fn cap(text: &str) -> MonCap {
-        text.parse().expect("a valid capability")
-    }
-
-    fn allows(text: &str, service: &str, command: &str, args: &[(&str, &str)], need: &str) -> bool {
-        allows_from(text, service, command, args, need, None)
-    }
-
-    fn allows_from(
-        text: &str,
-        service: &str,
-        command: &str,
-        args: &[(&str, &str)],
-        need: &str,
-        addr: Option<&str>,
-    ) -> bool {
-        let args = args.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
-        cap(text).allows(&Request {
-            entity: &"osd.3".parse().unwrap(),
-            service,
-            command,
-            args: &args,
-            need: Access::from_letters(need).unwrap(),
-            addr: addr.map(|a| a.parse().unwrap()),
-        })
-    }
-
-    #[test]
-    fn blanket_grants_add_up_and_leave_out_config_key() {
-        assert!(allows("allow r", "mon", "", &[], "r"));
-        assert!(!allows("allow r", "mon", "", &[], "rw"));
-        assert!(allows("allow r, allow w", "mon", "", &[], "rw"));
-        assert!(!allows("allow rwx", "config-key", "config-key get", &[], "r"));
-        assert!(allows("allow *", "config-key", "config-key get", &[], "r"));
-        assert!(allows("allow service config-key rw", "config-key", "config-key set", &[], "rw"));
-        assert!(allows("allow command \"config-key get\"", "config-key", "config-key get", &[], "r"));
-    }
-
-    #[test]
-    fn command_arguments_must_be_present_and_match() {
-        let text = "allow command foo with a=1 b prefix x/ c regex \"[0-9]+\"";
-        let good = [("a", "1"), ("b", "x/y"), ("c", "42"), ("d", "free")];
-        assert!(allows(text, "mon", "foo", &good, "rwx"));
-        assert!(!allows(text, "mon", "bar", &good, "r"));
-        assert!(!allows(text, "mon", "foo", &good[..2], "r"), "c is missing");
-        assert!(!allows(text, "mon", "foo", &[("a", "1"), ("b", "x/y"), ("c", "42 ")], "r"), "whole match");
-        assert!(!allows("allow command foo with a regex \"(\"", "mon", "foo", &[("a", "(")], "r"));
-    }
-
-    #[test]
-    fn networks_confine() {
-        let text = "allow * network 10.1.0.0/16";
-        assert!(allows_from(text, "mon", "", &[], "rwx", Some("10.1.255.1")));
-        assert!(!allows_from(text, "mon", "", &[], "r", Some("10.2.0.1")));
-        assert!(!allows_from(text, "mon", "", &[], "r", None));
-        assert!(allows_from("allow r network fd00::/8", "mon", "", &[], "r", Some("fd12::1")));
-        assert!(!allows_from("allow r network fd00::/8", "mon", "", &[], "r", Some("fe80::1")));
-        assert!(allows_from("allow r network 0.0.0.0/0", "mon", "", &[], "r", Some("192.0.2.1")));
-        assert!(!allows_from("allow r network 10.1.0.0", "mon", "", &[], "r", Some("10.1.0.0")));
-    }
-
-    #[test]
-    fn profile_osd_reaches_its_own_keys_only() {
-        let own = [("key", "daemon-private/osd.3/x")];
-        assert!(allows("allow profile osd", "config-key", "config-key get", &own, "r"));
-        let other = [("key", "daemon-private/osd.31/x")];
-        assert!(!allows("profile osd", "config-key", "config-key get", &other, "r"));
-        assert!(allows("profile osd", "osd", "osd boot", &[], "rwx"));
-        assert!(!allows("profile osd", "auth", "auth ls", &[], "r"));
-    }
-
-    #[test]
-    fn profile_bootstrap_mds_makes_mds_keys_only() {
-        let mut args = vec![
-            ("entity", "mds.x"),
-            ("caps_mon", "allow profile mds"),
-            ("caps_osd", "allow rwx"),
-            ("caps_mds", "allow"),
-        ];
-        assert!(allows("profile bootstrap-mds", "auth", "auth get-or-create", &args, "rwx"));
-        args[0].1 = "client.x";
-        assert!(!allows("profile bootstrap-mds", "auth", "auth get-or-create", &args, "r"));
-    }
-
-    #[test]
-    fn profile_rbd_may_blocklist_an_instance_but_not_a_host() {
-        let add = |addr| [("blocklistop", "add"), ("addr", addr)];
-        assert!(allows("profile rbd", "osd", "osd blocklist", &add("10.0.0.1:0/123"), "rw"));
-        assert!(!allows("profile rbd", "osd", "osd blocklist", &add("10.0.0.1"), "rw"));
-        assert!(allows("profile rbd-read-only", "osd", "", &[], "r"));
-        assert!(!allows("profile unheard-of", "mon", "", &[], "r"));
-    }
-
-    #[test]
-    fn wire_form_keeps_text_that_does_not_parse() {
-        let mut bytes = Vec::new();
-        envelope(&mut bytes, 4, 4, |out| "allow nonsense".encode(out));
-        let cap = MonCap::from_bytes(&bytes).unwrap();
-        assert_eq!((cap.text(), cap.grants().len()), ("allow nonsense", 0));
-        assert_eq!(cap.to_bytes(), bytes);
-    }
-}
+mod tests;

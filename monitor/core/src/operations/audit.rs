@@ -3,6 +3,7 @@
 //! ```text
 //! from='client.4123 ADDR' entity='client.admin' cmd=[{"prefix": "auth rm", "entity": "client.x"}]: dispatch
 //! from='client.4123 ADDR' entity='client.admin' cmd='[{"prefix": "auth rm", "entity": "client.x"}]': finished
+//! from='client.4124 ADDR' entity='client.x' cmd=[{"prefix": "auth ls"}]:  access denied
 //! ```
 //! (From 20 on `cmd={...} : dispatch`, without the brackets.)
 //!
@@ -10,13 +11,13 @@
 //! noted only if they print secrets, and then once a minute: an entry for each would make every read a write. A peon notes
 //! what it answers itself; the rest is the leader's, which knows the client's address. And values are left out: stock shows
 //! neither argument of `config-key set`, and both of its twin `config-key put`; here both commands come without the value.
-//! Keys of entities are in no command's arguments.
+//! Keys of entities are in no command's arguments. A denied `tell` is logged too, which ceph-mon does not do.
 
 use std::borrow::Cow;
 use std::fmt::{self, Write};
 
 use mon_types::log::{CHANNEL_AUDIT, Priority};
-use mon_types::message::Message;
+use mon_types::message::{MCommand, Message};
 use mon_types::release::Release;
 use serde::{Serialize, Serializer};
 
@@ -25,9 +26,9 @@ use super::operation::Operation;
 use crate::command::format;
 use crate::command::sent::Sent;
 use crate::cx::Cx;
-use crate::effect::Asker;
-use crate::service::log;
-use crate::service::request::{Call, Requester};
+use crate::effect::{Asker, CommandReply};
+use crate::service::request::{Answer, Call, Errno, Requester};
+use crate::service::{find, log};
 
 /// An operation as the audit channel shows it.
 #[derive(Debug)]
@@ -55,13 +56,16 @@ impl<'a> Audited<'a> {
     }
 
     fn dispatched(&self, release: Release) -> String {
-        let Self { from, command, .. } = self;
-        match release {
-            Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => {
-                format!("{from} cmd=[{command}]: dispatch")
-            }
-            Release::Tentacle => format!("{from} cmd={command} : dispatch"),
+        line(release, &self.from, &self.command, "dispatch")
+    }
+}
+
+fn line(release: Release, from: &Sender<'_>, command: &str, outcome: &str) -> String {
+    match release {
+        Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => {
+            format!("{from} cmd=[{command}]: {outcome}")
         }
+        Release::Tentacle => format!("{from} cmd={command} : {outcome}"),
     }
 }
 
@@ -106,6 +110,58 @@ impl Operations {
         log::report_told(&mut self.state.here(cx), format!("{from} cmd='{words}': dispatch"));
     }
 
+    /// Logs a command that was rejected for lack of caps: at level info if it needs w or x, as in Ceph.
+    pub(super) fn audit_denied(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
+        let (Message::MonCommand(command), Answer::Command(reply)) = (&operation.message, answer) else {
+            return;
+        };
+        if reply.code != Errno::EACCES.code() {
+            return;
+        }
+        let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
+        let name = sent.prefix().unwrap_or_default();
+        let desc = self.table.find(name);
+        let priority =
+            if desc.is_some_and(|desc| desc.perm == "r") { Priority::DEBUG } else { Priority::INFO };
+        // Only a command that is served here says which of its arguments are secret.
+        let is_shown = |argument: &str| {
+            desc.zip(find(name)).is_some_and(|(desc, command)| {
+                desc.signature.params.iter().any(|param| param.name == argument)
+                    && !command.secret.contains(&argument)
+            })
+        };
+        self.log_denial(cx, &operation.requester, priority, &sent, is_shown);
+    }
+
+    /// Logs a `tell` that was rejected for lack of caps, without its arguments.
+    pub(super) fn audit_denied_tell(
+        &mut self,
+        cx: &mut Cx<'_>,
+        requester: &Requester,
+        command: &MCommand,
+        reply: &CommandReply,
+    ) {
+        if reply.code == Errno::EACCES.code() {
+            let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
+            self.log_denial(cx, requester, Priority::INFO, &sent, |_| false);
+        }
+    }
+
+    fn log_denial(
+        &mut self,
+        cx: &mut Cx<'_>,
+        requester: &Requester,
+        priority: Priority,
+        sent: &Sent,
+        is_shown: impl Fn(&str) -> bool,
+    ) {
+        let mut arguments = sent.to_json();
+        arguments.retain(|name, _| name == "prefix" || is_shown(name));
+        let command = shortened(format::spaced(&arguments));
+        let text = line(self.state.identity.release, &Sender(requester), &command, " access denied");
+        log::report_denial(&mut self.state.here(cx), priority, text);
+    }
+
     fn note_in_audit(&mut self, cx: &Cx<'_>, text: String) {
         log::write_lazily(&mut self.state.round(cx), Priority::INFO, CHANNEL_AUDIT, text);
     }
@@ -132,7 +188,10 @@ pub(super) fn shown(call: &Call, sent: &str) -> String {
 
 /// The same for a text that is parsed already.
 pub(super) fn shown_parsed(call: &Call, sent: &Sent) -> String {
-    let mut text = format::spaced(&Shown { call, sent });
+    shortened(format::spaced(&Shown { call, sent }))
+}
+
+fn shortened(mut text: String) -> String {
     if text.len() > SHOWN_MAX {
         text.truncate(text.floor_char_boundary(SHOWN_MAX));
         text.push_str("...");
@@ -166,7 +225,6 @@ mod tests {
 
     use super::*;
     use crate::command::table::Table;
-    use crate::service::find;
 
     fn show(sent: &str) -> String {
         let (desc, arguments) = Table::for_release(Release::Tentacle).validate(sent).unwrap();

@@ -25,6 +25,7 @@ impl Operations {
             }
             Err(answer) => {
                 self.tell_came(cx, &operation);
+                self.audit_denied(cx, &operation, &answer);
                 self.deliver(cx, &operation, answer);
             }
         }

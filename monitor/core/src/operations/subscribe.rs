@@ -166,10 +166,10 @@ impl Operations {
     }
 }
 
-/// Whether somebody may subscribe to a name.
+/// Whether a client may subscribe to a name. As in Ceph, it needs `mon r` besides what the topic asks for, except for the
+/// monmap and its configuration. `kv:` sends only what `config-key get` would return, and needs no more than that.
 fn is_allowed(requester: &Requester, name: &str) -> bool {
-    match topic(name) {
-        Some((_, topic)) => (topic.allows)(requester, name),
-        None => requester.may("mon", Access::READ),
-    }
+    let is_exempt = matches!(name, "monmap" | "config") || name.starts_with("kv:");
+    (is_exempt || requester.may("mon", Access::READ))
+        && topic(name).is_none_or(|(_, topic)| (topic.allows)(requester, name))
 }

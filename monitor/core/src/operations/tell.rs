@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use mon_types::addr::AddrVec;
-use mon_types::caps::Access;
+use mon_types::caps::{self, Access};
 use mon_types::message::{MCommand, MCommandReply, Message};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::propose::InFlight;
-use super::understand::{is_allowed, is_descriptions};
 use super::{Operations, history, mon_status, scores};
 use crate::command::arguments::Format;
 use crate::command::format;
@@ -39,39 +38,35 @@ impl Operations {
         let asker = Asker::Client { session, tid };
         match self.understand_tell(&requester, command) {
             Ok((prefix, arguments)) => self.socket_command(cx, asker, &prefix, arguments),
-            Err(refusal) => answer(cx, asker, refusal),
+            Err(refusal) => {
+                self.audit_denied_tell(cx, &requester, command, &refusal);
+                answer(cx, asker, refusal);
+            }
         }
         Ok(())
     }
 
+    /// Parses a command. As in Ceph, every command needs r, w and x on `mon`, or a grant that names it.
     fn understand_tell(
         &self,
         requester: &Requester,
         command: &MCommand,
     ) -> Result<(String, BTreeMap<String, Value>), CommandReply> {
         let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
-        if is_descriptions(&sent) {
-            return Ok(("get_command_descriptions".into(), BTreeMap::new()));
-        }
         let Some(prefix) = sent.prefix() else {
             return Err(CommandReply::refused(Errno::EINVAL, "a command is a JSON object with a prefix"));
         };
-        // The table of commands says which caps are needed. A command that it does not list needs full rights.
-        let allowed = match self.table.find(prefix).filter(|desc| desc.flags.contains(Flags::TELL)) {
-            Some(desc) => is_allowed(requester, desc, prefix, &sent),
-            None if socket::find(prefix).is_some() || self.table.find(prefix).is_none() => {
-                requester.may("mon", Access::ALL)
-            }
-            None => {
-                let text = format!("'{prefix}' is no command for one daemon: run 'ceph {prefix}'");
-                return Err(CommandReply::refused(Errno::EINVAL, text));
-            }
-        };
-        if !allowed {
-            let text = format!("access denied: {} has no caps for '{prefix}'", requester.entity);
+        let arguments = sent.to_json();
+        if !requester.may_run("mon", prefix, &caps::arguments(&arguments), Access::ALL) {
+            let text = format!("insufficient caps: {} needs mon 'allow rwx' for tell", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }
-        Ok((prefix.into(), sent.to_json().into_iter().filter(|(name, _)| name != "prefix").collect()))
+        let is_for_quorum = self.table.find(prefix).is_some_and(|desc| !desc.flags.contains(Flags::TELL));
+        if is_for_quorum && socket::find(prefix).is_none() {
+            let text = format!("'{prefix}' is no command for one daemon: run 'ceph {prefix}'");
+            return Err(CommandReply::refused(Errno::EINVAL, text));
+        }
+        Ok((prefix.into(), arguments.into_iter().filter(|(name, _)| name != "prefix").collect()))
     }
 
     /// A command of the admin socket.

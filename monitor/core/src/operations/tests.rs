@@ -3,6 +3,7 @@
 mod audit;
 mod auth;
 mod bundles;
+mod caps;
 mod commands;
 mod config;
 mod config_replay;

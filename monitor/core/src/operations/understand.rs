@@ -73,14 +73,19 @@ impl Operations {
             _ => CommandReply::refused(errno_of(&error), error.to_string()),
         };
         let Parsed { sent, checked } = parsed.map_err(refusal)?;
-        let (desc, arguments) = checked.map_err(refusal)?;
         let name = sent.prefix().unwrap_or_default();
+        // As in Ceph, missing caps are reported before invalid arguments.
+        if checked.is_err()
+            && self.table.find(name).is_some_and(|desc| !is_allowed(requester, desc, name, &sent))
+        {
+            return Err(denied(requester, name));
+        }
+        let (desc, arguments) = checked.map_err(refusal)?;
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
             && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.we_lead || requester.release == 0);
         if !is_allowed(requester, desc, name, &sent) && !left_to_others {
-            let text = format!("access denied: {} has no caps for '{name}'", requester.entity);
-            return Err(CommandReply::refused(Errno::EACCES, text));
+            return Err(denied(requester, name));
         }
         if desc.flags.contains(Flags::OBSOLETE) {
             let text = format!("'{name}' is obsolete and does nothing any more");
@@ -122,6 +127,11 @@ impl Operations {
 /// `get_command_descriptions` is not in the table of commands, and needs no caps.
 pub(super) fn is_descriptions(sent: &Sent) -> bool {
     sent.prefix() == Some("get_command_descriptions")
+}
+
+fn denied(requester: &Requester, name: &str) -> CommandReply {
+    let text = format!("access denied: {} has no caps for '{name}'", requester.entity);
+    CommandReply::refused(Errno::EACCES, text)
 }
 
 /// The result code of a command that cannot be parsed.

@@ -8,6 +8,7 @@ pub(crate) mod version;
 
 use std::collections::BTreeMap;
 
+use mon_types::caps::Access;
 use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
@@ -61,11 +62,13 @@ impl Service for Cluster {
         asked.then_some(Treatment::Question)
     }
 
-    fn answer(read: &Read<'_>, _: &Requester, message: &Message) -> Result<Option<Message>, Halt> {
+    /// As in Ceph, a request without the caps for it gets no reply.
+    fn answer(read: &Read<'_>, requester: &Requester, message: &Message) -> Result<Option<Message>, Halt> {
+        let may_read = |service| requester.may(service, Access::READ);
         Ok(match message {
-            Message::MonGetVersion(asked) => Some(map_version(read, asked).into()),
-            Message::Statfs(asked) => mgrstat::statfs(read, asked).map(Message::from),
-            Message::GetPoolStats(asked) => Some(mgrstat::pool_stats(read, asked)?.into()),
+            Message::MonGetVersion(asked) if may_read("mon") => Some(map_version(read, asked).into()),
+            Message::Statfs(asked) if may_read("pg") => mgrstat::statfs(read, asked).map(Message::from),
+            Message::GetPoolStats(asked) if may_read("pg") => Some(mgrstat::pool_stats(read, asked)?.into()),
             _ => None,
         })
     }

@@ -173,7 +173,7 @@ fn take_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let before = pending.len();
     for entry in &message.entries {
         if !committed.has(entry) && !pending.iter().any(|known| is_same(known, entry)) {
-            pending.push(entry.clone());
+            pending.push(entry::truncated(entry));
         }
     }
     let answer = Answer::Message(Box::new(ack.into()));
@@ -213,6 +213,18 @@ pub(crate) fn report_read(here: &mut Here<'_>, text: String) {
     let entry = entry::own(&here.view, &mut here.live.log.seq, Priority::INFO, CHANNEL_AUDIT, text);
     let now = here.view.now.mono;
     here.live.log.deferred.note_read(entry, now);
+    if here.live.log.deferred.has_many_reads() {
+        here.want_upkeep();
+    }
+}
+
+/// Adds an audit entry about a denied command. One above level debug is committed by the next tick.
+pub(crate) fn report_denial(here: &mut Here<'_>, priority: Priority, text: String) {
+    let entry = entry::own(&here.view, &mut here.live.log.seq, priority, CHANNEL_AUDIT, text);
+    here.live.log.deferred.note_read(entry, here.view.now.mono);
+    if priority > Priority::DEBUG {
+        here.live.log.deferred.hurry_reads();
+    }
     if here.live.log.deferred.has_many_reads() {
         here.want_upkeep();
     }

@@ -87,7 +87,6 @@ pub(crate) struct Heard {
 
 const TOPIC: Topic = Topic {
     name: "mgrmap",
-    // Every client that uses the manager needs it.
     allows: |_, _| true,
     versions: |maps| Some(maps.mgr.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,

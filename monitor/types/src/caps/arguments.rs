@@ -13,26 +13,36 @@ pub fn arguments<'a>(
     let mut arguments = BTreeMap::new();
     for (name, value) in command {
         let name = name.as_ref();
-        let text = match value {
-            Value::String(text) => text.clone(),
-            Value::Array(all) => {
-                let words: Vec<_> = all.iter().filter_map(Value::as_str).collect();
-                if name == "caps" && words.len() == all.len() && words.len().is_multiple_of(2) {
-                    let pairs = words.chunks_exact(2);
-                    arguments.extend(pairs.map(|pair| (format!("caps_{}", pair[0]), pair[1].to_owned())));
-                    continue;
-                }
-                words.join(" ")
+        if let ("caps", Value::Array(all)) = (name, value) {
+            let words: Vec<_> = all.iter().filter_map(Value::as_str).collect();
+            if words.len() == all.len() && words.len().is_multiple_of(2) {
+                let pairs = words.chunks_exact(2);
+                arguments.extend(pairs.map(|pair| (format!("caps_{}", pair[0]), pair[1].to_owned())));
+                continue;
             }
-            Value::Bool(_) | Value::Number(_) => value.to_string(),
-            Value::Null | Value::Object(_) => continue,
-        };
+        }
+        let Some(text) = text_of(value) else { continue };
         // A key that a client calls `caps_mon` itself says nothing about what the command grants.
         if !name.starts_with("caps_") {
             arguments.insert(name.to_owned(), text);
         }
     }
     arguments
+}
+
+/// A value as ceph-mon prints it for the comparison: `1` for true, `[a,b]` for a list.
+fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(on) => Some(u8::from(*on).to_string()),
+        Value::Number(number) if number.is_f64() => number.as_f64().map(|number| number.to_string()),
+        Value::Number(number) => Some(number.to_string()),
+        Value::Array(all) => {
+            let items = all.iter().map(text_of).collect::<Option<Vec<_>>>()?;
+            Some(format!("[{}]", items.join(",")))
+        }
+        Value::Null | Value::Object(_) => None,
+    }
 }
 
 #[cfg(test)]
@@ -83,10 +93,12 @@ mod tests {
 
     #[test]
     fn arguments_are_compared_in_text() {
-        let command =
-            json!({"id": 3, "sure": true, "who": "x", "words": ["a", "b"], "no": null, "caps": ["mon"]});
+        let command = json!({
+            "id": 3, "sure": true, "who": "x", "words": ["a", "b"], "no": null, "caps": ["mon"], "ids": ["1", 2],
+            "weight": 1.0,
+        });
         let texts = arguments(command.as_object().unwrap());
         let shown: Vec<_> = texts.iter().map(|(name, text)| format!("{name}={text}")).collect();
-        assert_eq!(shown, ["caps=mon", "id=3", "sure=true", "who=x", "words=a b"]);
+        assert_eq!(shown, ["caps=[mon]", "id=3", "ids=[1,2]", "sure=1", "weight=1", "who=x", "words=[a,b]"]);
     }
 }

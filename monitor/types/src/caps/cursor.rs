@@ -175,6 +175,11 @@ impl<'a> Cursor<'a> {
         (!head.is_empty()).then_some(head)
     }
 
+    /// The text that was consumed since the cursor stood at `start`.
+    pub(super) fn since(self, start: &'a str) -> &'a str {
+        start.strip_suffix(self.0).unwrap_or_default()
+    }
+
     pub(super) fn attempt<T>(&mut self, parse: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let start = *self;
         let value = parse(self);

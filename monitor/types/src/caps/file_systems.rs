@@ -1,33 +1,41 @@
 //! Caps that name file systems: `allow r fsname=a`.
 
-use std::collections::BTreeMap;
+use std::net::IpAddr;
 
-use super::{Access, MonCap, Request, Scope};
+use super::{Access, MonCap, Scope, profile};
 use crate::entity::EntityName;
 
 impl MonCap {
-    /// The file systems that the holder is confined to by `fsname`; none where it may see all.
+    /// The file systems that the holder may see, or `None` for all. As in Ceph, one grant without `fsname` lifts the
+    /// limit.
     #[must_use]
     pub fn confined_to_fs(&self) -> Option<Vec<&str>> {
-        let (entity, args) = (EntityName::mon(), BTreeMap::new());
-        let look = Request {
-            entity: &entity,
-            service: "mds",
-            command: "",
-            args: &args,
-            need: Access::READ,
-            addr: None,
+        let names = self.grants().iter().map(|grant| match &grant.scope {
+            Scope::Blanket { fs_name, .. } => fs_name.as_deref(),
+            Scope::Service { .. } | Scope::Command { .. } | Scope::Profile(_) => None,
+        });
+        names.collect::<Option<Vec<_>>>().filter(|names| !names.is_empty())
+    }
+
+    /// Whether a grant allows changing the file system `name`. Ceph checks this in addition to the command's own caps.
+    #[must_use]
+    pub fn allows_fs_write(&self, entity: &EntityName, addr: Option<IpAddr>, name: &str) -> bool {
+        let writes_fs = |scope: &Scope| {
+            matches!(scope, Scope::Service { service, access }
+                if matches!(service.as_str(), "fs" | "mds") && access.covers(Access::WRITE))
         };
-        let mut names = Vec::new();
-        for grant in self.grants() {
-            match &grant.scope {
-                Scope::Blanket { fs_name: Some(name), .. } => names.push(name.as_str()),
-                scope if scope.allowed(&look).covers(Access::READ) => return None,
-                Scope::Blanket { .. } | Scope::Service { .. } | Scope::Command { .. } | Scope::Profile(_) => {
+        let mut grants = self.grants().iter();
+        grants.any(|grant| {
+            let writes = match &grant.scope {
+                Scope::Blanket { access, fs_name } => {
+                    access.covers(Access::WRITE) && fs_name.as_ref().is_none_or(|own| own == name)
                 }
-            }
-        }
-        Some(names).filter(|names| !names.is_empty())
+                Scope::Service { access, .. } => access.covers(Access::WRITE),
+                Scope::Command { .. } => false,
+                Scope::Profile(profile) => profile::expand(profile, entity).iter().any(writes_fs),
+            };
+            writes && grant.network.as_ref().is_none_or(|network| network.contains(addr))
+        })
     }
 }
 
@@ -35,19 +43,26 @@ impl MonCap {
 mod tests {
     use super::*;
 
+    /// `fs ls` and `fs set` on ceph-mon 18.2.7 and 20.2.4 with the file systems `a` and `b`.
     #[test]
-    fn file_systems_confine_unless_more_is_allowed() {
-        for (text, names) in [
-            ("allow r fsname=a", Some(vec!["a"])),
-            ("allow r fsname=a, allow rw fsname=b", Some(vec!["a", "b"])),
-            ("allow r fsname=a, allow command \"config-key get\"", Some(vec!["a"])),
-            ("allow r fsname=a, profile crash", Some(vec!["a"])),
-            ("allow r fsname=a, allow r", None),
-            ("allow r fsname=a, profile fs-client", None),
-            ("allow *", None),
-            ("allow service osd r", None),
+    fn file_systems_are_shown_and_changed_as_by_ceph_mon() {
+        for (text, shown, changed) in [
+            ("allow *", None, "ab"),
+            ("allow rw fsname=a", Some(vec!["a"]), "a"),
+            ("allow * fsname=a", Some(vec!["a"]), "a"),
+            ("allow r fsname=a, allow w fsname=b", Some(vec!["a", "b"]), "b"),
+            ("allow rw fsname=a, allow r fsname=b", Some(vec!["a", "b"]), "a"),
+            ("allow rw fsname=a, allow r", None, "a"),
+            ("allow rw fsname=a, profile crash", None, "a"),
+            ("allow r fsname=a, allow command \"fs set\"", None, ""),
+            ("allow service mds rw", None, "ab"),
+            ("profile mgr", None, "ab"),
+            ("profile read-write", None, ""),
         ] {
-            assert_eq!(text.parse::<MonCap>().unwrap().confined_to_fs(), names, "{text}");
+            let cap: MonCap = text.parse().unwrap();
+            let writes = |name: &&str| cap.allows_fs_write(&EntityName::mon(), None, name);
+            assert_eq!(cap.confined_to_fs(), shown, "{text}");
+            assert_eq!(["a", "b"].into_iter().filter(writes).collect::<String>(), changed, "{text}");
         }
     }
 }

@@ -1,14 +1,9 @@
 //! Whether capability text makes sense to the daemons that will judge by it.
 //!
 //! A monitor stores the capabilities for OSDs, metadata servers and managers and hands them out in tickets;
-//! it never applies them. It refuses text that those daemons could not read.
+//! it rejects text that those daemons could not parse. `osd` and `mds` have the grammars of those daemons.
 //!
 //! ```text
-//! osd:  "allow" spec match | "allow" match spec | "profile" eq word ["pool" ..] ["namespace" ..]
-//!       spec  = "*" | "all" | [r][w][x] ["class-read"] ["class-write"] | "class" word [word]
-//!       match = ["namespace" ..] "tag" word key "=" value | ["pool" ..] ["namespace" ..] ["object_prefix" ..]
-//! mds:  "allow" | "allow" spec ["fsname=" ..] ["path=" ..] ["root_squash"] ["uid=" N] ["gids=" N{,N}]
-//!       spec  = "*" | "all" | r[w[f][p][s]]
 //! mgr:  as mon, and "allow" "module" word ["with" pairs] ACCESS | "profile" word [pairs]
 //! each grant may end in "network" ADDRESS "/" BITS
 //! ```
@@ -16,7 +11,7 @@
 use std::str::FromStr;
 
 use super::cursor::Cursor;
-use super::{BadCap, Constraint, MonCap};
+use super::{BadCap, Constraint, MdsGrant, MonCap, OsdGrant};
 
 /// Why text is no capability for a service.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,10 +41,8 @@ pub enum CapError {
 pub fn check(service: &str, text: &str) -> Result<(), CapError> {
     match service {
         "mon" => MonCap::from_str(text).map(|_| ())?,
-        "osd" => Cursor(text).list("osd", osd_grant).map(|_| ())?,
-        // What metadata servers got before they had a grammar.
-        "mds" if text == "allow" => {}
-        "mds" => Cursor(text).list("mds", mds_grant).map(|_| ())?,
+        "osd" => OsdGrant::parse_all(text).map(|_| ())?,
+        "mds" => MdsGrant::parse_all(text).map(|_| ())?,
         "mgr" => {
             for (name, keys) in Cursor(text).list("mgr", mgr_grant)?.into_iter().flatten() {
                 check_mgr_profile(name, keys)?;
@@ -95,141 +88,6 @@ fn check_mgr_profile(profile: String, keys: Vec<String>) -> Result<(), CapError>
         }
         _ => Err(CapError::UnknownProfile(profile)),
     }
-}
-
-fn osd_grant(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor
-        .attempt(|cursor| {
-            cursor.literal("allow")?;
-            osd_spec(cursor)?;
-            osd_match(cursor)
-        })
-        .or_else(|| {
-            cursor.attempt(|cursor| {
-                cursor.literal("allow")?;
-                osd_match(cursor)?;
-                osd_spec(cursor)
-            })
-        })
-        .or_else(|| {
-            cursor.attempt(|cursor| {
-                cursor.named("profile")?;
-                osd_option(cursor, "pool");
-                osd_namespace(cursor);
-                Some(())
-            })
-        })?;
-    cursor.network();
-    Some(())
-}
-
-fn osd_spec(cursor: &mut Cursor<'_>) -> Option<()> {
-    let any = |cursor: &mut Cursor<'_>| {
-        cursor.spaces()?;
-        cursor.literal("*").or_else(|| cursor.literal("all"))
-    };
-    if cursor.attempt(any).is_some() {
-        return Some(());
-    }
-    let letters = cursor.attempt(|cursor| {
-        cursor.spaces()?;
-        cursor.access()
-    });
-    let class_read = cursor.attempt(|cursor| cursor.after_spaces("class-read"));
-    let class_write = cursor.attempt(|cursor| cursor.after_spaces("class-write"));
-    if letters.is_some() || class_read.is_some() || class_write.is_some() {
-        return Some(());
-    }
-    cursor.after_spaces("class")?;
-    cursor.spaces()?;
-    cursor.word()?;
-    cursor.attempt(|cursor| {
-        cursor.spaces()?;
-        cursor.word()
-    });
-    Some(())
-}
-
-/// All parts are optional, so this always succeeds.
-fn osd_match(cursor: &mut Cursor<'_>) -> Option<()> {
-    let tagged = cursor.attempt(osd_tag).or_else(|| {
-        cursor.attempt(|cursor| {
-            osd_namespace(cursor)?;
-            osd_tag(cursor)
-        })
-    });
-    if tagged.is_none() {
-        osd_option(cursor, "pool");
-        osd_namespace(cursor);
-        cursor.attempt(|cursor| {
-            cursor.after_spaces("object_prefix")?;
-            cursor.spaces()?;
-            cursor.word()
-        });
-    }
-    Some(())
-}
-
-fn osd_tag(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.after_spaces("tag")?;
-    cursor.spaces()?;
-    cursor.word()?;
-    cursor.spaces()?;
-    wildcard_or_word(cursor)?;
-    cursor.spaces();
-    cursor.literal("=")?;
-    cursor.spaces();
-    wildcard_or_word(cursor)
-}
-
-fn wildcard_or_word(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.literal("*").or_else(|| cursor.literal("all")).or_else(|| cursor.word().map(|_| ()))
-}
-
-fn osd_option(cursor: &mut Cursor<'_>, name: &str) -> Option<()> {
-    cursor.attempt(|cursor| {
-        cursor.spaces()?;
-        cursor.named(name).map(|_| ())
-    })
-}
-
-fn osd_namespace(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.attempt(|cursor| {
-        cursor.after_spaces("namespace")?;
-        cursor.equals_or_spaces()?;
-        cursor.quoted().or_else(|| cursor.bare_word())?;
-        cursor.literal("*");
-        Some(())
-    })
-}
-
-/// Longest first, because nothing is reconsidered.
-const MDS_SPECS: [&str; 11] = ["*", "all", "rwfps", "rwps", "rwfp", "rwfs", "rwp", "rws", "rwf", "rw", "r"];
-
-fn mds_grant(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.keyword("allow")?;
-    MDS_SPECS.iter().find_map(|spec| cursor.literal(spec))?;
-    let option = |cursor: &mut Cursor<'_>, name: &str, value: fn(&mut Cursor<'_>) -> Option<()>| {
-        cursor.attempt(|cursor| {
-            cursor.after_spaces(name)?;
-            value(cursor)
-        })
-    };
-    option(cursor, "fsname=", |cursor| cursor.fs_name().map(|_| ()));
-    option(cursor, "path=", |cursor| cursor.quoted().or_else(|| cursor.bare_word()).map(|_| ()));
-    option(cursor, "root_squash", |_| Some(()));
-    option(cursor, "uid=", number);
-    option(cursor, "gids=", |cursor| {
-        number(cursor)?;
-        while cursor.attempt(|cursor| cursor.literal(",").and_then(|()| number(cursor))).is_some() {}
-        Some(())
-    });
-    cursor.network();
-    Some(())
-}
-
-fn number(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.run(|c| c.is_ascii_digit())?.parse::<u32>().ok().map(|_| ())
 }
 
 /// Gives the profile and the names of its arguments, when the grant is one.

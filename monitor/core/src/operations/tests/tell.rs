@@ -93,11 +93,10 @@ fn arguments_reach_the_process() {
 fn telling_asks_for_rights() {
     let mut world = World::new();
     let reader = world.open_session(1, "client.reader", "allow r");
-    for words in ["config show", "quorum exit", "perf dump", "no such thing"] {
+    for words in ["config show", "quorum exit", "perf dump", "no such thing", "version", "sessions"] {
         let reply = tell(&mut world, reader, &json!({"prefix": words})).unwrap();
         assert_eq!(reply.code, -13, "{words}: {}", reply.message);
     }
-    assert_eq!(tell(&mut world, reader, &json!({"prefix": "version"})).unwrap().code, 0);
     let admin = world.open_session(2, "client.admin", "allow *");
     for (words, code) in [("no such thing", -22), ("heap", -95), ("config-key ls", -22)] {
         let reply = tell(&mut world, admin, &json!({"prefix": words, "heapcmd": "stats"})).unwrap();

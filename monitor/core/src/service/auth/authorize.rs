@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_types::auth::EntityAuth;
+use mon_types::caps::{Access, MdsGrant, MonCap, OsdGrant, PoolTag, Scope};
 use mon_types::release::Release;
 
 use super::commands::XML;
@@ -17,27 +18,6 @@ pub(super) const COMMANDS: &[Command] =
     &[write("fs authorize", "let a client into a file system, made first when absent", authorize)
         .xml(XML)
         .revealing()];
-
-/// What a client may do below a path.
-#[derive(Debug, Clone, PartialEq)]
-struct Grant {
-    /// None for every file system.
-    fs: Option<String>,
-    /// None for the whole of it.
-    path: Option<String>,
-    /// As metadata servers read it: `rw`, `rwps`, `*`.
-    access: String,
-    root_squash: bool,
-}
-
-impl std::fmt::Display for Grant {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "allow {}", self.access)?;
-        self.fs.iter().try_for_each(|fs| write!(f, " fsname={fs}"))?;
-        self.path.iter().try_for_each(|path| write!(f, " path={path}"))?;
-        f.write_str(if self.root_squash { " root_squash" } else { "" })
-    }
-}
 
 fn invalid(text: impl Into<String>) -> Failure {
     Failure::refused(Errno::EINVAL, text)
@@ -56,10 +36,11 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let is_new = round.identity.release >= Release::Squid;
     let known = known.filter(|known| !known.caps.is_empty() || !is_new);
     let given = match &known {
-        Some(known) if is_new => merged(known, &wanted)?,
-        _ => all_caps(&wanted),
+        Some(known) if is_new => merged(known, fs.as_ref(), &wanted)?,
+        _ => new_caps(fs.as_ref(), &wanted),
     };
-    for (service, text) in &given {
+    for service in ["mds", "mon", "osd"] {
+        let text = given.get(service).map_or("", String::as_str);
         caps::check(service, text).map_err(|error| invalid(error.to_string()))?;
     }
     let shown = |auth: &EntityAuth| match is_new {
@@ -70,7 +51,7 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         Some(known) => {
             let has: BTreeMap<String, String> =
                 known.caps_text().map(|(service, text)| (service.to_owned(), text)).collect();
-            match (has == given, is_new) {
+            match (given.iter().all(|(service, text)| has.get(service) == Some(text)), is_new) {
                 (true, true) => {
                     let text = format!("no update for caps of {name}");
                     return Ok(Prepared::unchanged(CommandReply::done(text)));
@@ -100,8 +81,8 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Reads `PATH ACCESS [root_squash] ...`.
-fn grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<Grant>, Failure> {
-    let mut grants: Vec<Grant> = Vec::new();
+fn grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<MdsGrant>, Failure> {
+    let mut grants = Vec::new();
     let mut words = words.iter().copied().peekable();
     while let Some(path) = words.next() {
         let Some(access) = words.next() else {
@@ -109,8 +90,16 @@ fn grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<G
         };
         check_access(release, access)?;
         let root_squash = words.next_if_eq(&"root_squash").is_some();
-        let path = Some(path.to_owned()).filter(|path| path != "/");
-        grants.push(Grant { fs: fs.cloned(), path, access: access.into(), root_squash });
+        let mut text = format!("allow {access}");
+        text.extend(fs.map(|fs| format!(" fsname={fs}")));
+        text.extend((path != "/").then(|| format!(" path={path}")));
+        text.extend(root_squash.then_some(" root_squash"));
+        caps::check("mds", &text).map_err(|error| invalid(error.to_string()))?;
+        let mut parsed = MdsGrant::parse_all(&text).unwrap_or_default();
+        if parsed.len() != 1 {
+            return Err(invalid(format!("invalid path '{path}': put a path with a comma in quotes")));
+        }
+        grants.append(&mut parsed);
     }
     match grants.is_empty() {
         true => Err(invalid("say what the client may do: a path, and r or rw")),
@@ -133,92 +122,182 @@ fn check_access(release: Release, access: &str) -> Result<(), Failure> {
     }))
 }
 
-/// The caps for all kinds of daemons that follow from what a client may do.
-fn all_caps(grants: &[Grant]) -> BTreeMap<String, String> {
-    let mut by_fs: Vec<(Option<&String>, bool)> = Vec::new();
-    for grant in grants {
-        let writes = grant.access.contains('w') || matches!(grant.access.as_str(), "*" | "all");
-        match by_fs.iter_mut().find(|(fs, _)| *fs == grant.fs.as_ref()) {
-            Some((_, any)) => *any |= writes,
-            None => by_fs.push((grant.fs.as_ref(), writes)),
-        }
-    }
-    let join = |all: Vec<String>| all.join(", ");
-    let mon = by_fs.iter().map(|(fs, _)| match fs {
-        Some(fs) => format!("allow r fsname={fs}"),
-        None => "allow r".into(),
-    });
-    let osd = by_fs.iter().map(|(fs, writes)| {
-        let access = if *writes { "rw" } else { "r" };
-        format!("allow {access} tag cephfs data={}", fs.map_or("*", String::as_str))
-    });
-    let (mon, osd) = (join(mon.collect()), join(osd.collect()));
-    let mds = join(grants.iter().map(ToString::to_string).collect());
-    [("mds", mds), ("mon", mon), ("osd", osd)].map(|(service, text)| (service.to_owned(), text)).into()
+/// The caps of a new client.
+fn new_caps(fs: Option<&String>, wanted: &[MdsGrant]) -> BTreeMap<String, String> {
+    let osd = osd_grant(fs, wanted.iter().any(MdsGrant::writes));
+    let all = [("mds", joined(wanted)), ("mon", mon_grant(fs)), ("osd", osd)];
+    all.map(|(service, text)| (service.to_owned(), text)).into()
 }
 
-/// What an entity has, and what it gets: a new grant takes the place of one for the same path.
-fn merged(known: &EntityAuth, wanted: &[Grant]) -> Result<BTreeMap<String, String>, Failure> {
-    let text = known.caps_text().find(|(service, _)| *service == "mds").map(|(_, text)| text);
-    let own: Option<Vec<Grant>> = text.unwrap_or_default().split(", ").map(read).collect();
-    let Some(mut all) = own else {
-        let text = "this entity has caps for metadata servers that were not made by this command: change them with 'ceph auth \
-                    caps'";
-        return Err(invalid(text));
+fn mon_grant(fs: Option<&String>) -> String {
+    fs.map_or_else(|| "allow r".into(), |fs| format!("allow r fsname={fs}"))
+}
+
+fn osd_grant(fs: Option<&String>, writes: bool) -> String {
+    format!("allow {} tag cephfs data={}", if writes { "rw" } else { "r" }, fs.map_or("*", String::as_str))
+}
+
+fn joined(grants: &[impl ToString]) -> String {
+    grants.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// The caps of an existing entity with the new grants added. Grants for other paths, pools and daemons stay as they are.
+fn merged(
+    known: &EntityAuth,
+    fs: Option<&String>,
+    wanted: &[MdsGrant],
+) -> Result<BTreeMap<String, String>, Failure> {
+    let mut all: BTreeMap<_, _> =
+        known.caps_text().map(|(service, text)| (service.to_owned(), text)).collect();
+    let unreadable =
+        |error| invalid(format!("cannot add to invalid caps, fix them with 'ceph auth caps': {error}"));
+    let present = |service: &str| all.get(service).map(String::as_str).filter(|text| !text.is_empty());
+    let mds = present("mds").map(MdsGrant::parse_all).transpose().map_err(unreadable)?.unwrap_or_default();
+    let osd = present("osd").map(OsdGrant::parse_all).transpose().map_err(unreadable)?.unwrap_or_default();
+    let mon = present("mon").map(str::parse::<MonCap>).transpose().map_err(unreadable)?.unwrap_or_default();
+
+    let new_mds = merged_mds(&mds, wanted);
+    let is_for_fs =
+        |grant: &&MdsGrant| fs.is_none() || grant.fs_name.is_none() || grant.fs_name.as_ref() == fs;
+    let still_writes = new_mds.as_ref().unwrap_or(&mds).iter().filter(is_for_fs).any(MdsGrant::writes);
+    let new_osd = merged_osd(&osd, fs, wanted.iter().any(MdsGrant::writes), still_writes);
+    let changes =
+        [("mds", new_mds.map(|grants| joined(&grants))), ("osd", new_osd), ("mon", merged_mon(&mon, fs))];
+    all.extend(changes.into_iter().filter_map(|(service, text)| Some((service.to_owned(), text?))));
+    Ok(all)
+}
+
+/// A new grant replaces the access of one for the same path. Returns `None` if nothing changes.
+fn merged_mds(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsGrant>> {
+    // ceph-mon writes merged paths without the leading slash.
+    let relative = |path: &Option<String>| {
+        path.as_ref().map(|path| path.trim_start_matches('/').to_owned()).filter(|path| !path.is_empty())
     };
-    let bare = |path: &Option<String>| path.as_ref().map(|path| path.trim_start_matches('/').to_owned());
-    let before = all.clone();
+    let mut all = before.to_vec();
     for grant in wanted {
-        let is_same = |known: &&mut Grant| known.fs == grant.fs && bare(&known.path) == bare(&grant.path);
+        let is_same = |known: &&mut MdsGrant| {
+            known.fs_name == grant.fs_name && relative(&known.path) == relative(&grant.path)
+        };
         match all.iter_mut().find(is_same) {
             Some(known) => (known.access, known.root_squash) = (grant.access.clone(), grant.root_squash),
             None => all.push(grant.clone()),
         }
     }
-    if all != before {
-        all.iter_mut().for_each(|grant| grant.path = bare(&grant.path));
+    if all == before {
+        return None;
     }
-    Ok(all_caps(&all))
+    all.iter_mut().for_each(|grant| grant.path = relative(&grant.path));
+    Some(all)
 }
 
-/// A grant as this command writes it.
-fn read(text: &str) -> Option<Grant> {
-    let mut words = text.strip_prefix("allow ")?.split(' ');
-    let mut grant = Grant { fs: None, path: None, access: words.next()?.into(), root_squash: false };
-    for word in words {
-        match word.split_once('=') {
-            Some(("fsname", fs)) => grant.fs = Some(fs.into()),
-            Some(("path", path)) => grant.path = Some(path.into()),
-            None if word == "root_squash" => grant.root_squash = true,
-            _ => return None,
+/// Adds or updates the grant for the data pools. Write access stays while any path of the file system is writable, and is
+/// added only if a new grant `writes`. Returns `None` if nothing changes.
+fn merged_osd(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writes: bool) -> Option<String> {
+    let tag = PoolTag {
+        application: "cephfs".into(),
+        key: "data".into(),
+        value: fs.cloned().unwrap_or_else(|| "*".into()),
+    };
+    let read_write = Access::READ | Access::WRITE;
+    let own = before.iter().enumerate().find(|(_, grant)| {
+        let is_plain = grant.namespace.is_none() && grant.network.is_none() && !grant.text.contains(" class");
+        is_plain && grant.tag.as_ref() == Some(&tag) && [Access::READ, read_write].contains(&grant.access)
+    });
+    let mut all: Vec<String> = before.iter().map(|grant| grant.text.clone()).collect();
+    match own {
+        Some((index, grant)) => {
+            let wrote = grant.access == read_write;
+            let writes = writes || (wrote && still_writes);
+            if writes == wrote {
+                return None;
+            }
+            all[index] = osd_grant(fs, writes);
         }
+        None => all.push(osd_grant(fs, writes)),
     }
-    Some(grant)
+    Some(joined(&all))
+}
+
+/// Adds the grant to see the file system. Returns `None` if it is there.
+fn merged_mon(before: &MonCap, fs: Option<&String>) -> Option<String> {
+    let is_there = before.grants().iter().any(|grant| {
+        let reads = matches!(&grant.scope, Scope::Blanket { access, fs_name }
+            if access.covers(Access::READ) && fs_name.as_ref() == fs);
+        reads && grant.network.is_none()
+    });
+    match before.text() {
+        _ if is_there => None,
+        "" => Some(mon_grant(fs)),
+        text => Some(format!("{text}, {}", mon_grant(fs))),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_client_keeps_the_right_to_write_where_it_may() {
-        let fs = "b".to_owned();
-        let first = grants(Release::Tentacle, Some(&fs), &["/dir", "rwps"]).unwrap();
-        let mut auth = EntityAuth::default();
-        all_caps(&first).iter().for_each(|(service, text)| auth.set_caps(service, text));
-        let second = grants(Release::Tentacle, Some(&fs), &["/other", "r"]).unwrap();
-        let caps = merged(&auth, &second).unwrap();
-        assert_eq!(caps["mds"], "allow rwps fsname=b path=dir, allow r fsname=b path=other");
-        assert_eq!(caps["osd"], "allow rw tag cephfs data=b", "stock takes it away: a write would hang");
-        assert_eq!(caps["mon"], "allow r fsname=b");
+    /// The mds, mon and osd caps after `fs authorize a ENTITY WORDS`.
+    fn authorized(before: [&str; 3], words: &[&str]) -> [String; 3] {
+        let (fs, mut auth) = ("a".to_owned(), EntityAuth::default());
+        let services = ["mds", "mon", "osd"];
+        for (service, text) in services.into_iter().zip(before).filter(|(_, text)| !text.is_empty()) {
+            auth.set_caps(service, text);
+        }
+        auth.set_caps("mgr", "profile rbd");
+        let wanted = grants(Release::Tentacle, Some(&fs), words).unwrap();
+        let caps = merged(&auth, Some(&fs), &wanted).unwrap();
+        assert_eq!(caps["mgr"], "profile rbd");
+        services.map(|service| caps[service].clone())
     }
 
     #[test]
-    fn caps_that_somebody_else_wrote_are_left_alone() {
-        let mut auth = EntityAuth::default();
-        auth.set_caps("mds", "allow rw path=/a uid=1");
-        let wanted = grants(Release::Tentacle, None, &["/", "r"]).unwrap();
-        assert!(merged(&auth, &wanted).is_err());
+    fn a_client_keeps_write_access_to_data_while_a_path_is_writable() {
+        let (mon, osd) = ("allow r fsname=a", "allow rw tag cephfs data=a");
+        let before = ["allow rwps fsname=a path=/dir", mon, osd];
+        let mds = "allow rwps fsname=a path=dir, allow r fsname=a path=other";
+        assert_eq!(
+            authorized(before, &["/other", "r"]),
+            [mds, mon, osd],
+            "ceph-mon removes it: a write would hang"
+        );
+        let read_only = ["allow r fsname=a path=dir", mon, "allow r tag cephfs data=a"];
+        assert_eq!(authorized(before, &["/dir", "r"]), read_only);
+        assert_eq!(authorized(before, &["/dir", "rwps"]), before);
+    }
+
+    #[test]
+    fn other_grants_stay() {
+        let (mon, osd) = ("allow r fsname=a, profile rbd", "allow rw tag cephfs data=a, allow rwx pool=vms");
+        let mds = "allow rw fsname=a path=a, allow rw fsname=a path=home";
+        assert_eq!(authorized(["allow rw fsname=a path=/a", mon, osd], &["/home", "rw"]), [mds, mon, osd]);
+        assert_eq!(
+            authorized(["", "profile rbd", "profile rbd pool=vms"], &["/", "rw"]),
+            [
+                "allow rw fsname=a",
+                "profile rbd, allow r fsname=a",
+                "profile rbd pool=vms, allow rw tag cephfs data=a"
+            ],
+        );
+    }
+
+    #[test]
+    fn limits_of_a_tenant_stay() {
+        let before = [
+            "allow rw fsname=a path=/t uid=1 gids=1,2",
+            "allow r fsname=a",
+            "allow rw pool=data namespace=t",
+        ];
+        let [mds, _, osd] = authorized(before, &["/x", "r", "/t", "rws"]);
+        assert_eq!(mds, "allow rws fsname=a path=t uid=1 gids=1,2, allow r fsname=a path=x");
+        assert_eq!(osd, "allow rw pool=data namespace=t, allow rw tag cephfs data=a");
+        let [_, _, osd] = authorized(before, &["/x", "r"]);
+        assert_eq!(osd, "allow rw pool=data namespace=t, allow r tag cephfs data=a");
+    }
+
+    #[test]
+    fn a_path_cannot_carry_another_grant() {
+        assert!(grants(Release::Tentacle, None, &["/x, allow *", "r"]).is_err());
+        assert!(grants(Release::Tentacle, None, &["\"/x, y\"", "r"]).is_ok());
         assert!(grants(Release::Tentacle, None, &[]).is_err());
     }
 }

@@ -11,6 +11,19 @@ pub(crate) enum BadCaps {
     Service(String),
     #[error("{service} caps are malformed at '{at}' in '{text}'")]
     Malformed { service: String, at: String, text: String },
+    #[error("{service} caps have {length} bytes; the limit is {BYTES_MAX}")]
+    TooLong { service: String, length: usize },
+}
+
+/// The longest caps of one entity for one service. They are part of each of its tickets.
+const BYTES_MAX: usize = 256 << 10;
+
+/// Rejects caps that are too long. Stored caps are not checked, so that an existing cluster keeps them.
+pub(crate) fn check_length(service: &str, text: &str) -> Result<(), BadCaps> {
+    match text.len() {
+        0..=BYTES_MAX => Ok(()),
+        length => Err(BadCaps::TooLong { service: service.into(), length }),
+    }
 }
 
 /// Reads `mon 'allow r' osd 'allow rw'` from a command's arguments.
@@ -18,6 +31,7 @@ pub(crate) fn pairs(words: &[&str]) -> Result<Vec<(String, String)>, BadCaps> {
     let mut caps = Vec::new();
     for pair in words.chunks(2) {
         let [service, text] = pair else { return Err(BadCaps::Odd) };
+        check_length(service, text)?;
         check(service, text)?;
         caps.push(((*service).to_owned(), (*text).to_owned()));
     }

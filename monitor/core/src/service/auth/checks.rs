@@ -77,7 +77,9 @@ fn bad_caps(name: &EntityName, auth: &EntityAuth) -> Vec<String> {
         Err(BadCaps::Malformed { at, text, .. }) => {
             Some(format!("{name} {service} capability parse failed, stopped at '{at}' of '{text}'"))
         }
-        Err(error @ (BadCaps::Odd | BadCaps::Service(_))) => Some(format!("{name} {error}")),
+        Err(error @ (BadCaps::Odd | BadCaps::Service(_) | BadCaps::TooLong { .. })) => {
+            Some(format!("{name} {error}"))
+        }
     };
     auth.caps_text().filter_map(why).collect()
 }

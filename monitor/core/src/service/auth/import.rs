@@ -13,8 +13,16 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 pub(super) const COMMANDS: &[Command] =
     &[write("auth import", "take entities from a keyring given with -i", import).xml(commands::XML)];
 
+/// The largest keyring that one command takes: about 50,000 entities.
+const KEYRING_BYTES_MAX: usize = 8 << 20;
+
 /// Entities of a keyring file that came with a command.
 pub(super) fn read_keyring(input: &[u8]) -> Result<Keyring, Failure> {
+    if input.len() > KEYRING_BYTES_MAX {
+        let text =
+            format!("the keyring has {} bytes; the limit is {KEYRING_BYTES_MAX}: split it", input.len());
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
     let text = std::str::from_utf8(input)
         .map_err(|_| Failure::refused(Errno::EINVAL, "the keyring is not text".to_owned()))?;
     text.parse().map_err(|error: BadKeyring| Failure::refused(Errno::EINVAL, error.to_string()))
@@ -39,6 +47,9 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(Failure::refused(Errno::EINVAL, format!("{name} has no key")));
         }
     }
+    // An export of this cluster may have the key of `mon.`. Another key cannot be imported, and must not be skipped silently.
+    let mon = keyring.entities.get(&EntityName::mon());
+    let is_mon_skipped = mon.is_some_and(|auth| auth.key.secret() != round.settings.mon_key.key.secret());
     let changes: Vec<_> = keyring
         .entities
         .into_iter()
@@ -47,7 +58,13 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         .collect();
     let changed = !changes.is_empty();
     keys::change(round, changes)?;
-    let said = if is_talkative(round) { "imported keyring" } else { "" };
+    let said = match is_talkative(round) {
+        _ if is_mon_skipped => {
+            "imported keyring without mon.: change that key in the keyring file of each monitor"
+        }
+        true => "imported keyring",
+        false => "",
+    };
     let reply = CommandReply::done(said);
     Ok(if changed { Prepared::changed(reply) } else { Prepared::unchanged(reply) })
 }

@@ -5,9 +5,9 @@ use mon_types::crypto_key::CryptoKind;
 use mon_types::entity::EntityName;
 use mon_types::key_server::{AuthChange, KeyServerChange, KeyServerData};
 
-use super::{lockout, stored_release};
+use super::{caps, lockout, stored_release};
 use crate::service::Round;
-use crate::service::request::Failure;
+use crate::service::request::{Errno, Failure};
 
 /// The keys as of this round.
 pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a KeyServerData {
@@ -24,6 +24,9 @@ pub(super) fn find(round: &Round<'_>, name: &EntityName) -> Option<EntityAuth> {
 
 /// Makes the changes of one command, all or none.
 pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Result<(), Failure> {
+    for (name, auth) in &changes {
+        auth.iter().try_for_each(|auth| check_size(round, name, auth))?;
+    }
     lockout::check(round, &changes)?;
     for (name, auth) in changes {
         match auth {
@@ -36,6 +39,23 @@ pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Re
         }
     }
     Ok(())
+}
+
+/// The longest name of a new entity, without its type.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// Rejects a new name or new caps that are too long.
+fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result<(), Failure> {
+    let known = current(round).secrets.get(name);
+    if known.is_none() && name.id.len() > NAME_BYTES_MAX {
+        let text = format!("the entity name has {} bytes; the limit is {NAME_BYTES_MAX}", name.id.len());
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    if known.is_some_and(|known| known.caps == auth.caps) {
+        return Ok(());
+    }
+    let checked = auth.caps_text().try_for_each(|(service, text)| caps::check_length(service, &text));
+    checked.map_err(|error| Failure::refused(Errno::EINVAL, format!("{name}: {error}")))
 }
 
 /// Sets an entity without checking who could still log in.

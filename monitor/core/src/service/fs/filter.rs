@@ -23,12 +23,27 @@ pub(super) fn filtered<'a>(map: &'a FsMap, requester: &Requester) -> Cow<'a, FsM
     Cow::Owned(map)
 }
 
-/// Whether somebody may change a file system.
+/// Rejects a requester whose caps do not allow writing to a file system.
 pub(super) fn may_change(requester: &Requester, name: &str) -> Result<(), Failure> {
-    match requester.caps.confined_to_fs() {
-        Some(names) if !names.contains(&name) => {
-            Err(Failure::refused(Errno::EPERM, format!("Permission denied: '{name}'")))
-        }
-        _ => Ok(()),
+    match requester.caps.allows_fs_write(&requester.entity, requester.ip(), name) {
+        true => Ok(()),
+        false => Err(denied(name)),
     }
+}
+
+/// The same for a file system by id. A standby MDS has none, and needs caps that name no file system.
+pub(super) fn may_change_id(requester: &Requester, map: &FsMap, id: FsId) -> Result<(), Failure> {
+    may_change(requester, map.filesystems.get(&id).map_or("", |fs| &fs.mds_map.fs_name))
+}
+
+/// Rejects a new name for a file system that the requester could not see afterwards.
+pub(super) fn may_name(requester: &Requester, name: &str) -> Result<(), Failure> {
+    match requester.caps.confined_to_fs() {
+        Some(names) if !names.contains(&name) => Err(denied(name)),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn denied(name: &str) -> Failure {
+    Failure::refused(Errno::EPERM, format!("Permission denied: '{name}'"))
 }

@@ -68,12 +68,18 @@ fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Resu
 /// `log TEXT`: an entry in the client's name.
 fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let requester = &call.requester;
+    let message = call.arguments.texts("logtext").join(" ");
+    if message.len() > entry::MESSAGE_BYTES_MAX {
+        let (length, max) = (message.len(), entry::MESSAGE_BYTES_MAX);
+        let text = format!("the log message has {length} bytes; the limit is {max}");
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
     let entry = LogEntry {
         name: requester.entity.clone(),
         rank: EntityInstanceName { kind: requester.entity.kind as u8, number: -1 },
         addrs: requester.addrs.clone(),
         stamp: round.now.wall,
-        message: call.arguments.texts("logtext").join(" "),
+        message,
         channel: CHANNEL_CLUSTER.into(),
         ..entry::blank()
     };

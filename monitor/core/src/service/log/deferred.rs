@@ -8,6 +8,7 @@
 //!   make few values. News are kept until they are seen committed.
 //! * Reads of secrets, which any member may answer. They are kept like news, but make a value of their own only after a
 //!   minute, or when there are many. Repeated reads by the same client make one entry.
+//!   Denied commands are kept with them, but wait only as long as news do.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -24,6 +25,8 @@ pub(crate) struct Deferred {
     read: BTreeSet<String>,
     /// When the first of them was added.
     reads_since: Duration,
+    /// The reads are due together with the news.
+    are_reads_urgent: bool,
 }
 
 impl Deferred {
@@ -39,10 +42,15 @@ impl Deferred {
         if self.reads.is_empty() {
             self.reads_since = now;
             self.read.clear();
+            self.are_reads_urgent = false;
         }
         if self.read.insert(entry.message.clone()) {
             push(&mut self.reads, entry, READS_MAX);
         }
+    }
+
+    pub(super) fn hurry_reads(&mut self) {
+        self.are_reads_urgent = true;
     }
 
     pub(super) fn has_many_reads(&self) -> bool {
@@ -60,7 +68,9 @@ impl Deferred {
 
     /// Whether there are entries that should make a value of their own.
     pub(super) fn is_due(&self, now: Duration) -> bool {
-        let reads_are = self.has_many_reads() || now >= self.reads_since + READS_WAIT;
+        let reads_are = self.has_many_reads()
+            || (self.due && self.are_reads_urgent)
+            || now >= self.reads_since + READS_WAIT;
         (self.due && !self.news.is_empty()) || (reads_are && !self.reads.is_empty())
     }
 

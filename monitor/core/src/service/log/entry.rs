@@ -33,6 +33,20 @@ pub(super) fn own(
     }
 }
 
+/// The longest message of a log entry.
+pub(super) const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+/// Copies a daemon's entry, and truncates a message that is too long: `MLog` has no way to return an error.
+pub(super) fn truncated(entry: &LogEntry) -> LogEntry {
+    let mut entry = entry.clone();
+    let length = entry.message.len();
+    if length > MESSAGE_BYTES_MAX {
+        let kept = &entry.message[..entry.message.floor_char_boundary(MESSAGE_BYTES_MAX)];
+        entry.message = format!("{kept}... (truncated from {length} bytes)");
+    }
+    entry
+}
+
 pub(super) fn blank() -> LogEntry {
     LogEntry {
         name: EntityName::mon(),

@@ -1,6 +1,5 @@
 //! `log-LEVEL`: entries of the cluster log from a level up, for `ceph -w`.
 
-use mon_types::caps::Access;
 use mon_types::id::Version;
 use mon_types::log::{LogEntry, Priority, StoredEntry};
 use mon_types::message::paxos_service::PaxosServiceMessage;
@@ -14,7 +13,7 @@ use crate::service::topic::Topic;
 
 pub(super) const TOPIC: Topic = Topic {
     name: "log-",
-    allows: |requester, name| level(name).is_some() && requester.may("log", Access::READ),
+    allows: |_, name| level(name).is_some(),
     versions: |maps| Some(maps.log.versions),
     is_always_sent: false,
     only_news: false,

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use mon_types::fsmap::{FsMap, Gid, MdsInfo, MdsState};
+use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsState};
 
 use super::{confirmed, daemon, is_behind, no_daemon, refused, switch, text};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::fs::beacon::edit_daemon;
 use crate::service::fs::blocklist;
-use crate::service::fs::filter::{filtered, visible};
+use crate::service::fs::filter::{filtered, may_change_id, visible};
 use crate::service::fs::pending::{current, done, edit};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, log};
@@ -33,6 +33,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Ok(done(round, text));
     };
+    may_change_daemon(call, &map, info.gid)?;
     if is_behind(round, [&info].into_iter()) {
         confirmed(
             call,
@@ -44,6 +45,10 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = format!("daemon mds.{} marked failed by {}", info.name, call.requester.entity);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     Ok(done(round, format!("failed mds gid {}", info.gid)))
+}
+
+fn may_change_daemon(call: &Call, map: &FsMap, gid: Gid) -> Result<(), Failure> {
+    may_change_id(&call.requester, map, map.roles.get(&gid).copied().unwrap_or(FsId::NONE))
 }
 
 /// The daemon with a number.
@@ -59,6 +64,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         Ok(info) => (info.gid, info.state),
         Err(text) => return Ok(done(round, text)),
     };
+    may_change_daemon(call, &map, gid)?;
     if state.holds_rank() {
         let text = format!("cannot remove active mds.{gid}: it is {}", state.name());
         return Err(refused(Errno::EBUSY, text));
@@ -71,6 +77,7 @@ fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
     let gid = daemon(&map, who).map(|info| info.gid).ok_or_else(|| refused(Errno::EINVAL, no_daemon(who)))?;
+    may_change_daemon(call, &map, gid)?;
     let on = switch(text(call, "val"))?;
     let now = round.now.wall;
     if let Some(info) = edit_daemon(edit(round), gid, now) {
@@ -82,6 +89,7 @@ fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn set_state(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let map = filtered(current(round), &call.requester);
     let gid = by_gid(&map, call).map_err(|text| refused(Errno::EINVAL, text))?.gid;
+    may_change_daemon(call, &map, gid)?;
     let state = call.arguments.int("state").and_then(|state| i32::try_from(state).ok()).map(MdsState);
     let state = state.ok_or_else(|| refused(Errno::EINVAL, "that is no state of a metadata server"))?;
     let now = round.now.wall;

@@ -86,10 +86,10 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = text(call, "fs_name");
+    may_change(&call.requester, name)?;
     let Some((id, fs)) = current(round).named(name) else {
         return Ok(done(round, format!("filesystem '{name}' does not exist")));
     };
-    may_change(&call.requester, name)?;
     is_idle(&fs.mds_map)?;
     confirmed(
         call,

@@ -6,7 +6,7 @@ use mon_types::release::Release;
 use super::{confirmed, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::fs::filter::may_change;
+use crate::service::fs::filter::{may_change, may_name};
 use crate::service::fs::pending::{current, done, edit, edit_fs, touch};
 use crate::service::osd::cephfs;
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -37,7 +37,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         };
     };
     may_change(&call.requester, from)?;
-    may_change(&call.requester, to)?;
+    may_name(&call.requester, to)?;
     if taken {
         return Err(refused(Errno::EINVAL, format!("Desired file system name '{to}' already in use")));
     }

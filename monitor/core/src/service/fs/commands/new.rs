@@ -8,7 +8,7 @@ use super::{refused, text};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::fs::filter::may_change;
+use crate::service::fs::filter::may_name;
 use crate::service::fs::pending::{current, done, edit};
 use crate::service::fs::upkeep::resize;
 use crate::service::osd::cephfs::{self, Use};
@@ -26,7 +26,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if name.is_empty() {
         return Err(refused(Errno::EINVAL, "Filesystem name may not be empty"));
     }
-    may_change(&call.requester, name)?;
+    may_name(&call.requester, name)?;
     let release = round.identity.release;
     let map = current(round);
     if let Some((_, known)) = map.named(name) {

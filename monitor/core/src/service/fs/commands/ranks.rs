@@ -3,7 +3,7 @@
 use super::{confirmed, refused, role, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::fs::filter::filtered;
+use crate::service::fs::filter::{filtered, may_change_id};
 use crate::service::fs::pending::{current, done, edit_fs};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -15,6 +15,7 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 fn repaired(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let map = filtered(current(round), &call.requester);
     let (id, rank) = role(&map, text(call, "role"))?;
+    may_change_id(&call.requester, &map, id)?;
     let is_damaged = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.damaged.contains(&rank));
     if !is_damaged {
         return Ok(done(round, "nothing to do: rank is not damaged"));
@@ -37,6 +38,7 @@ fn forget_failed(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
         Failure::Refused(_, text) => refused(Errno::EINVAL, format!("{text}invalid role '{wanted}'")),
         halt @ Failure::Halt(_) => halt,
     })?;
+    may_change_id(&call.requester, &map, id)?;
     if let Some(fs) = edit_fs(round, id) {
         fs.failed.remove(&rank);
     }

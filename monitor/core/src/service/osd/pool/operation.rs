@@ -5,11 +5,10 @@ use mon_osdmap::pool::{Pool, PoolFlags, PoolType};
 use mon_osdmap::{PoolId, SnapSet};
 use mon_types::caps::Access;
 use mon_types::encode::Encode;
-use mon_types::entity::EntityType;
 use mon_types::message::{MPoolOp, MPoolOpReply};
 
 use super::create::{Wanted, add, make};
-use super::permission::may_write;
+use super::permission::may_snapshot;
 use super::remove::{check, take_out as remove_pool};
 use super::snapshots::{find, removed, take_out};
 use super::{snapshots, store};
@@ -148,13 +147,4 @@ fn is_removed(round: &mut Round<'_>, id: PoolId, snap: u64) -> bool {
     let map = round.next_osdmap();
     let has = |snaps: Option<&SnapSet>| snaps.is_some_and(|snaps| snaps.contains(snap));
     has(map.next.new_removed_snaps.get(&id)) || has(map.base.removed_snaps_queue.get(&id))
-}
-
-/// Whether the caps that a client has for OSDs let it write to a pool.
-fn may_snapshot(round: &mut Round<'_>, requester: &Requester, id: PoolId) -> bool {
-    let known = round.maps.auth.keys.secrets.get(&requester.entity);
-    let Some(caps) = known.and_then(|auth| auth.caps_for(EntityType::Osd)) else { return false };
-    let map = round.next_osdmap();
-    let found = map.pool_name(id).zip(map.pool(id));
-    found.is_some_and(|(name, pool)| may_write(&caps, &name.to_string(), pool))
 }
