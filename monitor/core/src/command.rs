@@ -11,3 +11,4 @@ pub(crate) mod stamp;
 pub mod table;
 pub(crate) mod units;
 pub mod xml;
+pub(crate) mod xml_names;

@@ -179,6 +179,7 @@ fn route_peer(
     message: Envelope,
     parsed: Option<Box<Parsed>>,
 ) -> Result<(), Halt> {
+    operations.note_lease_ack(cx, peer, &message.message);
     let Some(message) = consensus.handle_peer(cx, peer, message)? else { return Ok(()) };
     if let Some(message) = operations.peer_message(cx, peer, message, parsed)? {
         cx.out.log(
@@ -206,6 +207,9 @@ fn run_until_idle(
             let id = consensus.request_read(cx)?;
             operations.read_requested(id);
             busy = true;
+        }
+        if let Some(features) = operations.take_feature_map() {
+            consensus.set_feature_map(features);
         }
         for command in operations.take_consensus_commands() {
             consensus.execute(cx, command)?;

@@ -61,6 +61,7 @@ use crate::effect::{Effects, Halt};
 use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
+use crate::service::config::ConfigDb;
 use crate::service::health::{self, Health};
 use crate::service::osd::Osd;
 use crate::service::{Service, State, auth, log, monmap};
@@ -170,7 +171,9 @@ impl Operations {
         if changed.contains(&Health::NAME) {
             self.send_digests(cx);
         }
-        self.notify_subscribers(cx, |service| changed.contains(&service))?;
+        // Config masks depend on the CRUSH map.
+        let follows_crush = |service: &str| service == ConfigDb::NAME && changed.contains(&Osd::NAME);
+        self.notify_subscribers(cx, |service| changed.contains(&service) || follows_crush(service))?;
         if changed.contains(&Osd::NAME) { self.tell_an_osd(cx) } else { Ok(()) }
     }
 

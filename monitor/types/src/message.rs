@@ -71,7 +71,9 @@ pub use osd::{
     MOSDMarkMeDead, MOSDMarkMeDown, MOSDPGCreate2, MOSDPGCreated, MOSDPGReadyToMerge, MOSDPGTemp,
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
-pub use own::{Bundle, Bundled, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp, StepDown};
+pub use own::{
+    Bundle, Bundled, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp, SessionFeatures, StepDown,
+};
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
 pub use ping::MPing;
@@ -359,6 +361,8 @@ messages! {
     ReadIndex(ReadIndex), PRIORITY_MON;
     /// Our own: the leader gives up its place.
     StepDown(StepDown), PRIORITY_MON;
+    /// Our own: the features of a peon's sessions.
+    SessionFeatures(SessionFeatures), PRIORITY_MON;
     /// Our own: a learner follows.
     Follow(Follow), PRIORITY_MON;
     /// Our own: the leader's sign of life.
@@ -439,6 +443,7 @@ numbers! {
     Heartbeat = 0x6d04, 1/1;
     HeartbeatAck = 0x6d05, 1/1;
     Bundle = 0x6d06, 1/1;
+    SessionFeatures = 0x6d10, 1/1;
 }
 
 impl Envelope {

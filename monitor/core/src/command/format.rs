@@ -7,7 +7,8 @@ use serde::Serialize;
 use serde_json::Value;
 use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 
-use super::arguments::Format;
+use super::arguments::{Arguments, Format};
+use super::xml::Layout;
 
 /// JSON in every format; indented for text.
 pub(crate) fn json(format: Format, value: &Value) -> Bytes {
@@ -32,6 +33,57 @@ pub(crate) fn text_or_json(
     match format {
         Format::Plain => text().into(),
         Format::Json | Format::JsonPretty => json(format, &value()),
+    }
+}
+
+/// Removes the newline after compact JSON or XML for the commands where ceph-mon prints none. Some clients compare bytes.
+pub(crate) fn trim_compact(command: &str, arguments: &Arguments, output: Bytes) -> Bytes {
+    let is_compact = arguments.format() == Format::Json && arguments.xml() != Some(Layout::Indented);
+    let is_structure = matches!(output[..], [.., b'}' | b']' | b'>', b'\n']);
+    match is_compact && is_structure && !ends_with_newline(command, arguments) {
+        true => output.slice(..output.len() - 1),
+        false => output,
+    }
+}
+
+/// Whether ceph-mon ends a command's compact output with a newline.
+fn ends_with_newline(command: &str, arguments: &Arguments) -> bool {
+    const FAMILIES: [&str; 5] = ["auth ", "config ", "mgr ", "osd crush class ", "osd crush weight-set "];
+    const COMMANDS: [&str; 28] = [
+        "features",
+        "fs authorize",
+        "fsid",
+        "log last",
+        "osd blacklist ls",
+        "osd blocklist ls",
+        "osd count-metadata",
+        "osd crush get-device-class",
+        "osd crush ls",
+        "osd crush rule list",
+        "osd crush rule ls",
+        "osd crush rule ls-by-class",
+        "osd crush tree",
+        "osd find",
+        "osd getmaxosd",
+        "osd map",
+        "osd metadata",
+        "osd numa-status",
+        "osd pool application get",
+        "osd pool get",
+        "osd pool ls",
+        "osd stat",
+        "osd utilization",
+        "osd versions",
+        "pg map",
+        "report",
+        "time-sync-status",
+        "versions",
+    ];
+    match command {
+        // These print text in every format.
+        "config get" => arguments.has("key"),
+        "config assimilate-conf" | "config generate-minimal-conf" => true,
+        _ => !COMMANDS.contains(&command) && !FAMILIES.iter().any(|family| command.starts_with(family)),
     }
 }
 

@@ -1,11 +1,12 @@
 //! Output as XML, made from the JSON of the same command.
 //!
 //! Ceph writes both through one interface. XML has two kinds of names that JSON lacks: of the root element, and of the
-//! elements of a list. The tables here hold them, as monitors of 16, 18 and 20 write them.
+//! elements of a list. `xml_names` holds them, as monitors of 16, 18 and 20 write them.
 
 use serde_json::Value;
 
 use super::arguments::Arguments;
+use super::xml_names;
 use crate::effect::CommandReply;
 
 /// Layout of XML.
@@ -77,44 +78,6 @@ fn socket_root(words: &str) -> &str {
     }
 }
 
-/// Name of a list's elements. The path has the names from the root element to the list.
-fn element(path: &[&str]) -> &'static str {
-    match path {
-        ["status", "quorum"] => "rank",
-        ["status", "quorum_names"] => "id",
-        ["features", _] => "group",
-        ["auth" | "auth_dump"] | [.., "auth_dump"] => "auth_entities",
-        ["keys"] => "key",
-        ["tail"] => "entry",
-        ["sessions"] => "session",
-        ["changesets"] => "changeset",
-        // Hosts by name, with the monitors on each.
-        ["nodes", "mon", _] | ["mon", _] | ["mon metadata"] => "mon",
-        [.., "quorum" | "quorum_names" | "mons" | "outside_quorum"] => "mon",
-        [.., "persistent" | "optional" | "required" | "supported" | "quorum_mon" | "required_mon"] => {
-            "bit_flag"
-        }
-        [.., "auth_allowed_ciphers"] => "key_type",
-        [.., "addrvec"] => "addr",
-        [.., "extra_probe_peers"] => "peer",
-        [.., "mutes"] => "mute",
-        [.., "detail"] => "detail_item",
-        [.., "modules"] | [.., "always_on_modules", _] => "module",
-        ["osdmap", "flags_set"] => "flag",
-        ["osdmap", "pools"] => "pool",
-        ["osdmap", "osds"] => "osd_info",
-        ["osdmap", "osd_xinfo"] => "xinfo",
-        [.., "reports"] => "report",
-        [.., "peer_scores"] => "peer",
-        [.., "ops" | "Ops"] => "op",
-        [.., "events"] => "event",
-        [.., "options" | "flags"] => "option",
-        [.., "services"] => "service",
-        [.., "sig"] => "arg",
-        _ => "item",
-    }
-}
-
 struct Writer<'a> {
     layout: Layout,
     path: Vec<&'a str>,
@@ -132,7 +95,7 @@ impl<'a> Writer<'a> {
             Value::Bool(_) | Value::Number(_) => self.out.push_str(&value.to_string()),
             Value::String(text) => escape(text, &mut self.out),
             Value::Array(all) => self.inside(name, |writer| {
-                let name = element(&writer.path);
+                let name = xml_names::element(&writer.path, all.first().is_some_and(Value::is_object));
                 all.iter().for_each(|value| writer.element(name, value));
             }),
             Value::Object(all) => self.inside(name, |writer| {

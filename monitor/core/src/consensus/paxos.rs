@@ -88,6 +88,8 @@ pub(crate) struct Paxos {
     promised_in: Option<(mon_types::id::Epoch, Pn)>,
     lease: Lease,
     lease_holders: LeaseHolders,
+    /// The encoded `FeatureMap` of this monitor's sessions, for lease acknowledgements.
+    pub(super) feature_map: Bytes,
     reads: Reads,
     heartbeats: Heartbeats,
     followers: Followers,
@@ -166,6 +168,7 @@ impl Paxos {
             promised_in: None,
             lease: Lease::default(),
             lease_holders: LeaseHolders::default(),
+            feature_map: Bytes::new(),
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),
             followers: Followers::default(),

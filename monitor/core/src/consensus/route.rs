@@ -67,6 +67,11 @@ impl Consensus {
         Ok(None)
     }
 
+    /// Sets the encoded features of this monitor's sessions, which its lease acknowledgements carry.
+    pub fn set_feature_map(&mut self, features: bytes::Bytes) {
+        self.paxos.feature_map = features;
+    }
+
     /// A session with another monitor stands; what was sent before may be lost.
     ///
     /// # Errors

@@ -7,7 +7,6 @@ use mon_types::message::{
 
 use super::Operations;
 use super::operation::{Operation, Origin};
-use crate::command::xml;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::job::Computed;
@@ -96,9 +95,7 @@ impl Operations {
 
     pub(super) fn send_answer(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
         let answer = match (answer, &operation.call) {
-            (Answer::Command(reply), Some(call)) => {
-                Answer::Command(xml::reply(&call.arguments, call.xml_root(), reply))
-            }
+            (Answer::Command(reply), Some(call)) => Answer::Command(call.formatted(reply)),
             (Answer::OsdMaps(from), _) if !matches!(operation.origin, Origin::Peer { .. }) => {
                 self.osd_maps(cx, operation, from)
             }

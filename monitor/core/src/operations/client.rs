@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use mon_types::encode::Encode;
 use mon_types::entity::{EntityName, EntityType};
+use mon_types::features::Features;
 use mon_types::message::{Envelope, MMonMap, MPing, Message};
 use mon_types::osd::OsdId;
 
@@ -14,6 +15,7 @@ use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, SessionId};
+use crate::service::cluster::features::session_opened;
 use crate::service::{auth, config, osd, takes};
 
 impl Operations {
@@ -26,7 +28,9 @@ impl Operations {
         if let Some(key) = client.used_pending_key.clone() {
             auth::used_pending_key(&mut self.state.here(cx), client.entity.clone(), key);
         }
+        let (kind, features) = (client.entity.kind, Features(client.features));
         self.state.sessions.open(session, client.into(), cx.now.mono);
+        session_opened(&mut self.state.here(cx), kind, features);
     }
 
     pub fn client_alive(&mut self, cx: &mut Cx<'_>, session: SessionId) {

@@ -63,7 +63,7 @@ pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -
     let sync = state.published.sync.as_ref();
     put("sync_provider", sync.map(|sync| json!({ "mon": sync.provider })).into_iter().collect());
     put("monmap", render::json(map, identity.release).into());
-    put("feature_map", features::map(identity, state.sessions, 1));
+    put("feature_map", features::json(identity, &features::local(identity, state.sessions)));
     put("stretch_mode", map.stretch_mode.into());
     out.into()
 }

@@ -2,14 +2,18 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use mon_types::addr::AddrVec;
-use mon_types::message::{Envelope, Message};
+use mon_types::encode::{Decode, Encode};
+use mon_types::feature_map::FeatureMap;
+use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp};
 
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
+use crate::service::cluster::features;
 use crate::service::request::Requester;
 use crate::service::takes;
 
@@ -40,6 +44,20 @@ impl Operations {
             other => return Ok(Some(other.with_tid(tid))),
         }
         Ok(None)
+    }
+
+    /// Takes the features of a peon's sessions from its lease acknowledgement, which is otherwise for the consensus.
+    pub fn note_lease_ack(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) {
+        if let Message::Paxos(ack @ MMonPaxos { op: PaxosOp::LeaseAck, .. }) = message
+            && let Ok(report) = FeatureMap::from_bytes(&ack.feature_map)
+        {
+            features::take_report(&mut self.state.here(cx), from, report);
+        }
+    }
+
+    /// The encoded features of this peon's sessions for its lease acknowledgements, if they have changed.
+    pub fn take_feature_map(&mut self) -> Option<Bytes> {
+        self.state.live.cluster.take_changed().map(Encode::to_bytes)
     }
 
     /// A request of another monitor for itself, with full rights.

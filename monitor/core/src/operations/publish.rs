@@ -55,6 +55,7 @@ impl Operations {
         let scores = consensus.connection_scores();
         if *scores != self.connection_scores {
             self.connection_scores.clone_from(scores);
+            self.state.live.health.links.update(scores);
         }
         self.outside_quorum = match self.state.quorum {
             Some(_) => BTreeSet::new(),

@@ -51,6 +51,9 @@ impl Operations {
             return;
         };
         match (only_reads(&operation), quorum.we_lead) {
+            (true, false) if operation.call.as_ref().is_some_and(|call| call.command.needs_leader) => {
+                self.forward(cx, operation);
+            }
             (true, _) if bug::is_on(Bug::ReadUnconfirmed) => drop(self.query(cx, operation)),
             (true, _) => self.reads.query(operation),
             (false, true) => self.queue.push_back(operation),

@@ -41,6 +41,9 @@ impl Operations {
         if !subscribe.hostname.is_empty() {
             session.hostname.clone_from(&subscribe.hostname);
         }
+        if subscribe.what.contains_key("config") {
+            session.place = self.state.live.config.place(&session.requester.entity, &session.hostname);
+        }
         let mut allowed: Vec<String> = Vec::new();
         for (name, item) in &subscribe.what {
             if let Some((_, topic)) = topic(name).filter(|(_, topic)| topic.is_exclusive())

@@ -17,7 +17,6 @@ use crate::command::arguments::CommandError;
 use crate::command::parsed::Parsed;
 use crate::command::sent::Sent;
 use crate::command::table::{CommandDesc, Flags, Form};
-use crate::command::xml;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Run, help};
@@ -45,7 +44,7 @@ impl Operations {
         };
         if let Run::Fixed(run) = call.command.run {
             let reply = answered(run(&self.state.read(cx), &call), |refusal| refusal)?;
-            return Ok(Err(Answer::Command(xml::reply(&call.arguments, call.xml_root(), reply))));
+            return Ok(Err(Answer::Command(call.formatted(reply))));
         }
         // For the audit channel, while the text is parsed anyway.
         operation.shown =

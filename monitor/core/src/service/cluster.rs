@@ -1,4 +1,4 @@
-//! Commands about the cluster as a whole. They read the state of other services and have none of their own.
+//! Commands about the cluster as a whole. They read the state of other services and store none of their own.
 
 pub(crate) mod features;
 pub(crate) mod quorum;
@@ -8,6 +8,7 @@ pub(crate) mod version;
 
 use std::collections::BTreeMap;
 
+use mon_types::addr::AddrVec;
 use mon_types::caps::Access;
 use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
@@ -16,11 +17,11 @@ use serde_json::{Map, Value, json};
 use super::command::{Command, Xml, long, order, read};
 use super::monmap::metadata::{counts, last_metadata};
 use super::request::{Call, Failure, Requester};
-use super::{Read, Service, Treatment, fs, mgr, mgrstat, osd, topic};
+use super::{Here, Read, Service, Treatment, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::{CommandReply, Halt};
-use crate::quorum::ConsensusCommand;
+use crate::quorum::{ConsensusCommand, QuorumView};
 
 /// The service.
 pub(crate) struct Cluster;
@@ -29,7 +30,7 @@ const COMMANDS: &[Command] = &[
     read("status", "print the cluster's state on one page", status::status),
     read("quorum_status", "print who is in quorum and who leads", quorum_status),
     read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
-    read("features", "count connected daemons and clients by release and features", feature_map),
+    read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),
     long("report", "print everything that monitors know, to look into problems from afar", report::report),
     read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
     read("time-sync-status", "print how far the monitors' clocks are apart", time_sync)
@@ -54,7 +55,22 @@ impl Service for Cluster {
     const COMMANDS: &'static [&'static [Command]] = &[COMMANDS, version::COMMANDS];
     type Map = ();
     type Next = ();
-    type Live = ();
+    type Live = features::Reports;
+
+    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
+        here.live.cluster = features::Reports::default();
+        features::report(here);
+    }
+
+    fn tick(here: &mut Here<'_>) {
+        features::report(here);
+    }
+
+    fn hear(here: &mut Here<'_>, from: &AddrVec, message: &Message) -> bool {
+        let Message::SessionFeatures(report) = message else { return false };
+        features::take_report(here, from, report.features.clone());
+        true
+    }
 
     fn takes(message: &Message) -> Option<Treatment> {
         let asked =
@@ -91,12 +107,24 @@ fn quorum_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> 
 }
 
 fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let kinds = [
+    let mut kinds = vec![
         ("mon", counts(read, "ceph_version")?),
         ("mgr", json!(mgr::count_metadata(read, "ceph_version")?)),
         ("osd", json!(osd::counts(&read.view, "ceph_version")?)),
         ("mds", json!(fs::count_metadata(&read.view, "ceph_version")?)),
     ];
+    let services = read.maps.mgrstat.stat.service_map.services.iter();
+    for (name, service) in
+        services.filter(|(name, _)| !["client", "mds", "mgr", "mon", "osd"].contains(&name.as_str()))
+    {
+        let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+        for daemon in service.daemons.values() {
+            *counts
+                .entry(daemon.metadata.get("ceph_version").map_or("unknown", String::as_str))
+                .or_default() += 1;
+        }
+        kinds.push((name, json!(counts)));
+    }
     let mut overall: BTreeMap<String, u64> = BTreeMap::new();
     for (version, count) in kinds.iter().filter_map(|(_, counts)| counts.as_object()).flatten() {
         *overall.entry(version.clone()).or_default() += count.as_u64().unwrap_or(0);
@@ -110,8 +138,7 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 fn feature_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let members = read.quorum.map_or(1, |quorum| quorum.members.len() as u64);
-    let all = features::map(read.identity, read.sessions, members);
+    let all = features::json(read.identity, &read.live.cluster.combined(read, read.sessions));
     Ok(CommandReply::output(format::json(call.arguments.format(), &all)))
 }
 

@@ -24,12 +24,14 @@ pub(crate) struct Command {
     pub(crate) is_frequent: bool,
     /// The output has secrets, so the audit log has a line even though nothing changes.
     pub(crate) reveals: bool,
+    /// A read that peons forward, because only the leader knows the answer.
+    pub(crate) needs_leader: bool,
 }
 
 /// Name of the root element when the output is XML.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Xml {
-    /// The command's name.
+    /// The one in `xml_names`, or else the command's name.
     Name,
     /// Something else.
     Root(&'static str),
@@ -56,7 +58,16 @@ pub(crate) enum Run {
 
 impl Command {
     const fn new(name: &'static str, help: &'static str, run: Run) -> Self {
-        Self { name, help, run, secret: &[], xml: Xml::Name, is_frequent: false, reveals: false }
+        Self {
+            name,
+            help,
+            run,
+            secret: &[],
+            xml: Xml::Name,
+            is_frequent: false,
+            reveals: false,
+            needs_leader: false,
+        }
     }
 
     pub(crate) const fn secret(mut self, arguments: &'static [&'static str]) -> Self {
@@ -76,6 +87,11 @@ impl Command {
 
     pub(crate) const fn revealing(mut self) -> Self {
         self.reveals = true;
+        self
+    }
+
+    pub(crate) const fn on_leader(mut self) -> Self {
+        self.needs_leader = true;
         self
     }
 
@@ -190,6 +206,27 @@ mod tests {
                 let made = xml::reply(&call.arguments, call.xml_root(), CommandReply::output(json));
                 assert_eq!(String::from_utf8(made.output.to_vec()).unwrap().trim_end(), xml, "{command}");
             }
+        }
+    }
+
+    /// Compares the names of all elements and the final newline with what ceph-mon 20.2.4 printed.
+    #[test]
+    fn osd_and_fs_output_has_the_names_and_the_end_of_ceph_mon() {
+        let tags = |xml: &str| -> BTreeSet<String> {
+            xml.split('<').filter_map(|part| Some(part.split_once('>')?.0.to_owned())).collect()
+        };
+        for line in include_str!("../../testdata/formats-20.jsonl").lines() {
+            let (mut command, json, xml): (Value, String, String) = serde_json::from_str(line).unwrap();
+            let formatted = |command: &Value| {
+                let reply = CommandReply::output(format!("{}\n", json.trim_end()));
+                let output = call(Release::Tentacle, &command.to_string()).formatted(reply).output;
+                String::from_utf8(output.to_vec()).unwrap()
+            };
+            let made = formatted(&command);
+            assert_eq!(tags(&made).symmetric_difference(&tags(&xml)).next(), None, "{command}");
+            assert_eq!(made.ends_with('\n'), xml.ends_with('\n'), "{command}");
+            command["format"] = "json".into();
+            assert_eq!(formatted(&command), json, "{command}");
         }
     }
 

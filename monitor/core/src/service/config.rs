@@ -9,6 +9,7 @@
 //! which values they take, and for whom a setting applies.
 
 mod change;
+mod place;
 mod query;
 mod settings;
 mod subscribe;
@@ -22,6 +23,7 @@ use mon_types::id::Version;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::release::Release;
 
+pub(crate) use self::place::{CrushIndex, Place};
 pub(crate) use self::settings::settings;
 pub(crate) use self::subscribe::answer;
 
@@ -74,13 +76,13 @@ impl Service for ConfigDb {
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Changes;
-    type Live = ();
+    type Live = CrushIndex;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut (), cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, _: &mut CrushIndex, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         let keys = kv::versions(cx.store)?;
         if versions == map.versions && map.keys == Some(keys.last) {

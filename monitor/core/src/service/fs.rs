@@ -35,7 +35,7 @@ use mon_types::message::Message;
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
-pub(crate) use self::metadata::{by_host, count as count_metadata};
+pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::{exists, uses_pool};
 
 use super::command::Command;

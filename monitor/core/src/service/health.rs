@@ -10,12 +10,16 @@
 //! Members send their own checks to the leader. The leader commits health only if people would notice the change, so
 //! that an idle cluster commits nothing.
 
+mod changes;
 mod check;
 mod commands;
 mod mute;
+mod netsplit;
+mod old_version;
 mod own;
 pub(crate) mod render;
 mod review;
+mod stretch;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,6 +77,9 @@ pub(crate) struct Told {
     is_stale: bool,
     pub(crate) disk: DiskUse,
     pub(crate) skews: ClockSkews,
+    pub(crate) links: netsplit::Links,
+    logged: changes::Logged,
+    versions: old_version::Scan,
 }
 
 impl Service for Health {
@@ -136,8 +143,7 @@ impl Service for Health {
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
-        review::review(round);
-        Ok(())
+        review::review(round)
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {

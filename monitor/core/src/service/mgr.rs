@@ -37,7 +37,7 @@ use mon_types::metadata::Metadata;
 use mon_types::mgrmap::MgrMap;
 use mon_types::release::Release;
 
-pub(crate) use self::metadata::{by_host, count as count_metadata};
+pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::modules::options;
 
 use super::command::Command;

@@ -9,6 +9,7 @@
 
 mod availability;
 mod df;
+mod digest;
 mod pg_state;
 mod pools;
 mod rates;
@@ -28,6 +29,7 @@ use mon_types::message::{MServiceMap, Message};
 use mon_types::mgrstat::MgrStat;
 
 pub(crate) use self::df::{pool_stats, statfs};
+pub(crate) use self::digest::json as digest_json;
 pub(crate) use self::services::{json as service_map, summaries, task_status};
 
 use super::command::Command;

@@ -13,6 +13,7 @@ use mon_types::message::Message;
 
 use super::command::{Command, Xml};
 use crate::command::arguments::Arguments;
+use crate::command::{format, xml, xml_names};
 use crate::effect::{CommandReply, Halt};
 use crate::event::{ClientInfo, IdOrigin};
 
@@ -101,11 +102,17 @@ impl Call {
         self.command.name
     }
 
+    /// Converts a reply to the format that the client asked for.
+    pub(crate) fn formatted(&self, reply: CommandReply) -> CommandReply {
+        let reply = xml::reply(&self.arguments, self.xml_root(), reply);
+        CommandReply { output: format::trim_compact(self.name(), &self.arguments, reply.output), ..reply }
+    }
+
     /// Name of the root element in XML; none if the output is returned unchanged.
     pub(crate) fn xml_root(&self) -> Option<&str> {
         match self.command.xml {
             Xml::Plain => None,
-            Xml::Name => Some(self.name()),
+            Xml::Name => Some(xml_names::root(self.name(), &self.arguments)),
             Xml::Root(root) => Some(root),
             Xml::Argument(name, root) => {
                 Some(self.arguments.text(name).filter(|text| *text != "all").unwrap_or(root))

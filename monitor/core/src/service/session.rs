@@ -7,6 +7,7 @@ use std::time::Duration;
 use mon_types::id::Version;
 use mon_types::message::Message;
 
+use super::config::{CrushIndex, Place};
 use super::request::Requester;
 use crate::event::SessionId;
 
@@ -23,6 +24,8 @@ pub(crate) struct Session {
     pub(crate) alive: Duration,
     /// The host name that the client gave.
     pub(crate) hostname: String,
+    /// The CRUSH location that config masks are matched against.
+    pub(crate) place: Place,
 }
 
 /// One subscription.
@@ -50,6 +53,7 @@ impl Sessions {
             operations: 0,
             alive: now,
             hostname: String::new(),
+            place: Place::default(),
         };
         self.by_id.insert(id, session);
     }
@@ -83,6 +87,18 @@ impl Sessions {
         let wanted = self.subscribers.iter().filter(|(service, _)| is_wanted(service));
         let ids: BTreeSet<SessionId> = wanted.flat_map(|(_, ids)| ids).copied().collect();
         ids.into_iter().filter_map(|id| Some((id, self.find(id)?)))
+    }
+
+    /// Updates the places after a change of the CRUSH map. A session that has moved is due for its configuration again.
+    pub(crate) fn relocate(&mut self, crush: &CrushIndex) {
+        for session in self.by_id.values_mut() {
+            let Some(subscription) = session.subscriptions.get_mut("config") else { continue };
+            let place = crush.place(&session.requester.entity, &session.hostname);
+            if place != session.place {
+                session.place = place;
+                subscription.next = Version(0);
+            }
+        }
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -73,7 +73,7 @@ impl State {
     /// Changes the settings that the monitor was started with. The configuration database still applies on top.
     pub(crate) fn set_settings(&mut self, settings: Settings) {
         self.started_with = settings;
-        self.settings = config::settings(&self.started_with, &self.identity, &self.maps.config);
+        self.settings = config::settings(&self.started_with, &self.identity, &self.maps, &self.live.config);
     }
 
     pub(crate) fn we_lead(&self) -> bool {
@@ -127,8 +127,13 @@ impl State {
             return Ok(if changed { vec![Monmap::NAME] } else { Vec::new() });
         }
         let changed = self.maps.refresh(&mut self.live, cx)?;
-        if changed.contains(&ConfigDb::NAME) {
-            self.settings = config::settings(&self.started_with, &self.identity, &self.maps.config);
+        let has_moved = self.live.config.update(&self.maps.osd.map.crush);
+        if has_moved {
+            self.sessions.relocate(&self.live.config);
+        }
+        if has_moved || changed.contains(&ConfigDb::NAME) {
+            self.settings =
+                config::settings(&self.started_with, &self.identity, &self.maps, &self.live.config);
         }
         Ok(changed)
     }

@@ -39,6 +39,10 @@ impl Program for Manager {
             return Err(format!("{} was not asked for", envelope.message.name()));
         };
         let map = MgrMap::from_bytes(&told.map.0).map_err(|error| error.to_string())?;
+        if map.epoch.0 == u32::MAX {
+            turn.exits = true;
+            return if self.is_active { Ok(()) } else { Err("is told to restart as a standby".into()) };
+        }
         if map.epoch.0 < self.next {
             return Err(format!("is sent mgrmap {} after a later one", map.epoch));
         }

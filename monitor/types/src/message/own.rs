@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::op::wire_enum;
 use crate::encode::{Decode, Encode};
+use crate::feature_map::FeatureMap;
 use crate::id::{Epoch, Fsid, Pn, Rank, Version};
 
 wire_enum! {
@@ -107,4 +108,12 @@ pub struct Bundled {
     pub code: i32,
     /// One line for people.
     pub message: String,
+}
+
+/// A peon's sessions, counted by type and features. Beside ceph-mon, the lease acknowledgement carries them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct SessionFeatures {
+    /// The counts, with the peon itself.
+    pub features: FeatureMap,
 }

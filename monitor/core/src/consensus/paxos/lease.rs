@@ -122,7 +122,7 @@ impl Paxos {
         self.lease.wall_end = Some(m.lease_timestamp);
         self.lease.end = cx.now.mono + self.config.lease;
         if let Some(ack) = self.message(cx, PaxosOp::LeaseAck) {
-            cx.out.send(from, ack, None);
+            cx.out.send(from, MMonPaxos { feature_map: self.feature_map.clone(), ..ack }, None);
         }
         self.release_leased_reads(cx);
         Ok(())

@@ -203,3 +203,18 @@ fn oversized_input_is_rejected() {
         assert!(reply.message.contains("the limit is") && reply.message.len() < 200, "{}", reply.message);
     }
 }
+
+#[test]
+fn the_next_osd_with_an_id_cannot_read_the_private_keys_of_the_last() {
+    let mut world = World::new();
+    world.run(&json!({"prefix": "osd create"}));
+    for key in ["daemon-private/osd.0/a", "daemon-private/osd.0/b", "daemon-private/osd.01/a"] {
+        world.run(&json!({"prefix": "config-key set", "key": key, "val": "v"}));
+    }
+    assert_eq!(
+        world.run(&json!({"prefix": "osd destroy-actual", "id": 0, "yes_i_really_mean_it": true})).code,
+        0
+    );
+    let keys = world.json(json!({"prefix": "config-key dump", "key": "daemon-private/"}));
+    assert_eq!(keys, json!({"daemon-private/osd.01/a": "v"}));
+}

@@ -349,3 +349,16 @@ fn a_manager_gets_its_first_map_after_a_confirmed_read() {
     world.settle();
     assert_eq!(maps(&mut world), [1, 0]);
 }
+
+#[test]
+fn a_dropped_manager_that_claims_to_be_active_is_restarted() {
+    use mon_types::encode::Decode;
+    let (mut world, x, _) = two_managers();
+    for name in ["y", "x"] {
+        assert_eq!(world.run(&json!({"prefix": "mgr fail", "who": name})).code, 0);
+    }
+    world.say(x, 0, available("x", 11));
+    assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 0));
+    let Some(Message::MgrMap(sent)) = world.heard(x).pop().map(|envelope| envelope.message) else { panic!() };
+    assert_eq!(MgrMap::from_bytes(&sent.map.0).map(|map| (map.epoch.0, map.active_gid)), Ok((u32::MAX, 0)));
+}

@@ -1,5 +1,7 @@
 //! Metadata servers come, get ranks, go silent and are replaced.
 
+mod standby_replay;
+
 use mon_types::compat_set::CompatSet;
 use mon_types::encode::Decode;
 use mon_types::fsmap::{FsMap, Gid, MdsHealth, MdsMap, MdsMetric, MdsMetricKind, MdsState};

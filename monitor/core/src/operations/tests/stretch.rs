@@ -8,7 +8,7 @@ use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::{Rank, Version};
 use mon_types::message::osd::Superblock;
-use mon_types::message::{MMonMgrReport, MOSDBoot, PaxosServiceMessage};
+use mon_types::message::{MMgrBeacon, MMonMgrReport, MOSDBoot, PaxosServiceMessage};
 use mon_types::pgmap::PgMapDigest;
 use mon_types::release::Release;
 use serde_json::{Value, json};
@@ -192,6 +192,7 @@ fn a_lost_site_is_done_without_until_it_has_caught_up() {
     let clean =
         PgMapDigest { num_pg: 9, num_pg_active: 9, unavailable: Some(Vec::new()), ..Default::default() };
     let manager = world.open_session(90, "mgr.x", "allow profile mgr");
+    world.say(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
     world.say(manager, 1, available("x", 11));
     world.pass(5);
     world.pass(16);
@@ -230,4 +231,22 @@ fn it_can_be_ended() {
         osdmap.pools.iter().all(|(_, pool)| (pool.size, pool.min_size, pool.peering_crush) == (3, 2, None))
     );
     assert!(!monmap.stretch_mode && monmap.tiebreaker.is_empty() && monmap.disallowed_leaders.is_empty());
+}
+
+#[test]
+fn health_warns_of_uneven_sites_and_of_a_third_one() {
+    let mut world = stretched();
+    let mut after = |command: Value| {
+        do_all(&mut world, &[command]);
+        world.pass(5);
+        let health = world.json(json!({"prefix": "health"}));
+        let checks =
+            health["checks"].as_object().unwrap().iter().filter(|(code, _)| code.contains("STRETCH"));
+        checks.map(|(_, check)| check["summary"]["message"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    let reweight = |weight: f64| json!({"prefix": "osd crush reweight", "name": "osd.0", "weight": weight});
+    assert_eq!(after(reweight(1.1)), [""; 0]);
+    assert_eq!(after(reweight(1.5)), ["Stretch mode buckets differ in weight by more than 10%"]);
+    let third = json!({"prefix": "osd crush add-bucket", "name": "dc9", "type": "datacenter"});
+    assert_eq!(after(third), ["Stretch mode buckets != 2"]);
 }

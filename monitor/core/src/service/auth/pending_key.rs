@@ -10,12 +10,13 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::key_server::KeyServerData;
 use mon_types::message::MMonUsedPendingKeys;
+use mon_types::release::Release;
 
 use super::entity::{changeable, existing, key_kind};
 use super::{commands, keys, render};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::request::{Call, Failure, Prepared};
+use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Here, Round};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -40,6 +41,10 @@ const WAITING_MAX: usize = 1024;
 fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, mut auth) = existing(round, call)?;
     let name = changeable(name)?;
+    if round.monmap().min_mon_release < Release::Quincy.number() {
+        let text = "pending_keys are not available until after upgrading to quincy";
+        return Err(Failure::refused(Errno::EPERM, text));
+    }
     let changed = auth.pending().is_none();
     if changed {
         let kind = key_kind(round, call)?;

@@ -12,7 +12,8 @@ use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::health::{merged, render};
 use crate::service::request::{Call, Failure};
-use crate::service::{Read, mgrstat, monmap, osd};
+use crate::service::versions::Versions;
+use crate::service::{Read, fs, mgrstat, monmap, osd};
 
 /// The checksum in the answer begins with a monitor's old port.
 const CHECKSUM_SEED: u32 = 6789;
@@ -28,7 +29,9 @@ pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
         all["osdmap"] = map.dump(release);
         all["crushmap"] = map.crush.dump(release);
         let output = format::json(form, &all);
-        let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, &output);
+        // Compact JSON is sent without its newline.
+        let sent = if form == Format::Json { output.trim_ascii_end() } else { &output };
+        let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, sent);
         CommandReply::output(output).saying(format!("report {sum}"))
     }))
 }
@@ -61,8 +64,26 @@ fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     if let Some((first, last)) = pinned.first().zip(pinned.last()) {
         put("osdmap_manifest", json!({"first_pinned": first, "last_pinned": last, "pinned_maps": pinned}));
     }
+    put("fsmap", fs::render::json(&maps.fs.map, release));
+    let mdsmap = Versions::read(read.store, "mdsmap")?;
+    put("mdsmap_first_committed", mdsmap.first.0.into());
+    put("mdsmap_last_committed", mdsmap.last.0.into());
+    let Versions { first, last } = Versions::read(read.store, "auth")?;
+    let secrets = maps.auth.keys.secrets.size();
+    put("auth", json!({"first_committed": first.0, "last_committed": last.0, "num_secrets": secrets}));
+    for (key, value) in mgrstat::digest_json(&maps.mgrstat.stat.digest, release) {
+        put(key, value);
+    }
     put("servicemap", mgrstat::service_map(&maps.mgrstat.stat.service_map));
     put("mgrstat_first_committed", maps.mgrstat.versions.first.0.into());
     put("mgrstat_last_committed", maps.mgrstat.versions.last.0.into());
+    let log = Versions::read(read.store, "logm")?;
+    put("logm_first_committed", log.first.0.into());
+    put("logm_last_committed", log.last.0.into());
+    let mut paxos = Map::new();
+    for key in ["first_committed", "last_committed", "last_pn", "accepted_pn"] {
+        paxos.insert(key.into(), read.store.read_version("paxos", key)?.0.into());
+    }
+    put("paxos", paxos.into());
     Ok(json!(out))
 }

@@ -6,7 +6,7 @@ use mon_options::{ChangeSet, entity, history_prefix, option_name, show};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError};
 
-use super::subscribe::{Place, with_entity};
+use super::subscribe::with_entity;
 use super::{database, options};
 use crate::command::{format, stamp};
 use crate::effect::CommandReply;
@@ -44,7 +44,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if key.as_deref() == Some("fsid") {
         return Ok(CommandReply::output(format!("{}\n", read.monmap().fsid)));
     }
-    with_entity(&name, &Place::default(), |entity| {
+    with_entity(read.maps, &name, &read.live.config.place(&name, ""), |entity| {
         Ok(CommandReply::output(match &key {
             // Text in every format.
             Some(key) => show::get_one(database, options, entity, key)?.into(),

@@ -6,16 +6,23 @@ use std::time::Duration;
 use mon_options::Table;
 use mon_types::entity::{EntityName, EntityType};
 
-use super::Committed;
-use super::subscribe::{Place, with_entity};
+use super::CrushIndex;
+use super::subscribe::with_entity;
 use crate::config::{Identity, Settings, is_read};
-use crate::service::View;
+use crate::service::{Maps, View};
 
 /// The settings that apply. Values from the start of the process win over the database, and the database over the
 /// defaults.
-pub(crate) fn settings(started_with: &Settings, identity: &Identity, map: &Committed) -> Settings {
+pub(crate) fn settings(
+    started_with: &Settings,
+    identity: &Identity,
+    maps: &Maps,
+    crush: &CrushIndex,
+) -> Settings {
     let name = EntityName::new(EntityType::Mon, &identity.name);
-    let said = with_entity(&name, &Place::default(), |entity| map.database(identity.release).values(entity));
+    let place = crush.place(&name, identity.metadata.get("hostname").map_or("", String::as_str));
+    let said =
+        with_entity(maps, &name, &place, |entity| maps.config.database(identity.release).values(entity));
     let is_true = |name: &str| said.get(name).and_then(|text| text.parse::<bool>().ok());
     // `config set --force` stores any text. Ceph's numbers are signed.
     let number =

@@ -11,7 +11,7 @@ use mon_types::message::{MMDSBeacon, MMDSLoadTargets, MMDSMap, Message, PaxosSer
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use super::blocklist::{fail, turn_away};
+use super::blocklist::fail;
 use super::pending::{current, edit, touch};
 use super::ranks;
 use crate::service::request::{Answer, Prepared, Requester};
@@ -63,6 +63,11 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
         return Prepared::Changed(removed(&round.view));
     }
     if !is_well_known {
+        let earlier = said.iter().flat_map(|said| &said.metrics);
+        for old in earlier.filter(|old| beacon.health.metrics.iter().all(|new| new.kind != old.kind)) {
+            let text = format!("MDS health message cleared (mds.{}): {}", known.name, old.message);
+            log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+        }
         round.next.fs.health.insert(gid, beacon.health.clone());
     }
     change(round, known, beacon, join_fs)
@@ -83,12 +88,8 @@ fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: 
                 }
             }
         }
-        MdsState::DAMAGED if known.state.holds_rank() => {
-            let text = format!("mds.{} reports that rank {} is damaged", known.name, known.rank);
-            log::write(round, Priority::ERROR, CHANNEL_CLUSTER, text);
-            let epoch = turn_away(round, known);
-            round.live.fs.heard.remove(&gid);
-            ranks::damaged(edit(round), gid, epoch, now);
+        MdsState::DAMAGED if known.state.holds_rank() || known.state == MdsState::STANDBY_REPLAY => {
+            mark_damaged(round, known);
             answered(round)
         }
         wanted if wanted != known.state && !may_become(known.state, wanted) => {
@@ -122,6 +123,20 @@ fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: 
     }
 }
 
+/// The MDS of a rank, or its standby-replay MDS, reports damage. Both leave the map, and the rank stays down.
+fn mark_damaged(round: &mut Round<'_>, reporter: &MdsInfo) {
+    let (rank, map) = (reporter.rank, current(round));
+    let id = map.roles.get(&reporter.gid).copied().unwrap_or_default();
+    let daemons = map.filesystems.get(&id).into_iter().flat_map(|fs| fs.mds_map.daemons.values());
+    for gid in daemons.filter(|info| info.rank == rank).map(|info| info.gid).collect::<Vec<_>>() {
+        fail(round, gid);
+    }
+    let now = round.now.wall;
+    ranks::damaged(edit(round), id, rank, now);
+    let text = format!("mds.{} reports that rank {rank} is damaged", reporter.name);
+    log::write(round, Priority::ERROR, CHANNEL_CLUSTER, text);
+}
+
 /// What a daemon may do after what it does.
 fn may_become(from: MdsState, to: MdsState) -> bool {
     let next: &[MdsState] = match from {
@@ -139,7 +154,8 @@ fn may_become(from: MdsState, to: MdsState) -> bool {
 
 /// A daemon that has started stands by. One of the same name is gone, though nobody may have noticed.
 fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
-    let namesakes = current(round).daemons().filter(|info| info.name == beacon.name);
+    let is_unique = round.is_on("mds_enforce_unique_name");
+    let namesakes = current(round).daemons().filter(|info| is_unique && info.name == beacon.name);
     for gid in namesakes.map(|info| info.gid).collect::<Vec<_>>() {
         fail(round, gid);
         let text = format!("daemon mds.{} restarted", beacon.name);

@@ -21,7 +21,7 @@ pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
 }
 
 /// The OSD map's epoch in which a daemon is turned away.
-pub(super) fn turn_away(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
+fn turn_away(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
     let interval = seconds(&round.view, "mon_mds_blocklist_interval");
     let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(interval));
     osd::turn_away(round, info.addrs.0.iter().copied(), until).0

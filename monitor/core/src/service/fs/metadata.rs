@@ -108,3 +108,10 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 fn counted(read: &Read<'_>, call: &Call, property: &str) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &json!(count(&read.view, property)?))))
 }
+
+/// The metadata of every MDS in the map, with its name.
+pub(crate) fn by_name(view: &View<'_>) -> Result<Vec<(String, Metadata)>, Halt> {
+    let mut all = all(view)?;
+    let daemons = view.maps.fs.map.daemons();
+    Ok(daemons.filter_map(|info| Some((info.name.clone(), all.remove(&info.gid)?))).collect())
+}

@@ -68,14 +68,12 @@ pub(super) fn drop_daemon(
     Some(info)
 }
 
-/// A daemon found its rank damaged: nobody gets it before somebody says that it is repaired.
-pub(super) fn damaged(map: &mut FsMap, gid: Gid, blocklisted: u32, now: UTime) {
-    let id = map.roles.get(&gid).copied().unwrap_or_default();
-    let Some(info) = drop_daemon(map, gid, Some(blocklisted), now) else { return };
-    if let Some(fs) = map.filesystems.get_mut(&id).filter(|_| info.state.holds_rank()) {
-        fs.mds_map.inside.insert(info.rank);
-        fs.mds_map.failed.remove(&info.rank);
-        fs.mds_map.damaged.insert(info.rank);
+/// Marks a rank without a daemon as damaged: no MDS gets it before `mds repaired`.
+pub(super) fn damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
+    if let Some(fs) = touch(map, id, now) {
+        fs.mds_map.inside.insert(rank);
+        fs.mds_map.failed.remove(&rank);
+        fs.mds_map.damaged.insert(rank);
     }
 }
 

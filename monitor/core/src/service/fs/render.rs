@@ -9,7 +9,8 @@ use mon_types::compat_set::CompatSet;
 use mon_types::fsmap::{Filesystem, FsFlags, FsId, FsMap, MdsInfo};
 use mon_types::release::Release;
 
-pub(super) use self::json::{compat_json, daemon_json, filesystem_json, flag_states, json};
+pub(crate) use self::json::json;
+pub(super) use self::json::{compat_json, daemon_json, filesystem_json, flag_states};
 pub(super) use self::summary::stat;
 pub(crate) use self::summary::{daemons, summary_json, volumes};
 

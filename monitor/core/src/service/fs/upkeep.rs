@@ -29,8 +29,6 @@ pub(crate) struct Live {
 
 /// Where the leader has not looked for so long, it may not have listened either.
 const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(11);
-/// Somebody must have spoken this lately: else it is more likely that we hear nobody (`2 * mds_beacon_interval`, nearly).
-const SPOKEN_LATELY: Duration = Duration::from_millis(7500);
 
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let now = round.now.mono;
@@ -47,12 +45,14 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     }
     want_standbys(round);
     silent(round);
-    for id in current(round).filesystems.keys().copied().collect::<Vec<_>>() {
+    let ids: Vec<FsId> = current(round).filesystems.keys().copied().collect();
+    for id in ids.iter().copied() {
         prefer_own(round, id);
         resize(round, id);
         replace_failed(round, id);
-        follow(round, id);
     }
+    // Ranks of all file systems get standbys first: a standby-replay MDS serves only its own.
+    ids.into_iter().for_each(|id| follow(round, id));
 }
 
 /// Once there was a daemon to spare, one should stay. Nobody who reads the file system's map cares.
@@ -73,6 +73,8 @@ fn silent(round: &mut Round<'_>) {
     let now = round.now.mono;
     let all: Vec<MdsInfo> = current(round).daemons().cloned().collect();
     let mut grace = seconds(&round.view, "mds_beacon_grace");
+    // Without any beacon in this time, it is more likely that this monitor is cut off than that all daemons have died.
+    let recent = seconds(&round.view, "mds_beacon_interval").max(grace / 2);
     let patience = seconds_of_patience(round);
     let live = &mut round.live.fs;
     live.heard.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
@@ -85,7 +87,7 @@ fn silent(round: &mut Round<'_>) {
     // One that this leader has not heard of yet gets the whole grace.
     let mut late = |info: &MdsInfo| now.saturating_sub(*live.heard.entry(info.gid).or_insert(now)) >= grace;
     let silent: Vec<MdsInfo> = all.into_iter().filter(|info| late(info)).collect();
-    let hears_somebody = live.heard.values().any(|heard| now.saturating_sub(*heard) < SPOKEN_LATELY);
+    let hears_somebody = live.heard.values().any(|heard| now.saturating_sub(*heard) < recent);
     for info in silent {
         if !info.is_laggy() {
             let wall = round.now.wall;
@@ -93,7 +95,7 @@ fn silent(round: &mut Round<'_>) {
                 info.laggy_since = wall;
             }
         }
-        if hears_somebody {
+        if hears_somebody && !info.is_frozen() {
             replace_silent(round, &info);
         }
     }
@@ -115,7 +117,7 @@ fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
     let id = map.roles.get(&info.gid).copied().unwrap_or_default();
     let may_join = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.is_joinable());
     // A silent daemon is better than none: it may be the network that is silent.
-    let Some(other) = substitute(map, id, info.rank).filter(|_| may_join && !info.is_frozen()) else {
+    let Some(other) = substitute(map, id, info.rank).filter(|_| may_join) else {
         return;
     };
     let successor = map.daemon(other).map(|info| info.name.clone()).unwrap_or_default();
@@ -138,22 +140,27 @@ fn is_calm(round: &Round<'_>, id: FsId) -> bool {
     calm(&round.view.maps.fs.map) && calm(current(round))
 }
 
-/// A daemon that belongs elsewhere yields to one that belongs here, or at least to one that belongs nowhere. One at a time.
+/// Applies `mds_join_fs`: an active or standby-replay MDS yields to a replacement with higher affinity. One at a time.
 fn prefer_own(round: &mut Round<'_>, id: FsId) {
     let map = current(round);
     let Some(fs) = map.filesystems.get(&id).filter(|fs| fs.mds_map.is_joinable()) else { return };
     if !is_calm(round, id) {
         return;
     }
-    let fits_better = |holder: &MdsInfo| {
-        let other = standby(map, id).and_then(|gid| map.daemon(gid))?;
-        let is_better = other.join_fs == id || (other.join_fs == FsId::NONE && holder.join_fs != FsId::NONE);
-        is_better.then_some(holder.gid)
+    let has_better = |info: &&MdsInfo| {
+        let other = if info.state.holds_rank() { substitute(map, id, info.rank) } else { standby(map, id) };
+        other.and_then(|gid| map.daemon(gid)).is_some_and(|other| {
+            other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE)
+        })
     };
-    let strangers = fs.mds_map.holders().filter(|holder| holder.join_fs != id && !holder.is_frozen());
-    let Some(gid) = strangers.filter_map(fits_better).next() else { return };
+    let mut strangers = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
+    let Some(gid) = strangers.find(has_better).map(|info| info.gid) else { return };
     if let Some(info) = fail(round, gid) {
-        let text = format!("Dropping daemon mds.{}: another belongs to its file system", info.name);
+        let role = if info.state.holds_rank() { "active" } else { "standby-replay" };
+        let text = format!(
+            "Dropping low affinity {role} daemon mds.{} in favor of higher affinity standby.",
+            info.name
+        );
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     }
 }
@@ -208,9 +215,8 @@ fn follow(round: &mut Round<'_>, id: FsId) {
     loop {
         let map = current(round);
         let Some(fs) = map.filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
-        // Whoever follows a journal helps nobody else, and must not read one that is being moved.
-        let is_needed = map.filesystems.values().any(|fs| !fs.mds_map.failed.is_empty());
-        if !fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY) || is_needed || !is_calm(round, id) {
+        // A standby-replay MDS must not read a journal that is being moved.
+        if !fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY) || !fs.is_joinable() || !is_calm(round, id) {
             return;
         }
         let alone = fs.up.keys().find(|rank| fs.follower(**rank).is_none());

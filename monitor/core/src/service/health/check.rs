@@ -1,7 +1,6 @@
 //! Health checks of members and of the leader, and their texts.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use mon_types::health::{HealthCheckMap, QuorumChecks, Severity};
 use mon_types::id::Rank;
@@ -64,16 +63,13 @@ fn merge_members(members: &QuorumChecks, map: &MonMap) -> HealthCheckMap {
     all
 }
 
-/// Monitors of a new cluster have so long to start before they count as down (`mon_down_mkfs_grace`).
-const MKFS_GRACE: Duration = Duration::from_secs(60);
-
 /// Checks that only the leader can make.
 pub(super) fn leader_checks(view: &View<'_>, quorum: &QuorumView, skews: &ClockSkews) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     let map = view.monmap();
     let down: Vec<_> = map.by_rank().filter(|(rank, _)| !quorum.members.contains(rank)).collect();
     let age = view.now.wall.to_duration().saturating_sub(map.created.to_duration());
-    if !down.is_empty() && age > MKFS_GRACE {
+    if !down.is_empty() && age > view.seconds("mon_down_mkfs_grace") {
         let names: Vec<_> = quorum.members.iter().filter_map(|rank| map.name_of(*rank)).collect();
         let summary = format!("{}/{} mons down, quorum {}", down.len(), map.size(), names.join(","));
         let check = checks.add("MON_DOWN", Severity::Warning, summary);
@@ -102,7 +98,28 @@ pub(super) fn leader_checks(view: &View<'_>, quorum: &QuorumView, skews: &ClockS
                 .push(format!("mon.{name} clock skew {skew:.6}s > max {allowed}s (latency {latency:.6}s)"));
         }
     }
+    check_msgr2(&mut checks, view);
     checks
+}
+
+fn check_msgr2(checks: &mut HealthCheckMap, view: &View<'_>) {
+    let legacy = view.monmap().mons.values().filter(|info| info.addrs.msgr2_socket().is_none());
+    let detail: Vec<_> = legacy
+        .map(|info| format!("mon.{} is not bound to a msgr2 port, only {}", info.name, info.addrs))
+        .collect();
+    if view.is_on("mon_warn_on_msgr2_not_enabled") {
+        let summary = format!("{} monitors have not enabled msgr2", detail.len());
+        warn_of_each(checks, "MON_MSGR2_NOT_ENABLED", summary, detail);
+    }
+}
+
+/// Adds a warning that counts its lines of detail, if there are any.
+pub(super) fn warn_of_each(checks: &mut HealthCheckMap, code: &str, summary: String, detail: Vec<String>) {
+    if !detail.is_empty() {
+        let check = checks.add(code, Severity::Warning, summary);
+        check.count = detail.len() as i64;
+        check.detail = detail;
+    }
 }
 
 /// Level of the log line about a change of status.
@@ -112,23 +129,4 @@ pub(super) fn priority(severity: Severity) -> Priority {
         Severity::Warning => Priority::WARN,
         Severity::Ok => Priority::INFO,
     }
-}
-
-/// The log lines about the difference between two states.
-pub(super) fn changes(before: &HealthCheckMap, after: &HealthCheckMap) -> Vec<(Priority, String)> {
-    let mut lines = Vec::new();
-    for (code, check) in &after.0 {
-        let line = match before.0.get(code) {
-            None => format!("Health check failed: {} ({code})", check.summary),
-            Some(old) if old.summary != check.summary || old.severity != check.severity => {
-                format!("Health check update: {} ({code})", check.summary)
-            }
-            Some(_) => continue,
-        };
-        lines.push((priority(check.severity), line));
-    }
-    for (code, old) in before.0.iter().filter(|(code, _)| !after.0.contains_key(*code)) {
-        lines.push((Priority::INFO, format!("Health check cleared: {code} (was: {})", old.summary)));
-    }
-    lines
 }

@@ -5,6 +5,7 @@ use mon_types::time::UTime;
 use mon_types::timespan::parse_timespan;
 
 use super::{Pending, check};
+use crate::command::stamp;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -21,9 +22,13 @@ pub(super) fn unmute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
 pub(super) fn mute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let mut pending = Pending::of(round);
     let code = call.arguments.text("code").unwrap_or_default();
+    if code.is_empty() {
+        return Err(Failure::refused(Errno::EINVAL, "must specify an alert code to mute"));
+    }
     let sticky = call.arguments.switch("sticky");
     let ttl = match call.arguments.text("ttl").map(parse_timespan) {
         None => UTime::default(),
+        Some(Ok(ttl)) if ttl.is_zero() => return Err(Failure::refused(Errno::EINVAL, "invalid duration: 0")),
         Some(Ok(ttl)) => UTime::from_duration(round.now.wall.to_duration().saturating_add(ttl)),
         Some(Err(error)) => return Err(Failure::refused(Errno::EINVAL, error.to_string())),
     };
@@ -33,6 +38,7 @@ pub(super) fn mute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
         let text = format!("health alert {code} is not currently raised: add --sticky to mute it anyway");
         return Err(Failure::refused(Errno::ENOENT, text));
     }
+    let check = check.filter(|_| !sticky);
     let (summary, count) = check.map(|check| (check.summary.clone(), check.count)).unwrap_or_default();
     pending.mutes.0.insert(code.into(), HealthMute { code: code.into(), ttl, sticky, summary, count });
     Ok(take_over(round, pending))
@@ -46,16 +52,27 @@ fn take_over(round: &mut Round<'_>, pending: Pending) -> Prepared {
     Prepared::changed(CommandReply::default())
 }
 
-/// Ends mutes that have expired, and those (not sticky) of checks that have passed or got worse. When the count of a
-/// muted check falls, the limit falls with it, so that the check is shown when it gets worse again. Ceph does the same.
-pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTime) {
+/// Ends mutes that have expired, and those (not sticky) of checks that have cleared or got worse. Returns a line for the
+/// cluster log about each. A check without a count is worse when its summary changes. When the count of a muted check
+/// falls, the limit falls with it, so that the check is shown when it gets worse again. Ceph does the same.
+pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTime) -> Vec<String> {
+    let mut lines = Vec::new();
     mutes.0.retain(|code, mute| {
-        let over = !mute.ttl.is_zero() && mute.ttl <= wall;
-        if over || mute.sticky {
-            return !over;
-        }
-        let Some(check) = checks.0.get(code).filter(|check| check.count <= mute.count) else { return false };
-        mute.count = check.count;
-        true
+        let reason = match checks.0.get(code) {
+            _ if !mute.ttl.is_zero() && mute.ttl <= wall => format!("passed TTL {}", stamp::text(mute.ttl)),
+            _ if mute.sticky => return true,
+            None => "health alert cleared".to_owned(),
+            Some(check) if mute.count == 0 && check.summary != mute.summary => "summary changed".to_owned(),
+            Some(check) if mute.count != 0 && check.count > mute.count => {
+                format!("count increased from {} to {}", mute.count, check.count)
+            }
+            Some(check) => {
+                mute.count = mute.count.min(check.count);
+                return true;
+            }
+        };
+        lines.push(format!("Health alert mute {code} cleared ({reason})"));
+        false
     });
+    lines
 }

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use mon_types::health::{HealthCheckMap, HealthMutes, QuorumChecks, Severity};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{CHECKING_SERVICES, Pending, check, mute, render};
+use super::{CHECKING_SERVICES, Pending, changes, check, mute, netsplit, old_version, render, stretch};
+use crate::effect::Halt;
 use crate::service::{Round, log};
 
-pub(super) fn review(round: &mut Round<'_>) {
-    let Some(quorum) = round.view.quorum.filter(|quorum| quorum.we_lead) else { return };
+pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
+    let Some(quorum) = round.view.quorum.filter(|quorum| quorum.we_lead) else { return Ok(()) };
     let committed = &round.view.maps.health;
     let mut members = QuorumChecks::default();
     for rank in &quorum.members {
@@ -28,34 +29,32 @@ pub(super) fn review(round: &mut Round<'_>) {
             services.insert(name.to_owned(), checks);
         }
     }
-    let leader = check::leader_checks(&round.view, quorum, &round.live.health.skews);
+    let mut leader = check::leader_checks(&round.view, quorum, &round.live.health.skews);
+    stretch::check(&round.view, &mut leader);
+    netsplit::check(round, quorum, &mut leader);
+    old_version::check(round, &mut leader)?;
     let logged = current.logged.clone();
     let mut wanted = Pending { quorum: members, leader, services, mutes: current.mutes.clone(), logged };
     let all = check::merge(round.monmap(), &wanted.quorum, &wanted.leader, &wanted.services);
-    mute::expire(&mut wanted.mutes, &all, round.now.wall);
-    let changed = committed.versions.last.0 == 0 || !current.looks_like(&wanted);
-    if changed {
-        log_changes(round, &current.logged, &all);
+    for line in mute::expire(&mut wanted.mutes, &all, round.now.wall) {
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, line);
     }
+    let changed = committed.versions.last.0 == 0 || !current.looks_like(&wanted);
+    changes::log(round, if changed { &current.logged } else { &all }, &all, &wanted.mutes);
     log_overall(round, &all, &wanted.mutes);
     if changed {
         wanted.logged = all;
         round.next.health = Some(wanted);
     }
-}
-
-fn log_changes(round: &mut Round<'_>, logged: &HealthCheckMap, all: &HealthCheckMap) {
-    for (priority, line) in check::changes(logged, all) {
-        log::write(round, priority, CHANNEL_CLUSTER, line);
-    }
-    if !logged.0.is_empty() && all.status() == Severity::Ok {
-        log::write(round, Priority::INFO, CHANNEL_CLUSTER, "Cluster is now healthy".into());
-    }
+    Ok(())
 }
 
 /// A new leader logs the overall status, and so does one that sees it change (`Monitor::do_health_to_clog`). The entry
 /// waits for another change. Ceph repeats it every ten minutes; that is left out, as an idle cluster commits nothing.
 fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes) {
+    if !round.is_on("mon_health_to_clog") {
+        return;
+    }
     let status = render::status(all, mutes);
     let summaries: Vec<&str> = render::unmuted(all, mutes).map(|(_, check)| check.summary.as_str()).collect();
     let overall = format!("{status} {}", summaries.join("; "));
@@ -63,7 +62,7 @@ fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes)
         return;
     }
     round.live.health.log = Some(overall);
-    let detail = status != Severity::Ok;
+    let detail = status != Severity::Ok && round.is_on("mon_health_detail_to_clog");
     let text = render::text(all, mutes, round.now.wall, detail);
     let head = if detail { "Health detail: " } else { "overall " };
     for (number, line) in text.lines().enumerate() {

@@ -2,8 +2,11 @@
 
 use mon_types::caps::Access;
 use mon_types::command_desc::{CommandDesc, ManagerCommands};
+use mon_types::encode::Encode;
+use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
-use mon_types::message::MMgrBeacon;
+use mon_types::message::opaque::Rest;
+use mon_types::message::{MMgrBeacon, MMgrMap};
 use mon_types::mgrmap::{MgrMap, Standby};
 
 use super::failover::{drop_active, drop_standby};
@@ -17,8 +20,14 @@ pub(super) fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMgr
     requester.may("mgr", Access::EXECUTE) && beacon.fsid == round.identity.fsid && beacon.gid != 0
 }
 
-/// Handles a beacon. There is no answer: the manager learns from the map what became of it.
+/// Handles a beacon. The manager learns from the map what became of it.
 pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
+    if beacon.available && current(round).active_gid != beacon.gid {
+        // This manager was dropped and is on the blocklist, so it must not become active again. An empty map with the
+        // highest epoch restarts it, as in Ceph.
+        let map = MgrMap { epoch: MapEpoch(u32::MAX), ..MgrMap::default() };
+        return Prepared::Unchanged(Answer::Message(Box::new(MMgrMap { map: Rest(map.to_bytes()) }.into())));
+    }
     forget_earlier(round, beacon);
     round.live.mgr.beacons.insert(beacon.gid, round.view.now.mono);
     let map = current(round);

@@ -79,3 +79,12 @@ fn count_metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure>
 fn counted(read: &Read<'_>, call: &Call, property: &str) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &json!(count(read, property)?))))
 }
+
+/// The metadata of every manager in the map, with its name.
+pub(crate) fn by_name(view: &View<'_>) -> Result<Vec<(String, Metadata)>, Halt> {
+    let mut all = Vec::new();
+    for name in view.maps.mgr.map.names() {
+        all.extend(of(view, name)?.map(|metadata| (name.to_owned(), metadata)));
+    }
+    Ok(all)
+}

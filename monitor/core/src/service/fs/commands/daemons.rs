@@ -99,15 +99,24 @@ fn set_state(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, format!("set mds gid {gid} to state {} {}", state.0, state.name())))
 }
 
-/// Ranks need somebody to take over, and file systems should not have fewer who stand by than they want.
+/// Each rank needs its standby-replay MDS or a standby to take over, and no file system may be degraded.
 fn ok_to_stop(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = visible(&read.view, &call.requester);
+    if map.filesystems.values().any(|fs| fs.mds_map.is_degraded()) {
+        return Err(refused(Errno::EBUSY, "one or more filesystems is currently degraded"));
+    }
     let names = call.arguments.texts("ids");
     let leaving: BTreeSet<Gid> =
         names.iter().filter_map(|name| daemon(&map, name)).map(|info| info.gid).collect();
     let all = || map.daemons().filter(|info| leaving.contains(&info.gid));
-    let (busy, idle): (Vec<_>, Vec<_>) = all().partition(|info| info.state.holds_rank());
-    let free = map.standbys.len() - idle.iter().filter(|info| info.state == MdsState::STANDBY).count();
+    let keeps_follower = |info: &MdsInfo| {
+        let fs = map.roles.get(&info.gid).and_then(|id| map.filesystems.get(id));
+        let follower = fs.and_then(|fs| fs.mds_map.follower(info.rank));
+        follower.is_some_and(|follower| !leaving.contains(&follower.gid))
+    };
+    let busy: Vec<_> = all().filter(|info| info.state.holds_rank() && !keeps_follower(info)).collect();
+    let idle: Vec<_> = all().filter(|info| map.standbys.contains_key(&info.gid)).collect();
+    let free = map.standbys.len().saturating_sub(idle.len());
     if busy.len() > free {
         let list =
             |all: &[&MdsInfo]| all.iter().map(|info| info.gid.to_string()).collect::<Vec<_>>().join(",");

@@ -11,7 +11,7 @@ use crate::service::mgr::render::legacy_or_blank;
 use crate::service::monmap::render::addrvec;
 
 /// `ceph fs dump` for programs.
-pub(in crate::service::fs) fn json(map: &FsMap, release: Release) -> Value {
+pub(crate) fn json(map: &FsMap, release: Release) -> Value {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
     put("epoch", map.epoch.0.into());

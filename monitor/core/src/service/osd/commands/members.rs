@@ -288,8 +288,14 @@ fn confirm(call: &Call) -> Result<(), Failure> {
 /// Removes the keys that came with an OSD.
 fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure> {
     daemons::remove(round, &[osd_entity(id), lockbox_entity(osd.fsid)])?;
-    if kv::value(round, &lockbox_key(osd.fsid))?.is_some() {
-        kv::set(round, &lockbox_key(osd.fsid), None);
+    // The next OSD with this id must not find them.
+    for prefix in [format!("dm-crypt/osd/{}/", osd.fsid), format!("daemon-private/osd.{id}/")] {
+        let mut keys: Vec<String> = kv::pending(round, &prefix).map(|(key, _)| key.into()).collect();
+        kv::each(round.store, &prefix, "", &mut |key, _| {
+            keys.push(key.into());
+            std::ops::ControlFlow::Continue(())
+        })?;
+        keys.iter().for_each(|key| kv::set(round, key, None));
     }
     Ok(())
 }

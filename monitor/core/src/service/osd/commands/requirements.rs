@@ -9,7 +9,6 @@ use crate::service::Round;
 use crate::service::command::{Command, read, write};
 use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::session::Session;
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd set-nearfull-ratio", "set from how full on devices warn", |round, call| {
@@ -83,21 +82,18 @@ fn set_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, format!("set require_min_compat_client to {release}")))
 }
 
-/// Whoever is connected to us and older would be cut off.
+/// Rejects a release that would cut off clients of any monitor in the quorum.
 fn check_connected(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Failure> {
     let by = round.identity.release;
-    let shown = |session: &Session| Features(session.requester.features).release_shown(by);
-    let clients = round.sessions.iter().map(|(_, session)| session);
-    let older: Vec<_> = clients
-        .filter(|session| session.requester.entity.kind == EntityType::Client)
-        .map(shown)
-        .filter(|shown| *shown < release)
-        .collect();
+    let connected = round.live.cluster.combined(round, round.sessions);
+    let clients = connected.groups().filter(|(kind, ..)| *kind == EntityType::Client);
+    let shown = clients.map(|(_, features, count)| (features.release_shown(by), count));
+    let (older, counts): (Vec<_>, Vec<u64>) = shown.filter(|(shown, _)| *shown < release).unzip();
     let Some(oldest) = older.iter().min() else { return Ok(()) };
     let text = format!(
         "cannot set require_min_compat_client to {release}: {} connected client(s) look like {oldest}; add \
          --yes-i-really-mean-it to do it anyway",
-        older.len()
+        counts.into_iter().fold(0, u64::saturating_add)
     );
     Err(Failure::refused(Errno::EPERM, text))
 }

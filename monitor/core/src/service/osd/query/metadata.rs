@@ -50,7 +50,8 @@ pub(crate) fn all_metadata(view: &View<'_>) -> Result<Value, Halt> {
 /// How many OSDs share each value of a property. Those that never ran do not count.
 pub(crate) fn counts(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-    for (id, _) in view.maps.osd.map.existing() {
+    // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
+    for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
         if let Some(told) = of(view, id)? {
             *counts.entry(told.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() += 1;
         }

@@ -1,0 +1,64 @@
+//! `ceph features` and `ceph report`.
+
+use mon_types::encode::Encode;
+use mon_types::entity::EntityType;
+use mon_types::feature_map::FeatureMap;
+use mon_types::features::Features;
+use mon_types::id::Rank;
+use mon_types::message::{Message, SessionFeatures};
+use mon_types::release::Release;
+use serde_json::json;
+
+use super::harness::{World, addrs, command_message};
+
+#[test]
+fn the_leader_counts_the_clients_of_peons() {
+    let mut world = World::new();
+    let mut features = FeatureMap::default();
+    features.add(EntityType::Mon, Features::all(Release::Tentacle));
+    features.add(EntityType::Client, Features(1));
+    world.peer_says(&addrs(3301), SessionFeatures { features });
+    let shown = world.json(json!({"prefix": "features"}));
+    assert_eq!((&shown["mon"][0]["num"], &shown["client"][0]["features"]), (&json!(3), &json!("0x1")));
+    let require = json!({"prefix": "osd set-require-min-compat-client", "version": "reef"});
+    let reply = world.run(&require);
+    assert!(reply.message.contains("1 connected client(s)"), "{}", reply.message);
+    world.view.members.remove(&Rank(1));
+    world.form_quorum();
+    assert_eq!(world.run(&require).code, 0);
+}
+
+#[test]
+fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
+    for all_ours in [true, false] {
+        let mut world = World::new();
+        let view = &mut world.view;
+        (view.we_lead, view.leader, view.leader_addrs, view.all_ours) =
+            (false, Rank(1), addrs(3301), all_ours);
+        world.form_quorum();
+        world.effects.clear();
+        let session = world.open_session(1, "client.x", "allow r");
+        world.open_session(2, "client.y", "allow r");
+        let mut features = FeatureMap::default();
+        features.add(EntityType::Mon, Features::all(Release::Tentacle));
+        features.add(EntityType::Client, Features::all(Release::Tentacle));
+        assert_eq!(world.services.take_feature_map(), Some(features.to_bytes()));
+        let expected = all_ours.then(|| Message::from(SessionFeatures { features }));
+        assert_eq!(world.sent_to(&addrs(3301)), Vec::from_iter(expected));
+        world.say(session, 1, command_message(&json!({"prefix": "features"})));
+        assert!(matches!(world.sent_to(&addrs(3301))[..], [Message::Forward(_)]));
+    }
+}
+
+#[test]
+fn the_report_has_the_sections_of_ceph_mon_20() {
+    let report = World::new().json(json!({"prefix": "report"}));
+    let keys: Vec<_> = report.as_object().unwrap().keys().map(String::as_str).collect();
+    let expected = "cluster_fingerprint version commit timestamp tag health monmap_first_committed \
+        monmap_last_committed monmap quorum osdmap osd_metadata osdmap_clean_epochs osdmap_first_committed \
+        osdmap_last_committed crushmap fsmap mdsmap_first_committed mdsmap_last_committed auth num_pg num_pg_active \
+        num_pg_unknown num_osd pool_sum osd_sum osd_sum_by_class pool_stats osd_stats num_pg_by_state \
+        pool_pg_unavailable_map num_pg_by_osd purged_snaps servicemap mgrstat_first_committed mgrstat_last_committed \
+        logm_first_committed logm_last_committed paxos";
+    assert_eq!(keys.join(" "), expected);
+}

@@ -1,0 +1,149 @@
+//! Health checks of the monitors, mutes, and their lines in the cluster log.
+
+use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
+use mon_types::message::MMgrBeacon;
+use serde_json::{Value, json};
+
+use super::harness::{World, fsid};
+use crate::event::DiskUse;
+
+fn run(world: &mut World, command: Value) {
+    let reply = world.run(&command);
+    assert_eq!(reply.code, 0, "{command}: {}", reply.message);
+}
+
+fn set(world: &mut World, name: &str, value: &str) {
+    run(world, json!({"prefix": "config set", "who": "mon", "name": name, "value": value}));
+}
+
+/// The summary and the details of a check after the next tick; empty if it is not raised.
+fn check(world: &mut World, code: &str) -> Vec<String> {
+    world.pass(5);
+    let check = &world.json(json!({"prefix": "health", "detail": "detail"}))["checks"][code];
+    let lines = [&check["summary"]].into_iter().chain(check["detail"].as_array().into_iter().flatten());
+    lines.filter_map(|line| line["message"].as_str()).map(String::from).collect()
+}
+
+fn logged(world: &mut World, part: &str) -> Vec<String> {
+    let entries = world.json(json!({"prefix": "log last", "num": 1000}));
+    let messages = entries.as_array().unwrap().iter().filter_map(|entry| entry["message"].as_str());
+    messages.filter(|line| line.starts_with(part)).map(String::from).collect()
+}
+
+#[test]
+fn options_raise_and_silence_the_checks_of_a_monitor() {
+    let mut world = World::new();
+    let disk = DiskUse { bytes_total: 100 << 30, bytes_available: 80 << 30, bytes_store: 16 << 30 };
+    world.with(|services, cx| services.disk(cx, disk));
+    let lines = ["mon a is using a lot of disk space", "mon.a is 16 GiB >= mon_data_size_warn (15 GiB)"];
+    assert_eq!(check(&mut world, "MON_DISK_BIG"), lines);
+    set(&mut world, "mon_osd_down_out_interval", "0");
+    set(&mut world, "auth_allow_insecure_global_id_reclaim", "true");
+    for (code, option, value) in [
+        ("MON_DISK_BIG", "mon_data_size_warn", "20G"),
+        ("OSD_NO_DOWN_OUT_INTERVAL", "mon_warn_on_osd_down_out_interval_zero", "false"),
+        (
+            "AUTH_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED",
+            "mon_warn_on_insecure_global_id_reclaim_allowed",
+            "false",
+        ),
+    ] {
+        assert_eq!(check(&mut world, code).len(), 2, "{code}");
+        set(&mut world, option, value);
+        assert_eq!(check(&mut world, code), [""; 0]);
+    }
+}
+
+#[test]
+fn daemons_of_an_older_version_are_named_after_the_delay() {
+    let mut world = World::new();
+    set(&mut world, "mon_warn_older_version_delay", "10");
+    set(&mut world, "mon_mgr_beacon_grace", "1000");
+    let start = |world: &mut World, gid: u64, version: &str| {
+        let session = world.open_session(gid, &format!("mgr.{gid}"), "profile mgr");
+        let metadata = [("ceph_version_short".to_owned(), version.to_owned())].into();
+        world.say(
+            session,
+            0,
+            MMgrBeacon { fsid: fsid(), gid, name: gid.to_string(), metadata, ..Default::default() },
+        );
+    };
+    let after =
+        |world: &mut World, ticks| (0..ticks).map(|_| check(world, "DAEMON_OLD_VERSION")).last().unwrap();
+    start(&mut world, 1, "20.2.10");
+    assert_eq!(after(&mut world, 6), [""; 0], "the patch level of these monitors does not count");
+    start(&mut world, 2, "20.2.9");
+    assert_eq!(after(&mut world, 1), [""; 0]);
+    let lines = [
+        "There is a daemon running an older version of ceph",
+        "mgr.2 is running an older version of ceph: 20.2.9",
+    ];
+    assert_eq!(after(&mut world, 5), lines);
+    set(&mut world, "mon_warn_on_older_version", "false");
+    assert_eq!(after(&mut world, 1), [""; 0]);
+}
+
+#[test]
+fn a_netsplit_is_reported_after_its_grace_period() {
+    let mut world = World::new();
+    run(&mut world, json!({"prefix": "mon set election_strategy", "strategy": "connectivity"}));
+    let cut = |rank: i32, other: i32| {
+        (rank, ConnectionReport { rank, current: [(0, true), (other, false)].into(), ..Default::default() })
+    };
+    let scores = ConnectionTracker { reports: [cut(1, 2), cut(2, 1)].into(), ..Default::default() };
+    world.services.state.live.health.links.update(&scores);
+    let after = |world: &mut World, ticks| (0..ticks).map(|_| check(world, "MON_NETSPLIT")).last().unwrap();
+    assert_eq!(after(&mut world, 1), [""; 0]);
+    assert_eq!(
+        after(&mut world, 2),
+        ["1 network partition detected", "Netsplit detected between mon.b and mon.c"]
+    );
+    for (name, site) in [("b", "datacenter=x"), ("c", "datacenter=y")] {
+        run(&mut world, json!({"prefix": "mon set_location", "name": name, "args": [site]}));
+    }
+    assert_eq!(after(&mut world, 3)[1], "Netsplit detected between x and y");
+    world.services.state.live.health.links.update(&ConnectionTracker::default());
+    assert_eq!(after(&mut world, 1), [""; 0]);
+}
+
+fn flag(world: &mut World, verb: &str, key: &str) {
+    run(world, json!({"prefix": format!("osd {verb}"), "key": key}));
+}
+
+#[test]
+fn the_end_of_a_mute_is_logged_and_muted_checks_are_not() {
+    let mut world = World::new();
+    flag(&mut world, "set", "noout");
+    world.pass(5);
+    run(&mut world, json!({"prefix": "health mute", "code": "OSDMAP_FLAGS"}));
+    flag(&mut world, "set", "noin");
+    world.pass(5);
+    let ended = ["Health alert mute OSDMAP_FLAGS cleared (count increased from 5 to 10)"];
+    assert_eq!(logged(&mut world, "Health alert"), ended);
+    run(&mut world, json!({"prefix": "health mute", "code": "OSDMAP_FLAGS", "sticky": true}));
+    let before = logged(&mut world, "Health check");
+    flag(&mut world, "set", "noup");
+    world.pass(10);
+    assert_eq!(logged(&mut world, "Health check"), before);
+    assert_eq!(world.run(&json!({"prefix": "health mute", "code": "OSDMAP_FLAGS", "ttl": "0"})).code, -22);
+}
+
+#[test]
+fn updates_of_a_check_are_logged_once_per_period() {
+    let mut world = World::new();
+    set(&mut world, "mon_health_log_update_period", "60");
+    for key in ["noout", "noin", "noup"] {
+        flag(&mut world, "set", key);
+        world.pass(5);
+    }
+    assert_eq!(logged(&mut world, "Health check update"), [""; 0]);
+    world.pass(60);
+    let update = ["Health check update: noup,noout,noin flag(s) set (OSDMAP_FLAGS)"];
+    assert_eq!(logged(&mut world, "Health check update"), update);
+    set(&mut world, "mon_health_to_clog", "false");
+    for key in ["noout", "noin", "noup"] {
+        flag(&mut world, "unset", key);
+    }
+    world.pass(60);
+    assert_eq!(logged(&mut world, "Health check cleared: OSDMAP_FLAGS"), [""; 0]);
+}

@@ -1,0 +1,70 @@
+//! Where a daemon or client is in the CRUSH map, for masks such as `osd/host:X` and `osd/class:ssd`.
+//!
+//! As in ceph-mon, an OSD is where its own CRUSH item is. Every other entity is where the bucket with its host name is:
+//! masks for the buckets above that one match, but `host:NAME` itself does not.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use mon_osdmap::crush::CrushMap;
+use mon_types::entity::{EntityName, EntityType};
+
+/// The CRUSH location and device class of an entity.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Place {
+    /// Names of the buckets above the entity, by type.
+    pub(super) location: BTreeMap<String, String>,
+    pub(super) device_class: String,
+}
+
+/// An index of the committed CRUSH map, so that locating thousands of sessions does not search it for each.
+#[derive(Debug, Default)]
+pub(crate) struct CrushIndex {
+    crush: Option<Arc<CrushMap>>,
+    parents: BTreeMap<i32, i32>,
+    buckets: BTreeMap<String, i32>,
+}
+
+impl CrushIndex {
+    /// Rebuilds the index if the CRUSH map is another one. Returns whether it was.
+    pub(crate) fn update(&mut self, crush: &Arc<CrushMap>) -> bool {
+        if self.crush.as_ref().is_some_and(|known| Arc::ptr_eq(known, crush)) {
+            return false;
+        }
+        *self = Self { crush: Some(crush.clone()), ..Self::default() };
+        for bucket in crush.all_buckets().filter(|bucket| !crush.is_shadow(bucket.id)) {
+            self.buckets.extend(crush.names.get(&bucket.id).map(|name| (name.clone(), bucket.id)));
+            for item in &bucket.items {
+                self.parents.entry(*item).or_insert(bucket.id);
+            }
+        }
+        true
+    }
+
+    /// The place of an entity that runs on `host`.
+    pub(crate) fn place(&self, entity: &EntityName, host: &str) -> Place {
+        let osd = entity.id.parse().ok().filter(|id| entity.kind == EntityType::Osd && *id >= 0);
+        let class = osd.and_then(|osd| self.crush.as_ref()?.class_of(osd));
+        let item = osd.filter(|osd| self.parents.contains_key(osd));
+        Place {
+            location: item.map_or_else(|| self.host_location(host), |osd| self.location(osd)),
+            device_class: class.unwrap_or_default().into(),
+        }
+    }
+
+    pub(super) fn host_location(&self, host: &str) -> BTreeMap<String, String> {
+        self.buckets.get(host).map(|bucket| self.location(*bucket)).unwrap_or_default()
+    }
+
+    fn location(&self, item: i32) -> BTreeMap<String, String> {
+        let Some(crush) = &self.crush else { return BTreeMap::new() };
+        let mut location = BTreeMap::new();
+        for id in std::iter::successors(self.parents.get(&item), |id| self.parents.get(id)) {
+            let kind = crush.bucket(*id).and_then(|bucket| crush.types.get(&i32::from(bucket.type_id)));
+            if let Some((kind, name)) = kind.zip(crush.names.get(id)) {
+                location.entry(kind.clone()).or_insert_with(|| name.clone());
+            }
+        }
+        location
+    }
+}

@@ -1,0 +1,78 @@
+//! `MON_NETSPLIT`: members of the quorum that cannot reach each other, under the connectivity election strategy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use mon_types::connection_tracker::ConnectionTracker;
+use mon_types::health::HealthCheckMap;
+use mon_types::id::Rank;
+use mon_types::monmap::ElectionStrategy;
+use mon_types::release::Release;
+
+use super::check::warn_of_each;
+use crate::quorum::QuorumView;
+use crate::service::{Round, View};
+
+/// The links between monitors that are down.
+#[derive(Debug, Default)]
+pub(crate) struct Links {
+    /// Pairs of ranks, the lower first, of which each reports the other as unreachable.
+    cut: BTreeSet<(Rank, Rank)>,
+    /// When each line of detail was first true.
+    since: BTreeMap<String, Duration>,
+}
+
+impl Links {
+    /// Takes over the connection reports of the elector.
+    pub(crate) fn update(&mut self, scores: &ConnectionTracker) {
+        let is_cut = |from: &i32, to: &i32| {
+            scores.reports.get(from).is_some_and(|report| report.current.get(to) == Some(&false))
+        };
+        let ranks = || scores.reports.keys();
+        let pairs = ranks().flat_map(|one| ranks().map(move |other| (one, other)));
+        let cut = pairs.filter(|(one, other)| one < other && is_cut(one, other) && is_cut(other, one));
+        let rank = |number: &i32| u32::try_from(*number).ok().map(Rank);
+        self.cut = cut.filter_map(|(one, other)| rank(one).zip(rank(other))).collect();
+    }
+}
+
+pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut HealthCheckMap) {
+    let (view, links) = (round.view, &mut round.live.health.links);
+    if view.identity.release < Release::Tentacle || view.monmap().strategy != ElectionStrategy::Connectivity {
+        links.since.clear();
+        return;
+    }
+    let (now, grace) = (view.now.mono, view.seconds("mon_netsplit_grace_period"));
+    let lines = partitions(&view, quorum, &links.cut);
+    links.since.retain(|line, _| lines.contains(line));
+    let is_due = |line: &String| now.saturating_sub(*links.since.entry(line.clone()).or_insert(now)) >= grace;
+    let detail: Vec<_> = lines.into_iter().filter(is_due).collect();
+    let summary =
+        format!("{} network partition{} detected", detail.len(), if detail.len() > 1 { "s" } else { "" });
+    warn_of_each(checks, "MON_NETSPLIT", summary, detail);
+}
+
+/// One line for two sites if all links between them are cut, and one for each other pair of monitors.
+fn partitions(view: &View<'_>, quorum: &QuorumView, cut: &BTreeSet<(Rank, Rank)>) -> BTreeSet<String> {
+    let (monmap, crush) = (view.monmap(), &view.maps.osd.map.crush);
+    let site = |rank: Rank| {
+        let location = &monmap.mons.get(monmap.name_of(rank)?)?.crush_location;
+        location.iter().max_by_key(|(kind, _)| crush.type_named(kind)).map(|(_, name)| name.clone())
+    };
+    let members = |of: &String| -> Vec<Rank> {
+        quorum.members.iter().copied().filter(|rank| site(*rank).as_ref() == Some(of)).collect()
+    };
+    let are_split = |(one, other): &(String, String)| {
+        let is_cut = |a: &Rank, b: &Rank| cut.contains(&(*a.min(b), *a.max(b)));
+        one != other && members(one).iter().all(|a| members(other).iter().all(|b| is_cut(a, b)))
+    };
+    let name = |rank| format!("mon.{}", monmap.name_of(rank).unwrap_or("?"));
+    cut.iter()
+        .filter(|(one, other)| quorum.members.contains(one) && quorum.members.contains(other))
+        .map(|(one, other)| {
+            let sites = site(*one).zip(site(*other)).filter(are_split);
+            let (one, other) = sites.unwrap_or_else(|| (name(*one), name(*other)));
+            format!("Netsplit detected between {} and {}", (&one).min(&other), (&one).max(&other))
+        })
+        .collect()
+}

@@ -1,0 +1,60 @@
+//! Health checks of stretch mode: the locations of the monitors, and the two sites in the CRUSH map.
+
+use mon_types::health::{HealthCheckMap, Severity};
+use mon_types::release::Release;
+
+use super::check::warn_of_each;
+use crate::command::format::six_digits;
+use crate::service::View;
+
+pub(super) fn check(view: &View<'_>, checks: &mut HealthCheckMap) {
+    if view.monmap().stretch_mode {
+        check_locations(view, checks);
+    }
+    if view.maps.osd.map.stretch.enabled {
+        check_sites(view, checks);
+    }
+}
+
+fn check_locations(view: &View<'_>, checks: &mut HealthCheckMap) {
+    let (monmap, crush) = (view.monmap(), &view.maps.osd.map.crush);
+    let unset = monmap.mons.values().filter(|info| info.crush_location.is_empty());
+    let detail: Vec<_> =
+        unset.map(|info| format!("mon {} has no location set while in stretch mode", info.name)).collect();
+    let summary = format!(
+        "{} monitor(s) have no location set while in stretch mode; this may cause issues with failover, OSD \
+         connections, netsplit handling, etc",
+        detail.len()
+    );
+    warn_of_each(checks, "MON_LOCATION_NOT_SET", summary, detail);
+    if view.identity.release >= Release::Tentacle {
+        let in_sites = monmap.mons.values().filter(|info| info.name != monmap.tiebreaker);
+        let buckets = in_sites.flat_map(|info| info.crush_location.values());
+        let missing = buckets.filter(|name| crush.item_named(name).is_none());
+        let detail: Vec<_> = missing.map(|name| format!("CRUSH location {name} does not exist")).collect();
+        let summary = format!("{} monitor(s) have nonexistent CRUSH location", detail.len());
+        warn_of_each(checks, "NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE", summary, detail);
+    }
+}
+
+fn check_sites(view: &View<'_>, checks: &mut HealthCheckMap) {
+    let map = &view.maps.osd.map;
+    let buckets = map.crush.all_buckets().filter(|bucket| !map.crush.is_shadow(bucket.id));
+    let sites = buckets.filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
+    let weights: Vec<_> = sites.map(|bucket| bucket.weight).collect();
+    let (code, summary) = match weights[..] {
+        [one, other] if view.identity.release >= Release::Tentacle => {
+            let delta = view.fraction("mon_stretch_max_bucket_weight_delta");
+            if f64::from(one.abs_diff(other)) <= delta * f64::from(one.min(other)) {
+                return;
+            }
+            let summary =
+                format!("Stretch mode buckets differ in weight by more than {}%", six_digits(delta * 100.0));
+            ("STRETCH_MODE_BUCKET_WEIGHT_IMBALANCE", summary)
+        }
+        [one, other] if one == other => return,
+        [_, _] => ("UNEVEN_WEIGHTS_STRETCH_MODE", "Stretch mode buckets have different weights!".into()),
+        _ => ("INCORRECT_NUM_BUCKETS_STRETCH_MODE", "Stretch mode buckets != 2".into()),
+    };
+    checks.add(code, Severity::Warning, summary).count = 0;
+}
