@@ -1,5 +1,6 @@
 //! Metadata servers come, get ranks, go silent and are replaced.
 
+mod settings;
 mod standby_replay;
 
 use mon_types::compat_set::CompatSet;

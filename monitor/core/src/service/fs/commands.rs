@@ -76,7 +76,11 @@ fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
         None if map.default_fs == FsId::NONE => return Err(refused(Errno::ENOENT, "No filesystem selected")),
         None => (map.default_fs, text),
     };
-    let number = rank.parse().map_err(|_| refused(Errno::EINVAL, format!("Invalid rank '{rank}'")))?;
+    let number = rank
+        .parse()
+        .ok()
+        .filter(|number| *number >= 0)
+        .ok_or_else(|| refused(Errno::EINVAL, format!("Invalid rank '{rank}'")))?;
     let is_there = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.inside.contains(&MdsRank(number)));
     match is_there {
         true => Ok((id, MdsRank(number))),

@@ -72,7 +72,14 @@ pub(super) fn set_value(
     match variable {
         _ if !is_known => invalid(format!("unknown variable {variable}")),
         "max_mds" => {
-            fs.max_mds = max_mds(value)?;
+            let ranks = max_mds(value)?;
+            let had_snapshots = u32::from(fs.ever_allowed) & FsFlags::ALLOW_SNAPS.0 != 0;
+            if ranks > fs.max_mds.max(1) && had_snapshots && !fs.flags.contains(FsFlags::ALLOW_MULTIMDS_SNAPS)
+            {
+                let text = "multi-active MDS is not allowed while there are snapshots possibly created by pre-mimic MDS";
+                return invalid(text.into());
+            }
+            fs.max_mds = ranks;
             // Whoever asks for ranks wants daemons to take them.
             fs.flags.set(FsFlags::NOT_JOINABLE, false);
             news("")
@@ -87,7 +94,6 @@ pub(super) fn set_value(
                 return news(format!("{name} marked down. "));
             }
             fs.max_mds = if fs.max_mds > 0 { fs.max_mds } else { fs.old_max_mds.max(1) };
-            fs.flags.set(FsFlags::NOT_JOINABLE, false);
             news(format!("{name} marked up, max_mds = {}", fs.max_mds))
         }
         "joinable" | "cluster_down" => {
@@ -156,7 +162,7 @@ pub(super) fn set_value(
                 }
             };
             let text = format!("{what} This command is DEPRECATED and will be REMOVED from future releases.");
-            switch(value).map(|_| Set { text, is_news: false })
+            Ok(Set { text, is_news: false })
         }
         "inline_data" => {
             let on = switch(value)?;
@@ -183,33 +189,23 @@ pub(super) fn set_value(
                 _ if digits.is_empty() || !digits.chars().all(|digit| digit.is_ascii_hexdigit()) => {
                     return invalid("invalid hex value ".into());
                 }
+                _ if digits.len() > 256 / 4 => return invalid("a value exceeds max_mds 256".into()),
                 _ => {}
             }
             fs.balancer_ranks = value.into();
             news(format!("setting the metadata balancer rank mask to {value}"))
         }
         "max_file_size" | "max_xattr_size" => {
-            let Ok(size) = value.parse::<u64>() else {
-                return invalid(format!("{variable} requires an integer value"));
-            };
             if variable == "max_xattr_size" {
-                fs.max_xattr_size = size;
-                return news("");
+                fs.max_xattr_size = at_least(variable, value, 0, "must be non-negative")?;
+            } else {
+                // The smallest stripe unit is 64 KiB.
+                fs.max_file_size = at_least(variable, value, 1 << 16, "must at least 65536")?;
             }
-            // Files are cut into objects of 64 KiB at least.
-            if size < 1 << 16 {
-                return Err(refused(Errno::ERANGE, "max_file_size must at least 65536"));
-            }
-            fs.max_file_size = size;
             news("")
         }
         "session_timeout" | "session_autoclose" => {
-            let Ok(secs) = value.parse::<u32>() else {
-                return invalid(format!("{variable} requires an integer value"));
-            };
-            if secs < 30 {
-                return Err(refused(Errno::ERANGE, format!("{variable} must be at least 30s")));
-            }
+            let secs = at_least(variable, value, 30, "must be at least 30s")?;
             match variable {
                 "session_timeout" => fs.session_timeout = secs,
                 _ => fs.session_autoclose = secs,
@@ -217,13 +213,7 @@ pub(super) fn set_value(
             news("")
         }
         "standby_count_wanted" => {
-            let Ok(count) = value.parse::<i32>() else {
-                return invalid(format!("{variable} requires an integer value"));
-            };
-            if count < 0 {
-                return Err(refused(Errno::ERANGE, "standby_count_wanted must be non-negative"));
-            }
-            fs.standby_count_wanted = count;
+            fs.standby_count_wanted = at_least(variable, value, 0, "must be non-negative")?;
             news("")
         }
         "min_compat_client" => {
@@ -253,6 +243,15 @@ fn first_of(release: ReleaseNumber) -> FeatureBits {
         _ => Some(13),
     };
     bit.into_iter().collect()
+}
+
+/// Parses an integer that must be at least `min` and fit its field.
+fn at_least<T: TryFrom<i64>>(variable: &str, value: &str, min: i64, rule: &str) -> Result<T, Failure> {
+    let invalid = || refused(Errno::EINVAL, format!("{variable} requires an integer value"));
+    match value.parse::<i64>().map_err(|_| invalid())? {
+        number if number < min => Err(refused(Errno::ERANGE, format!("{variable} {rule}"))),
+        number => number.try_into().map_err(|_| invalid()),
+    }
 }
 
 fn max_mds(value: &str) -> Result<i32, Failure> {

@@ -1,0 +1,38 @@
+//! `fs set`, with the return codes of ceph-mon 20.2.4.
+
+use serde_json::json;
+
+use super::{World, fs, make_fs, ok};
+
+fn set(world: &mut World, variable: &str, value: &str) -> i32 {
+    let confirm = "--yes-i-am-really-a-mds";
+    world
+        .run(&json!({"prefix": "fs set", "fs_name": "f", "var": variable, "val": value, "confirm": confirm}))
+        .code
+}
+
+#[test]
+fn invalid_values_are_rejected() {
+    let mut world = World::new();
+    make_fs(&mut world, "f");
+    for (variable, value, code) in [
+        ("max_file_size", "-1", -34),
+        ("max_file_size", "9223372036854775808", -22),
+        ("session_timeout", "-1", -34),
+        ("bal_rank_mask", &"f".repeat(70), -22),
+        ("allow_new_snaps", "true", 0),
+        ("allow_multimds_snaps", "false", 0),
+        ("max_mds", "2", -22),
+    ] {
+        assert_eq!(set(&mut world, variable, value), code, "{variable} {value}");
+    }
+}
+
+#[test]
+fn a_failed_file_system_stays_offline_until_it_is_joinable() {
+    let mut world = World::new();
+    make_fs(&mut world, "f");
+    ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
+    assert_eq!(set(&mut world, "down", "false"), 0);
+    assert!(!fs(&world).is_joinable());
+}
