@@ -70,6 +70,7 @@ pub(crate) const ALL: &[Case] = &[
     case("modes::key_types", &[20], modes::key_types),
     case("rust_client::commands", &[16, 18], rust_client::commands),
     case("access::caps_are_enforced", EACH, access::caps_are_enforced),
+    case("access::caps_match_stock", EACH, access::caps_match_stock),
     case("access::wrong_key_and_fsid", EACH, access::wrong_key_and_fsid),
     case("power::cut_of_all", ONE, power::cut_of_all),
     case("refusals::configuration", ONE, refusals::configuration),

@@ -4,7 +4,8 @@ use std::fs;
 
 use anyhow::{Result, ensure};
 
-use crate::case::trio;
+use crate::case::{both_trios, trio};
+use crate::cluster::Cluster;
 use crate::runner::World;
 
 const EACCES: i32 = 13;
@@ -39,6 +40,20 @@ pub(crate) fn caps_are_enforced(world: &World) -> Result<()> {
     ensure!(said.code != 0, "without mon caps nothing is served: {said}");
     // Nothing of all this was done.
     cluster.ceph(&["config-key", "exists", "a"])?.refused(2)?;
+    Ok(())
+}
+
+/// Caps allow the same `tell` commands, argument constraints and self-managed snapshots as on ceph-mon.
+pub(crate) fn caps_match_stock(world: &World) -> Result<()> {
+    let allowed = |cluster: &Cluster| {
+        fs::write(cluster.path("caps.py"), include_str!("../caps.py"))?;
+        let mut python = cluster.stock.tool_within(300, "python3");
+        python.arg(cluster.inside("caps.py")).arg(cluster.inside("ceph.conf"));
+        crate::said::Said::run(&mut python, "")?.json()
+    };
+    let (ours, stock) = both_trios(world)?;
+    let (ours, stock) = (allowed(&ours)?, allowed(&stock)?);
+    ensure!(ours == stock, "moncluster allows {ours:#}\nceph-mon allows {stock:#}");
     Ok(())
 }
 
