@@ -2,7 +2,7 @@
 //! (`allow rw tag cephfs data=NAME`).
 
 use mon_osdmap::PoolId;
-use mon_osdmap::pool::{AutoscaleMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
+use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use mon_types::release::Release;
 
 use super::pending::announce;
@@ -22,12 +22,15 @@ pub(crate) enum Use {
 
 const APPLICATION: &str = "cephfs";
 
-/// The pool of that name, or with that number.
+/// The pool of that name.
 pub(crate) fn named(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
-    let map = round.next_osdmap();
-    let by_id = || name.parse().ok().map(PoolId).filter(|id| map.pool(*id).is_some());
-    let id = map.pool_named(name).or_else(by_id);
+    let id = round.next_osdmap().pool_named(name);
     id.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pool '{name}' does not exist")))
+}
+
+/// The pool of that name, or else the ID that the text spells, whether or not such a pool exists.
+pub(crate) fn named_or_numbered(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
+    named(round, name).or_else(|missing| name.parse().map(PoolId).map_err(|_| missing))
 }
 
 /// Whether a pool can be used so; gives advice about it.
@@ -42,9 +45,12 @@ pub(crate) fn check(
     let map = round.next_osdmap();
     let name = map.pool_name(id).map(ToString::to_string).unwrap_or_default();
     let Some(pool) = map.pool(id) else {
-        return Err(Failure::refused(Errno::ENOENT, format!("pool '{name}' does not exist")));
+        return Err(Failure::refused(Errno::ENOENT, format!("pool id '{id}' does not exist")));
     };
     let invalid = |text: String| Err(Failure::refused(Errno::EINVAL, text));
+    if let Some(text) = owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay) {
+        return invalid(text);
+    }
     if pool.kind == PoolType::Erasure {
         let whose = format!("pool '{name}' (id '{id}') is an erasure-coded pool");
         if wanted == Use::Metadata {
@@ -59,14 +65,25 @@ pub(crate) fn check(
             ));
         }
         if !pool.flags.contains(PoolFlags::EC_OVERWRITES) {
-            return invalid(format!("{whose}, with no overwrite support"));
+            // A cache tier can take the overwrites instead.
+            let Some(tier) = map.pool(pool.write_tier).filter(|_| pool.read_tier != PoolId::NONE) else {
+                return invalid(format!("{whose}, with no overwrite support"));
+            };
+            if matches!(tier.cache_mode, CacheMode::Forward | CacheMode::Readonly) {
+                return invalid(format!(
+                    "EC pool '{name}' has a write tier ({}) that is configured to forward writes.  Use a cache mode such \
+                     as 'writeback' for CephFS",
+                    map.name_of_pool(pool.write_tier)
+                ));
+            }
         }
-    }
-    if let Some(text) = taken(id, &name, pool, force || overlay, release) {
-        return invalid(text);
     }
     if pool.is_tier() {
         return invalid(format!(" pool '{name}' (id '{id}') is already in use as a cache tier."));
+    }
+    let applications = &pool.application_metadata;
+    if !force && !applications.is_empty() && !applications.contains_key(APPLICATION.as_bytes()) {
+        return invalid(format!(" pool '{name}' (id '{id}') has a non-CephFS application enabled."));
     }
     if !pool.snaps.is_empty() {
         let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
@@ -82,26 +99,17 @@ pub(crate) fn check(
     })
 }
 
-/// Why a pool belongs to somebody else.
-fn taken(id: PoolId, name: &str, pool: &Pool, force: bool, release: Release) -> Option<String> {
-    let apps = &pool.application_metadata;
-    let Some(notes) = apps.get(APPLICATION.as_bytes()) else {
-        let has_other = !apps.is_empty() && !force;
-        return has_other.then(|| match release {
-            Release::Pacific | Release::Quincy => {
-                format!(" pool '{name}' (id '{id}') has a non-CephFS application enabled.")
-            }
-            Release::Reef | Release::Squid | Release::Tentacle => {
-                format!("RADOS pool '{name}' has another non-CephFS application enabled.")
-            }
-        });
+/// Describes the application or file system that a pool is tagged for, if any.
+fn owner(name: &str, pool: &Pool) -> Option<String> {
+    let applications = &pool.application_metadata;
+    let Some(tags) = applications.get(APPLICATION.as_bytes()) else {
+        return (!applications.is_empty())
+            .then(|| format!("RADOS pool '{name}' has another non-CephFS application enabled."));
     };
-    if force || release < Release::Reef {
-        return None;
-    }
-    let (what, whose) = notes.iter().next()?;
+    let (role, fs) =
+        ["data", "metadata"].into_iter().find_map(|role| Some((role, tags.get(role.as_bytes())?)))?;
     Some(format!(
-        "RADOS pool '{name}' is already used by filesystem '{whose}' as a '{what}' pool for application '{APPLICATION}'"
+        "RADOS pool '{name}' is already used by filesystem '{fs}' as a '{role}' pool for application '{APPLICATION}'"
     ))
 }
 

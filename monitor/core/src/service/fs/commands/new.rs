@@ -23,6 +23,12 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         (call.arguments.switch("force"), call.arguments.switch("allow_dangerous_metadata_overlay"));
     let metadata = cephfs::named(round, text(call, "metadata"))?;
     let data = cephfs::named(round, text(call, "data"))?;
+    if data.0 == 0 {
+        // In a file layout, 0 means that no pool is set.
+        let text =
+            format!("pool '{}' has id 0, which CephFS does not allow; use another pool", text(call, "data"));
+        return Err(refused(Errno::EINVAL, text));
+    }
     if name.is_empty() {
         return Err(refused(Errno::EINVAL, "Filesystem name may not be empty"));
     }
@@ -35,6 +41,13 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             true => Ok(done(round, format!("filesystem '{name}' already exists"))),
             false => Err(refused(Errno::EINVAL, format!("filesystem already exists with name '{name}'"))),
         };
+    }
+    // An MDS would write a new root over the file system that the pool holds.
+    let usage = round.maps.mgrstat.stat.digest.pool(metadata.0);
+    if !force && usage.is_some_and(|usage| usage.stats.sum.objects > 0) {
+        let pool = text(call, "metadata");
+        let text = format!("pool '{pool}' already contains some objects. Use an empty pool instead.");
+        return Err(refused(Errno::EINVAL, text));
     }
     if !map.filesystems.is_empty() && !map.enable_multiple {
         let text =

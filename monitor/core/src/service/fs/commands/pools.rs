@@ -16,11 +16,11 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 ];
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let pool = cephfs::named(round, text(call, "pool"))?;
     let (id, fs) = named(round, call, "fs_name")?;
-    let (name, has) = (fs.mds_map.fs_name.clone(), fs.mds_map.data_pools.contains(&pool));
+    let (name, data_pools) = (fs.mds_map.fs_name.clone(), fs.mds_map.data_pools.clone());
+    let pool = cephfs::named_or_numbered(round, text(call, "pool"))?;
     let advice = cephfs::check(round, pool, Use::Data, false, false)?;
-    if has {
+    if data_pools.contains(&pool) {
         return Ok(done(round, format!("{advice}data pool {pool} is already on fs {name}")));
     }
     cephfs::take(round, &name, PoolId::NONE, &[pool]);
@@ -32,14 +32,13 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let wanted = text(call, "pool");
-    let pool = match cephfs::named(round, wanted) {
-        Err(Failure::Refused(..)) if wanted.parse::<i64>().is_ok_and(|id| id < 0) => {
-            return Err(refused(Errno::EINVAL, format!("invalid pool id '{wanted}'")));
-        }
-        pool => pool?,
-    };
     let (id, fs) = named(round, call, "fs_name")?;
-    if fs.mds_map.data_pools.first() == Some(&pool) {
+    let default_pool = fs.mds_map.data_pools.first().copied();
+    let pool = cephfs::named_or_numbered(round, wanted)?;
+    if pool.0 < 0 {
+        return Err(refused(Errno::EINVAL, format!("invalid pool id '{wanted}'")));
+    }
+    if default_pool == Some(pool) {
         return Err(refused(Errno::EINVAL, "cannot remove default data pool"));
     }
     let Some(fs) = edit_fs(round, id) else { return Ok(done(round, "")) };
