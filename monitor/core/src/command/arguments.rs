@@ -310,7 +310,7 @@ fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Resul
         Kind::Bool => match value {
             Value::Bool(on) => Ok(Argument::Bool(*on)),
             Value::String(text) if text == "true" || text.starts_with("--") => Ok(Argument::Bool(true)),
-            Value::String(text) if text == "false" => Ok(Argument::Bool(false)),
+            Value::String(text) if text == "false" || text.is_empty() => Ok(Argument::Bool(false)),
             _ => Err(wrong("true or false")),
         },
         Kind::Choices => match value {

@@ -84,7 +84,7 @@ pub struct Table {
 }
 
 /// Parameters that stock commands take without saying so: those of ours, and one by which metadata servers confirm.
-const ADDED: [&str; 2] = ["operation_id", "confirm"];
+const ADDED: [&str; 3] = ["operation_id", "confirm", "fast_read"];
 
 impl Table {
     /// The commands of a stock monitor of a release, and those that only exist here. 17 and 19 use the table of the

@@ -29,6 +29,8 @@ mod osd_failures;
 mod osd_numbers;
 mod osd_replay;
 mod placed_by_hand;
+mod pool_guards;
+mod pool_replay;
 mod purged_snaps;
 mod stretch;
 mod subscriptions;

@@ -175,6 +175,8 @@ pub(crate) enum Errno {
     EOPNOTSUPP,
     /// The state is not the expected one.
     ECANCELED,
+    /// An error number of an erasure-code plugin, above those of Linux.
+    Plugin(u16),
 }
 
 impl Errno {
@@ -197,6 +199,7 @@ impl Errno {
             Self::EOVERFLOW => 75,
             Self::EOPNOTSUPP => 95,
             Self::ECANCELED => 125,
+            Self::Plugin(number) => i32::from(number),
         }
     }
 }

@@ -14,7 +14,7 @@ mod weight_sets;
 mod weights;
 
 pub use location::{BadLocation, Location};
-pub use rules::NewRule;
+pub use rules::{ChooseStep, NewRule};
 pub use weights::fixed_weight;
 
 /// Why a map cannot be changed in that way. The texts are those of stock monitors, which for some say no more

@@ -112,11 +112,30 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
         &["osd", "pool", "application", "enable", "data", "rbd"],
         &["osd", "erasure-code-profile", "set", "two", "k=2", "m=1", "crush-failure-domain=osd"],
         &["osd", "pool", "create", "coded", "8", "8", "erasure", "two"],
-        &["osd", "pool", "set", "coded", "allow_ec_overwrites", "true"],
         &["osd", "pool", "application", "enable", "coded", "rbd"],
+        // This technique pads chunks to 64 KiB. OSDs abort unless the pool has that stripe width.
+        &[
+            "osd",
+            "erasure-code-profile",
+            "set",
+            "padded",
+            "plugin=jerasure",
+            "technique=cauchy_good",
+            "k=2",
+            "m=1",
+            "crush-failure-domain=osd",
+        ],
+        &["osd", "pool", "create", "padded", "1", "1", "erasure", "padded"],
+        &["osd", "pool", "application", "enable", "padded", "rados"],
     ] {
         cluster.ceph(words)?.ok()?;
     }
+    let overwrites = ["osd", "pool", "set", "coded", "allow_ec_overwrites", "true"];
+    ensure!(cluster.ceph(&overwrites)?.ok().is_err(), "EC overwrites are allowed on MemStore");
+    cluster
+        .ceph(&["config", "set", "mon", "mon_debug_no_require_bluestore_for_ec_overwrites", "true"])?
+        .ok()?;
+    cluster.ceph(&overwrites)?.ok()?;
     wait_for(&cluster, "a manager that has seen clean groups", is_clean)?;
 
     rados(&cluster, &["put", "page", "-"], "first words")?;

@@ -1,57 +1,54 @@
-//! Erasure-code profiles: what people leave out is filled in as the plugins of stock would, and what cannot work is refused.
+//! Erasure-code profiles.
+//!
+//! ceph-mon loads the OSDs' plugins to complete a profile and to derive a pool's size and stripe width from it. This
+//! monitor has a model of each plugin instead ([`Code`]). It must be exact: an OSD aborts on a pool that does not match.
 
-use std::collections::BTreeMap;
+mod clay;
+mod code;
+mod isa;
+mod jerasure;
+mod lrc;
+mod profile;
+mod shec;
 
-use mon_osdmap::Text;
 use mon_osdmap::map::ErasureCodeProfile;
+use mon_osdmap::pool::PoolType;
 use mon_types::release::Release;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::pending::changed;
+pub(super) use self::code::{Code, Placement};
+use self::profile::Profile;
+use super::pending::{announce, changed};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::number::size;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("osd erasure-code-profile ls", "list erasure codes", |read, call| {
+    read("osd erasure-code-profile ls", "list erasure-code profiles", |read, call| {
         let names: Vec<String> =
             read.maps.osd.map.erasure_code_profiles.keys().map(ToString::to_string).collect();
         let text = || names.iter().map(|name| format!("{name}\n")).collect();
         Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || json!(names))))
     }),
-    read("osd erasure-code-profile get", "print the settings of an erasure code", get),
+    read("osd erasure-code-profile get", "print an erasure-code profile", get),
     write(
         "osd erasure-code-profile set",
-        "make an erasure code, as in: k=4 m=2 crush-failure-domain=host",
+        "create an erasure-code profile, for example: k=4 m=2 crush-failure-domain=host",
         set,
     ),
-    write("osd erasure-code-profile rm", "remove an erasure code that no pool has", remove),
+    write("osd erasure-code-profile rm", "remove an erasure-code profile that no pool uses", remove),
 ];
 
-type Settings = BTreeMap<String, String>;
+/// The profile of pools and rules that name none.
+pub(super) const DEFAULT: &str = "default";
 
-/// What a code does to an object, by its complete profile.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Shape {
-    /// Chunks with data.
-    pub(super) data: u32,
-    /// All chunks.
-    pub(super) all: u32,
-}
+/// Limit on a profile's name and settings together. Every OSD map carries all profiles.
+const PROFILE_BYTES_MAX: usize = 64 << 10;
 
-fn text(settings: &Settings) -> ErasureCodeProfile {
-    settings.iter().map(|(name, value)| (Text::from(name.as_str()), Text::from(value.as_str()))).collect()
-}
-
-pub(super) fn settings(profile: &ErasureCodeProfile) -> Settings {
-    profile.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
-}
-
-fn refused(errno: Errno, text: impl Into<String>) -> Failure {
-    Failure::refused(errno, text)
+fn invalid(text: impl Into<String>) -> Failure {
+    Failure::refused(Errno::EINVAL, text)
 }
 
 fn named(call: &Call) -> &str {
@@ -60,25 +57,24 @@ fn named(call: &Call) -> &str {
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = named(call);
-    let profile = read.maps.osd.map.erasure_code_profiles.get(name.as_bytes());
-    let profile =
-        profile.ok_or_else(|| refused(Errno::ENOENT, format!("unknown erasure code profile '{name}'")))?;
-    let settings = settings(profile);
+    let stored = read.maps.osd.map.erasure_code_profiles.get(name.as_bytes());
+    let unknown = || Failure::refused(Errno::ENOENT, format!("unknown erasure code profile '{name}'"));
+    let Profile(settings) = stored.ok_or_else(unknown)?.into();
     let text = || settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
-    let json = || -> Value { json!(settings) };
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
+    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || json!(settings))))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = named(call);
     let map = round.next_osdmap();
-    let users: Vec<_> =
-        map.pools().filter(|(_, pool)| pool.erasure_code_profile == *name).map(|(id, _)| id).collect();
+    let users: Vec<_> = map
+        .pools()
+        .filter(|(_, pool)| pool.kind == PoolType::Erasure && pool.erasure_code_profile == *name)
+        .map(|(id, _)| map.name_of_pool(id))
+        .collect();
     if !users.is_empty() {
-        let users: Vec<_> =
-            users.iter().filter_map(|id| map.pool_name(*id)).map(ToString::to_string).collect();
         let text = format!("{} pool(s) are using the erasure code profile '{name}'", users.join(" "));
-        return Err(refused(Errno::EBUSY, text));
+        return Err(Failure::refused(Errno::EBUSY, text));
     }
     if map.erasure_code_profile(name).is_none() {
         let text = format!("erasure-code-profile {name} does not exist");
@@ -90,169 +86,117 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = named(call);
-    let given = call.arguments.texts("profile").into_iter().map(|word| {
-        let (name, value) = word.split_once('=').unwrap_or((word, ""));
-        (name.to_owned(), value.to_owned())
-    });
-    let mut settings: Settings = given.collect();
-    if let Some(old) = settings.keys().find(|name| name.starts_with("ruleset-")) {
-        let new = old.replacen("ruleset", "crush", 1);
-        return Err(refused(
-            Errno::EINVAL,
-            format!("property '{old}' is no longer supported; try '{new}' instead"),
-        ));
+    let (name, words) = (named(call), call.arguments.texts("profile"));
+    let (release, force) = (round.identity.release, call.arguments.switch("force"));
+    if name.len() + words.iter().map(|word| word.len() + 1).sum::<usize>() > PROFILE_BYTES_MAX {
+        return Err(invalid(format!("erasure-code profile is larger than {PROFILE_BYTES_MAX} bytes")));
     }
-    complete(&round.view, &mut settings)?;
-    let profile = text(&settings);
-    let force = call.arguments.switch("force");
-    let map = round.next_osdmap();
-    if let Some(known) = map.erasure_code_profile(name) {
-        if *known == profile {
-            return Ok(Prepared::unchanged(CommandReply::default()));
+    let mut profile = with_defaults(&round.view, &words)?;
+    if let Some(domain) = profile.get("crush-failure-domain")
+        && round.next_crush().type_named(domain).is_none()
+    {
+        let text = format!("erasure-code-profile {profile} contains an invalid failure-domain \"{domain}\"");
+        return Err(invalid(text));
+    }
+    normalize(release, &mut profile, force)?;
+    if let Some(mut existing) = round.next_osdmap().erasure_code_profile(name).map(Profile::from) {
+        match normalize(release, &mut existing, force) {
+            Ok(()) if existing == profile => return Ok(Prepared::unchanged(CommandReply::default())),
+            Err(failure) if !force => return Err(failure),
+            // Unlike in ceph-mon, an invalid profile can be replaced. That repairs the pools that use it.
+            Ok(()) | Err(_) => {}
         }
         if !force {
-            let shown = |profile: &ErasureCodeProfile| {
-                let all: Vec<_> = profile.iter().map(|(name, value)| format!("{name}={value}")).collect();
-                format!("{{{}}}", all.join(","))
-            };
             let text = format!(
-                "will not override erasure code profile {name} because the existing profile {} is different from the proposed \
-                 profile {}",
-                shown(known),
-                shown(&profile)
+                "will not override erasure code profile {name} because the existing profile {existing} is \
+                 different from the proposed profile {profile}"
             );
-            return Err(refused(Errno::EPERM, text));
+            return Err(Failure::refused(Errno::EPERM, text));
         }
-        let confirmed = call.arguments.switch("yes_i_really_mean_it");
-        if !confirmed && round.identity.release > Release::Pacific {
+        if release > Release::Pacific && !call.arguments.switch("yes_i_really_mean_it") {
             let text = "overriding erasure code profile can be DANGEROUS; add --yes-i-really-mean-it to do it anyway";
-            return Err(refused(Errno::EPERM, text));
+            return Err(Failure::refused(Errno::EPERM, text));
         }
     }
-    let next = round.next_osdmap().next;
-    next.old_erasure_code_profiles.retain(|old| *old != *name);
-    next.new_erasure_code_profiles.insert(name.into(), profile);
+    store(round, name, &profile);
     Ok(changed(round, ""))
 }
 
-/// Fills in what a plugin would, and checks the whole.
-fn complete(view: &View<'_>, settings: &mut Settings) -> Result<(), Failure> {
-    let release = view.identity.release;
-    let mut default = |name: &str, value: &str| {
-        settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
-    };
-    let plugin = if release >= Release::Tentacle { "isa" } else { "jerasure" };
-    default("plugin", plugin);
-    let plugin = settings["plugin"].clone();
-    let mut default = |name: &str, value: &str| {
-        settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
-    };
-    default("crush-root", "default");
-    default("crush-failure-domain", "host");
-    default("crush-device-class", "");
-    if release >= Release::Squid {
-        default("crush-num-failure-domains", "0");
-        default("crush-osds-per-failure-domain", "0");
+fn store(round: &mut Round<'_>, name: &str, profile: &Profile) {
+    let next = round.next_osdmap().next;
+    next.old_erasure_code_profiles.retain(|old| *old != *name);
+    next.new_erasure_code_profiles.insert(name.into(), profile.into());
+    announce(round);
+}
+
+fn configured(view: &View<'_>) -> Result<Profile, Failure> {
+    Profile::parse(&view.text_option("osd_pool_default_erasure_code_profile"))
+}
+
+/// The default profile of a new cluster; none if `osd_pool_default_erasure_code_profile` does not parse.
+pub(super) fn initial_profile(view: &View<'_>) -> Option<ErasureCodeProfile> {
+    configured(view).ok().map(|profile| (&profile).into())
+}
+
+/// Recreates the default profile if it is the one named and was removed, and returns whether it did. Ceph stores it
+/// `normalized` for a new rule, and as configured for a new pool.
+pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: bool) -> Result<bool, Failure> {
+    if name != DEFAULT || round.next_osdmap().erasure_code_profile(name).is_some() {
+        return Ok(false);
     }
-    let techniques: &[&str] = match plugin.as_str() {
-        "jerasure" => {
-            default("technique", "reed_sol_van");
-            default("k", "2");
-            default("m", "2");
-            default("w", "8");
-            default("jerasure-per-chunk-alignment", "false");
-            &[
-                "reed_sol_van",
-                "reed_sol_r6_op",
-                "cauchy_orig",
-                "cauchy_good",
-                "liberation",
-                "blaum_roth",
-                "liber8tion",
-            ]
+    let mut profile = configured(&round.view)?;
+    if normalized {
+        normalize(round.identity.release, &mut profile, true)?;
+    }
+    store(round, name, &profile);
+    Ok(true)
+}
+
+/// The code of a profile in the next map.
+pub(super) fn code(round: &mut Round<'_>, name: &str) -> Result<Code, Failure> {
+    let release = round.identity.release;
+    Code::of(release, round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()))
+}
+
+/// Merges `key=value` words into the configured default profile. Its settings do not apply to another plugin.
+fn with_defaults(view: &View<'_>, words: &[&str]) -> Result<Profile, Failure> {
+    let mut defaults = configured(view)?;
+    let mut given = Profile::default();
+    for word in words {
+        let (key, value) = word.split_once('=').unwrap_or((word, ""));
+        if let Some(rest) = key.strip_prefix("ruleset-").filter(|_| word.contains('=')) {
+            return Err(invalid(format!(
+                "property '{key}' is no longer supported; try 'crush-{rest}' instead"
+            )));
         }
-        "isa" => {
-            default("technique", "reed_sol_van");
-            default("k", "2");
-            default("m", "2");
-            &["reed_sol_van", "cauchy"]
-        }
-        "lrc" | "shec" | "clay" => &[],
-        other => {
-            let path = format!("/usr/lib/x86_64-linux-gnu/ceph/erasure-code/libec_{other}.so");
-            let text = format!(
-                "load dlopen({path}): {path}: cannot open shared object file: No such file or directory"
-            );
-            return Err(refused(Errno::EIO, text));
-        }
-    };
-    if let Some(technique) = settings
-        .get("technique")
-        .filter(|name| !techniques.is_empty() && !techniques.contains(&name.as_str()))
+        given.set(key, value);
+    }
+    if given.get("plugin").is_some_and(|plugin| Some(plugin) != defaults.get("plugin")) {
+        return Ok(given);
+    }
+    defaults.0.append(&mut given.0);
+    Ok(defaults)
+}
+
+/// Completes a profile with its plugin's defaults, and validates it.
+fn normalize(release: Release, profile: &mut Profile, force: bool) -> Result<(), Failure> {
+    let code = Code::load(release, profile)?;
+    if profile.get("plugin").is_some_and(|plugin| plugin.starts_with("jerasure")) && !code.mapping.is_empty()
     {
-        let between = if plugin == "isa" { "," } else { ", " };
-        let text = format!(
-            "technique={technique} is not a valid coding technique.  Choose one of the following: {}",
-            techniques.join(between)
-        );
-        return Err(refused(Errno::ENOENT, text));
+        // OSDs would accept one of the right length, but ceph-mon accepts none.
+        return Err(invalid("the jerasure plugin does not support mapping"));
     }
-    shape(settings)?;
-    if let Some(unit) = settings.get("stripe_unit") {
-        let bytes = size(release, unit)
-            .map_err(|why| refused(Errno::EINVAL, format!("could not parse stripe_unit '{unit}': {why}")))?;
-        // Chunks are made of blocks that the codes work on.
-        let align = 32i64;
-        if bytes <= 0 || bytes % align != 0 {
-            let padded = (bytes.max(1) + align - 1) / align * align;
-            let text = format!(
-                "stripe_unit {unit} does not match ec profile alignment. Would be padded to {padded}"
-            );
-            return Err(refused(Errno::EINVAL, text));
-        }
+    let Some(unit) = code.stripe_unit else { return Ok(()) };
+    let padded = code.chunk_size(u64::from(unit) * u64::from(code.data_chunks));
+    if padded != u64::from(unit) {
+        return Err(invalid(format!(
+            "stripe_unit {unit} does not match ec profile alignment. Would be padded to {padded}"
+        )));
     }
-    Ok(())
+    if !unit.is_multiple_of(4096) && !force {
+        return Err(invalid(
+            "stripe_unit should be a multiple of 4096 bytes for best performance.use --force to override this check",
+        ));
+    }
+    code.stripe_width(unit.into()).map(drop)
 }
-
-/// How many chunks a complete profile makes.
-pub(super) fn shape(settings: &Settings) -> Result<Shape, Failure> {
-    let number = |name: &str, default: u32| {
-        match settings.get(name) {
-        None => Ok(default),
-        Some(text) => text.parse::<u32>().map_err(|_| {
-            let text = format!(
-                "could not convert {name}={text} to int because Expected option value to be integer, got '{text}', set to \
-                 default 7"
-            );
-            refused(Errno::EINVAL, text)
-        }),
-    }
-    };
-    let (k, m) = (number("k", 2)?, number("m", 2)?);
-    if k < 2 {
-        return Err(refused(Errno::EINVAL, format!("k={k} must be >= 2")));
-    }
-    if m < 1 {
-        return Err(refused(Errno::EINVAL, format!("m={m} must be >= 1")));
-    }
-    if k.saturating_add(m) > CHUNKS_MAX {
-        return Err(refused(Errno::EINVAL, format!("k+m={} must be <= {CHUNKS_MAX}", k.saturating_add(m))));
-    }
-    let mut all = k + m;
-    if settings.get("plugin").is_some_and(|plugin| plugin == "lrc") {
-        // A chunk more for each group of l.
-        let l = number("l", 3)?;
-        if l == 0 || (k + m) % l != 0 {
-            return Err(refused(
-                Errno::EINVAL,
-                format!("k + m must be a multiple of l in {{k={k},m={m},l={l}}}"),
-            ));
-        }
-        all += (k + m) / l;
-    }
-    Ok(Shape { data: k, all })
-}
-
-/// Shards are numbered in a byte, and no code has nearly that many.
-const CHUNKS_MAX: u32 = 64;

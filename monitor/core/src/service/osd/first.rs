@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use mon_osdmap::crush::CrushMap;
-use mon_osdmap::map::{ErasureCodeProfile, MapFlags};
+use mon_osdmap::map::MapFlags;
 use mon_osdmap::{Incremental, OsdMap, Text};
 use mon_types::id::MapEpoch;
 use mon_types::release::{Release, ReleaseNumber};
 
+use super::erasure;
 use super::seal::checksum;
 use crate::effect::Halt;
 use crate::service::Round;
@@ -39,7 +40,9 @@ pub(super) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
     map.full_ratio = round.fraction("mon_osd_full_ratio") as f32;
     map.backfillfull_ratio = round.fraction("mon_osd_backfillfull_ratio") as f32;
     map.nearfull_ratio = round.fraction("mon_osd_nearfull_ratio") as f32;
-    map.erasure_code_profiles = Arc::new([(Text::from("default"), default_profile(release))].into());
+    let profile =
+        erasure::initial_profile(&round.view).map(|profile| (Text::from(erasure::DEFAULT), profile));
+    map.erasure_code_profiles = Arc::new(profile.into_iter().collect());
     let encode_features = map.encode_features();
     let fullmap = map.to_bytes_for(encode_features);
     Ok(Incremental {
@@ -54,15 +57,6 @@ pub(super) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
         fullmap: fullmap.into(),
         ..Incremental::default()
     })
-}
-
-/// The erasure code of pools that name none.
-pub(super) fn default_profile(release: Release) -> ErasureCodeProfile {
-    let plugin = if release >= Release::Tentacle { "isa" } else { "jerasure" };
-    [("k", "2"), ("m", "2"), ("plugin", plugin), ("technique", "reed_sol_van")]
-        .into_iter()
-        .map(|(name, value)| (Text::from(name), Text::from(value)))
-        .collect()
 }
 
 /// The CRUSH type that copies are spread over.

@@ -26,6 +26,7 @@ struct Options {
     straw_version: bool,
     hit_sets: bool,
     redundancy: bool,
+    power_of_two: bool,
     failsafe_full_ratio: f64,
 }
 
@@ -39,6 +40,7 @@ impl Options {
             straw_version: view.is_on("mon_warn_on_crush_straw_calc_version_zero"),
             hit_sets: view.is_on("mon_warn_on_cache_pools_without_hit_sets"),
             redundancy: view.is_on("mon_warn_on_pool_no_redundancy"),
+            power_of_two: view.is_on("mon_warn_on_pool_pg_num_not_power_of_two"),
             failsafe_full_ratio: view.fraction("osd_failsafe_full_ratio"),
         }
     }

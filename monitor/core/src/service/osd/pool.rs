@@ -2,6 +2,7 @@
 
 mod application;
 mod create;
+mod erasure_coded;
 mod groups;
 mod operation;
 mod options;

@@ -7,6 +7,12 @@ use crate::crush::rule::{Op, Rule, RuleType, Step};
 /// Rules are numbered in a byte.
 const RULES_MAX: usize = 256;
 
+/// The steps that every `indep` rule begins with.
+const INDEP_TRIES: [Step; 2] = [
+    Step { op: Op::SET_CHOOSELEAF_TRIES, arg1: 5, arg2: 0 },
+    Step { op: Op::SET_CHOOSE_TRIES, arg1: 100, arg2: 0 },
+];
+
 /// A rule that is to be made: devices under a root, no two of them in the same failure domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewRule<'a> {
@@ -30,17 +36,55 @@ pub struct NewRule<'a> {
     pub sizes: [u8; 2],
 }
 
+/// A `choose` or `chooseleaf` step of a rule for erasure-coded pools.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChooseStep {
+    /// Whether the step descends to one device in each bucket (`chooseleaf`).
+    pub to_leaf: bool,
+    /// The type of bucket to choose.
+    pub bucket_type: String,
+    /// The number of buckets; 0: as many as the pool has shards.
+    pub count: i32,
+}
+
 impl CrushMap {
     /// `osd crush rule create-...`: a new rule. Gives its id.
     ///
     /// # Errors
     /// [`EditError`] if the name is taken, or what the rule needs is not there.
     pub fn add_rule(&mut self, new: &NewRule<'_>) -> Result<i32, EditError> {
+        let root = self.rule_root(new)?;
+        self.insert_rule(new, self.steps(new, root))
+    }
+
+    /// Adds an `indep` rule whose steps replace the failure domain of `new`, as LRC profiles describe it. Returns its id.
+    ///
+    /// # Errors
+    /// [`EditError`] if the name is taken, or the root, the class or a bucket type does not exist.
+    pub fn add_rule_with_steps(
+        &mut self,
+        new: &NewRule<'_>,
+        chosen: &[ChooseStep],
+    ) -> Result<i32, EditError> {
+        let root = self.rule_root(&NewRule { failure_domain: "", ..new.clone() })?;
+        let mut steps = Vec::from(INDEP_TRIES);
+        steps.push(Step::new(Op::TAKE, root, 0));
+        for ChooseStep { to_leaf, bucket_type, count } in chosen {
+            let kind = self.type_named(bucket_type).ok_or_else(|| EditError::NoType(bucket_type.clone()))?;
+            steps.push(Step::new(
+                if *to_leaf { Op::CHOOSELEAF_INDEP } else { Op::CHOOSE_INDEP },
+                *count,
+                kind,
+            ));
+        }
+        steps.push(Step::new(Op::EMIT, 0, 0));
+        self.insert_rule(new, steps)
+    }
+
+    fn insert_rule(&mut self, new: &NewRule<'_>, steps: Vec<Step>) -> Result<i32, EditError> {
         if self.rule_named(new.name).is_some() {
             return Err(EditError::RuleExists(new.name.into()));
         }
-        let root = self.rule_root(new)?;
-        let steps = self.steps(new, root);
         let id = self.rules.iter().position(Option::is_none).unwrap_or(self.rules.len());
         if id >= RULES_MAX {
             return Err(EditError::TooManyRules(id));
@@ -86,8 +130,7 @@ impl CrushMap {
             (true, _) => Op::CHOOSELEAF_INDEP,
         };
         let choose = Step::new(op, new.failure_domains.max(0), domain);
-        let tries = [Step::new(Op::SET_CHOOSELEAF_TRIES, 5, 0), Step::new(Op::SET_CHOOSE_TRIES, 100, 0)];
-        let tries = tries.into_iter().filter(|_| new.in_places);
+        let tries = INDEP_TRIES.into_iter().filter(|_| new.in_places);
         tries.chain([take, choose, emit]).collect()
     }
 

@@ -1,42 +1,52 @@
-//! The rule that an erasure code asks for.
+//! CRUSH rules for erasure-coded pools.
 
-use mon_osdmap::crush::{CrushMap, NewRule, RuleType};
-use mon_osdmap::map::ErasureCodeProfile;
+use mon_osdmap::crush::{EditError, NewRule, RuleType};
+use mon_types::release::Release;
 
-use crate::service::osd::erasure::{settings, shape};
+use super::check_clients;
+use crate::service::Round;
+use crate::service::osd::erasure::{Placement, code};
+use crate::service::osd::pending::set_crush;
 use crate::service::request::{Errno, Failure};
 
-/// Adds a rule for pools of this profile; its number.
+/// Adds the rule that an erasure-code profile describes to the next map, and returns its ID.
 pub(in crate::service::osd) fn add_rule(
-    crush: &mut CrushMap,
+    round: &mut Round<'_>,
     name: &str,
-    profile: &ErasureCodeProfile,
-    is_before_quincy: bool,
+    profile: &str,
 ) -> Result<i32, Failure> {
-    let settings = settings(profile);
-    if !settings.contains_key("plugin") {
-        let all: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let code = code(round, profile)?;
+    let Placement { root, failure_domain, device_class, failure_domains, osds_per_failure_domain, steps } =
+        &code.placement;
+    let is_msr = *osds_per_failure_domain > 1 && steps.is_none();
+    if is_msr && *failure_domains < 1 {
         let text = format!(
-            "cannot determine the erasure code plugin because there is no 'plugin' entry in the erasure_code_profile {{{}}}",
-            all.join(",")
+            "crush-num-failure-domains {failure_domains} must be >= 1 if crush-osds-per-failure-domain specified"
         );
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let text = |name: &str, default: &'static str| settings.get(name).map_or(default, String::as_str);
-    let number = |name: &str| text(name, "0").parse::<i32>().unwrap_or_default();
-    let all = shape(&settings)?.all;
-    let per_domain = number("crush-osds-per-failure-domain");
-    let is_msr = per_domain > 1;
-    let id = crush.add_rule(&NewRule {
+    let rule = NewRule {
         name,
-        root: text("crush-root", "default"),
-        failure_domain: text("crush-failure-domain", "host"),
-        class: text("crush-device-class", ""),
+        root,
+        failure_domain,
+        class: device_class,
         rule_type: if is_msr { RuleType::MSR_INDEP } else { RuleType::ERASURE },
         in_places: true,
-        failure_domains: if is_msr { number("crush-num-failure-domains") } else { 0 },
-        devices_per_failure_domain: if is_msr { per_domain } else { 0 },
-        sizes: if is_before_quincy { [3, u8::try_from(all).unwrap_or(u8::MAX)] } else { [1, 100] },
-    })?;
+        failure_domains: *failure_domains,
+        devices_per_failure_domain: *osds_per_failure_domain,
+        sizes: if round.identity.release == Release::Pacific { [3, code.chunks] } else { [1, 100] },
+    };
+    let mut crush = round.next_crush().clone();
+    let id = match steps {
+        None => crush.add_rule(&rule)?,
+        Some(steps) => crush.add_rule_with_steps(&rule, steps).map_err(|error| match &error {
+            // The LRC plugin reports these two differently.
+            EditError::NoClass(_) => Failure::refused(Errno::ENOENT, error.to_string()),
+            EditError::NoType(name) => Failure::refused(Errno::EINVAL, format!("unknown crush type {name}")),
+            _ => error.into(),
+        })?,
+    };
+    check_clients(round, &crush)?;
+    set_crush(round, crush);
     Ok(id)
 }

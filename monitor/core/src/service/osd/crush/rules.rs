@@ -4,12 +4,12 @@ use mon_osdmap::crush::{NewRule, RuleType};
 use mon_types::release::Release;
 use serde_json::json;
 
-use super::{always_json, check_clients, edit, erasure};
+use super::{always_json, edit, erasure};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::first::default_profile;
-use crate::service::osd::pending::{changed, set_crush};
+use crate::service::osd::erasure::{DEFAULT, restore_default};
+use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
@@ -105,20 +105,14 @@ fn simple(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn create_erasure(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("name").unwrap_or_default();
+    let profile = call.arguments.text("profile").filter(|name| !name.is_empty()).unwrap_or(DEFAULT);
+    if restore_default(round, profile, true)? {
+        return Ok(Prepared::NextRound);
+    }
     if round.next_crush().rule_named(name).is_some() {
         return Ok(Prepared::unchanged(CommandReply::done(format!("rule {name} already exists"))));
     }
-    let wanted = call.arguments.text("profile").filter(|name| !name.is_empty()).unwrap_or("default");
-    let known = round.next_osdmap().erasure_code_profile(wanted).cloned();
-    let profile = match known {
-        Some(profile) => profile,
-        None if wanted == "default" => default_profile(round.identity.release),
-        None => Default::default(),
-    };
-    let mut crush = round.next_crush().clone();
-    let id = erasure::add_rule(&mut crush, name, &profile, round.identity.release == Release::Pacific)?;
-    check_clients(round, &crush)?;
-    set_crush(round, crush);
+    let id = erasure::add_rule(round, name, profile)?;
     Ok(changed(round, format!("created rule {name} at {id}")))
 }
 

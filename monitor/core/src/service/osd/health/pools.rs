@@ -1,10 +1,13 @@
 //! Pools that are full, or set up such that data may be lost.
 
-use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags};
+use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_osdmap::{OsdMap, PoolId};
 use mon_types::health::{HealthCheckMap, Severity};
+use mon_types::release::Release;
 
 use super::{Options, add};
+use crate::service::osd::erasure::Code;
+use crate::service::request::{Errno, Failure};
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let lines = |about: &dyn Fn(&Pool) -> Option<&'static str>| -> Vec<String> {
@@ -16,6 +19,23 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let found = lines(&without_hit_set);
         add(checks, "CACHE_POOL_NO_HIT_SET", Severity::Warning, found, |count| {
             format!("{count} cache pools are missing hit_sets")
+        });
+    }
+    let described = |about: &dyn Fn(&Pool) -> Option<String>| -> Vec<String> {
+        let found = map.pools.iter().filter_map(|(id, pool)| Some((*id, about(pool)?)));
+        found.map(|(id, about)| format!("pool '{}' {about}", map.name_of_pool(id))).collect()
+    };
+    let found = described(&|pool| erasure_mismatch(map, options.release, pool));
+    add(checks, "POOL_ERASURE_CODE_MISMATCH", Severity::Error, found, |count| {
+        format!("{count} pool(s) do not match their erasure-code profile")
+    });
+    if options.power_of_two {
+        let found = described(&|pool| {
+            let pg_num = pool.pg_num_target;
+            (!pg_num.is_power_of_two()).then(|| format!("pg_num {pg_num} is not a power of two"))
+        });
+        add(checks, "POOL_PG_NUM_NOT_POWER_OF_TWO", Severity::Warning, found, |count| {
+            format!("{count} pool(s) have non-power-of-two pg_num")
         });
     }
     if options.redundancy {
@@ -34,6 +54,40 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         };
         add(checks, code, Severity::Warning, lines(&is_so), |count| format!("{count} pool(s) {word}"));
     }
+}
+
+/// Describes how an erasure-coded pool contradicts its profile, and the way out. A forced change of the profile leads
+/// to such a pool, and so did earlier versions of this monitor.
+fn erasure_mismatch(map: &OsdMap, release: Release, pool: &Pool) -> Option<String> {
+    const RESTORE: &str = "Set the profile that the pool was created with ('ceph osd erasure-code-profile set --force'), \
+                           or delete the pool";
+    if pool.kind != PoolType::Erasure {
+        return None;
+    }
+    let name = &pool.erasure_code_profile;
+    let code = match map.erasure_code_profiles.get(name).map(|profile| Code::of(release, profile)) {
+        Some(Ok(code)) => code,
+        // The OSDs may have a plugin that Ceph does not ship.
+        Some(Err(Failure::Refused(Errno::EIO, _) | Failure::Halt(_))) => return None,
+        Some(Err(Failure::Refused(_, why))) => {
+            return Some(format!("has the invalid profile '{name}' ({why}), on which OSDs abort. {RESTORE}"));
+        }
+        None => return Some(format!("has the missing profile '{name}', on which OSDs abort. {RESTORE}")),
+    };
+    if !code.fits(pool.stripe_width) {
+        return Some(format!(
+            "has stripe_width {}, which does not fit the chunk alignment of profile '{name}', so OSDs abort. If the \
+             profile was changed, change it back; otherwise delete the pool and create it again",
+            pool.stripe_width
+        ));
+    }
+    (pool.size != code.chunks).then(|| {
+        format!(
+            "has size {}, but profile '{name}' has {} chunks, so the loss of one OSD can make data unreadable. If the \
+             profile was changed, change it back; otherwise copy the data to a new pool and delete this one",
+            pool.size, code.chunks
+        )
+    })
 }
 
 fn full(pool: &Pool) -> Option<&'static str> {

@@ -40,6 +40,9 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if app.is_empty() {
         return Err(refused(Errno::EINVAL, "application name must be provided"));
     }
+    if pool.is_tier() {
+        return Err(refused(Errno::EINVAL, "application must be enabled on base tier"));
+    }
     let confirmed = call.arguments.switch("yes_i_really_mean_it");
     let apps = &mut pool.application_metadata;
     if !apps.is_empty() && !apps.contains_key(app.as_bytes()) && !confirmed {
@@ -82,10 +85,22 @@ fn notes<'a>(pool: &'a mut Pool, name: &str, app: &str) -> Result<&'a mut BTreeM
     notes.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
 }
 
+/// In OSD caps (`tag cephfs data=all`), `all` matches any key or value.
+fn check_not_wildcard(call: &Call) -> Result<(), Failure> {
+    match ["key", "value"].into_iter().find(|argument| text(call, argument) == "all") {
+        Some(argument) => Err(refused(Errno::EINVAL, format!("{argument} cannot be 'all'"))),
+        None => Ok(()),
+    }
+}
+
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, app, key, value) =
         (text(call, "pool"), text(call, "app"), text(call, "key"), text(call, "value"));
     let (id, mut pool) = named(round, call, "pool")?;
+    check_not_wildcard(call)?;
+    if pool.is_tier() {
+        return Err(refused(Errno::EINVAL, "application metadata must be set on base tier"));
+    }
     let notes = notes(&mut pool, name, app)?;
     if key.is_empty() {
         return Err(refused(Errno::EINVAL, "key must be provided"));
@@ -117,6 +132,7 @@ fn no_key(app: &str, name: &str, key: &str) -> String {
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, app, key) = (text(call, "pool"), text(call, "app"), text(call, "key"));
     let (id, mut pool) = named(round, call, "pool")?;
+    check_not_wildcard(call)?;
     if notes(&mut pool, name, app)?.remove(key.as_bytes()).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(no_key(app, name, key))));
     }

@@ -1,80 +1,29 @@
-//! New pools.
+//! Pool creation.
 
+use mon_osdmap::PoolId;
+use mon_osdmap::crush::RuleType;
 use mon_osdmap::pool::{AutoscaleMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
-use mon_osdmap::{PoolId, Text};
 use mon_types::release::Release;
 
 use super::groups::{check_count, check_density};
-use super::refused;
+use super::options::whole;
+use super::{erasure_coded, refused};
 use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::crush::add_erasure_rule;
-use crate::service::osd::erasure::{settings, shape};
-use crate::service::osd::first::default_profile;
-use crate::service::osd::pending::{changed, set_crush};
-use crate::service::osd::stretch;
+use crate::service::osd::pending::changed;
+use crate::service::osd::{erasure, stretch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] =
-    &[write("osd pool create", "make a pool: whole copies, or erasure-coded with a profile", create)];
+    &[write("osd pool create", "create a replicated or erasure-coded pool", create)];
 
-fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let text = |name: &str| call.arguments.text(name).filter(|text| !text.is_empty());
-    let name = text("pool").ok_or_else(|| refused(Errno::EINVAL, "(22) Invalid argument"))?;
-    if let Some(answer) = refuse_hidden(round, call, name) {
-        return Ok(answer);
-    }
-    let kind = match text("pool_type") {
-        None if round.text_option("osd_pool_default_type") == "erasure" => PoolType::Erasure,
-        None | Some("replicated") => PoolType::Replicated,
-        Some("erasure") => PoolType::Erasure,
-        Some(other) => return Err(refused(Errno::EINVAL, format!("unknown pool type '{other}'"))),
-    };
-    let known = {
-        let map = round.next_osdmap();
-        map.pool_named(name).and_then(|id| map.pool(id)).map(|pool| pool.kind)
-    };
-    let is_unseen = bug::is_on(Bug::PendingPoolUnseen) && round.osdmap().pool_named(name).is_none();
-    if let Some(known) = known.filter(|_| !is_unseen) {
-        if known != kind {
-            let kind = if kind == PoolType::Erasure { "erasure" } else { "replicated" };
-            return Err(refused(Errno::EINVAL, format!("pool '{name}' cannot change to type {kind}")));
-        }
-        return Ok(Prepared::unchanged(CommandReply::done(format!("pool '{name}' already exists"))));
-    }
-    if call.arguments.int("expected_num_objects").is_some_and(|count| count < 0) {
-        return Err(refused(Errno::EINVAL, "'expected_num_objects' must be non-negative"));
-    }
-    let wanted = Wanted {
-        name,
-        kind,
-        // Of a replicated pool the words in the places of an erasure code's are its rule.
-        profile: text("erasure_code_profile").filter(|_| kind == PoolType::Erasure),
-        rule: match kind {
-            PoolType::Replicated => text("rule").or_else(|| text("erasure_code_profile")),
-            PoolType::Erasure => text("rule"),
-        },
-        size: call.arguments.int("size"),
-        pg_num: call.arguments.int("pg_num"),
-        pgp_num: call.arguments.int("pgp_num"),
-        is_bulk: call.arguments.switch("bulk"),
-    };
-    let Some((id, mut pool)) = make(round, &wanted)? else { return Ok(Prepared::NextRound) };
-    set_options(&mut pool, call);
-    add(round, id, name, pool);
-    Ok(changed(round, format!("pool '{name}' created")))
-}
+/// Limit on the length of a pool name. Every OSD map carries all names.
+const NAME_BYTES_MAX: usize = 4096;
 
-/// Names with a dot in front belong to Ceph itself. That is said with success, as scripts know it.
-pub(super) fn refuse_hidden(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
-    let is_hidden = name.starts_with('.') && round.identity.release > Release::Pacific;
-    (is_hidden && !call.arguments.switch("yes_i_really_mean_it"))
-        .then(|| Prepared::unchanged(CommandReply::done("pool names beginning with . are not allowed")))
-}
-
-/// What a new pool is to be.
+/// The parameters of a new pool. Options supply those that are missing.
 pub(super) struct Wanted<'a> {
     pub(super) name: &'a str,
     pub(super) kind: PoolType,
@@ -86,89 +35,138 @@ pub(super) struct Wanted<'a> {
     pub(super) is_bulk: bool,
 }
 
-/// A new pool with its number. None when the rule that it needs was made, which is an epoch of its own.
-pub(super) fn make(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
-    stretch::check_kind(round, wanted.kind)?;
-    let view = round.view;
-    let default = |name: &str| view.number(name);
-    let pg_num =
-        wanted.pg_num.filter(|count| *count != 0).unwrap_or_else(|| default("osd_pool_default_pg_num"));
-    let pg_num = check_count(round, pg_num)?;
-    let pgp_num = wanted.pgp_num.filter(|count| *count != 0).unwrap_or_else(|| {
-        let default = default("osd_pool_default_pgp_num");
-        if default > 0 { default.min(pg_num.into()) } else { pg_num.into() }
-    });
-    let pgp_num = u32::try_from(pgp_num).ok().filter(|count| (1..=pg_num).contains(count)).ok_or_else(|| {
-        let text = format!(
-            "'pgp_num' must be greater than 0 and lower or equal than 'pg_num', which in this case is {pg_num}"
-        );
-        refused(Errno::ERANGE, text)
-    })?;
-    let release = round.identity.release;
-    let epoch = round.next_osdmap().next.epoch;
-    let mut pool = Pool {
-        kind: wanted.kind,
-        pg_num,
-        pgp_num,
-        pg_num_target: pg_num,
-        pgp_num_target: pgp_num,
-        pg_num_pending: pg_num,
-        last_change: epoch,
-        create_time: round.now.wall,
-        flags: default_flags(round, wanted.is_bulk),
-        pg_autoscale_mode: autoscale(&round.text_option("osd_pool_default_pg_autoscale_mode"))
-            .unwrap_or_default(),
-        ..Pool::default()
+/// Further parameters, which only the command has.
+#[derive(Default)]
+struct Modes<'a> {
+    autoscale: Option<&'a str>,
+    fast_read: Option<bool>,
+    crimson: bool,
+}
+
+fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let text = |name: &str| call.arguments.text(name).filter(|text| !text.is_empty());
+    let name = text("pool").unwrap_or_default();
+    if let Some(answer) = refuse_hidden(round, call, name) {
+        return Ok(answer);
+    }
+    let kind_name =
+        text("pool_type").map_or_else(|| round.text_option("osd_pool_default_type"), str::to_owned);
+    let kind = match kind_name.as_str() {
+        "replicated" => Some(PoolType::Replicated),
+        "erasure" => Some(PoolType::Erasure),
+        _ => None,
     };
+    let known = {
+        let map = round.next_osdmap();
+        map.pool_named(name).and_then(|id| map.pool(id)).map(|pool| pool.kind)
+    };
+    let is_unseen = bug::is_on(Bug::PendingPoolUnseen) && round.osdmap().pool_named(name).is_none();
+    if known.is_some() && !is_unseen {
+        if known != kind {
+            return Err(refused(Errno::EINVAL, format!("pool '{name}' cannot change to type {kind_name}")));
+        }
+        return Ok(Prepared::unchanged(CommandReply::done(format!("pool '{name}' already exists"))));
+    }
+    let kind = kind.ok_or_else(|| refused(Errno::EINVAL, format!("unknown pool type '{kind_name}'")))?;
+    let (profile, rule, expected_objects) = match (kind, text("erasure_code_profile")) {
+        // The CLI fills arguments by position, and a replicated pool has no profile: the next two are shifted.
+        (PoolType::Replicated, Some(rule)) => (None, Some(rule), text("rule").map(whole).transpose()?),
+        (_, profile) => (profile, text("rule"), call.arguments.int("expected_num_objects")),
+    };
+    let expected_objects = u64::try_from(expected_objects.unwrap_or_default())
+        .map_err(|_| refused(Errno::EINVAL, "'expected_num_objects' must be non-negative"))?;
+    let pg_num = call.arguments.int("pg_num");
+    let wanted = Wanted {
+        name,
+        kind,
+        profile,
+        rule,
+        size: call.arguments.int("size"),
+        pg_num,
+        pgp_num: call.arguments.int("pgp_num").or(pg_num),
+        is_bulk: call.arguments.switch("bulk"),
+    };
+    let modes = Modes {
+        autoscale: text("autoscale_mode"),
+        fast_read: call.arguments.int("fast_read").filter(|on| *on >= 0).map(|on| on > 0),
+        crimson: round.identity.release >= Release::Reef
+            && (call.arguments.switch("crimson") || round.is_on("osd_pool_default_crimson")),
+    };
+    let Some((id, mut pool)) = build(round, &wanted, &modes)? else { return Ok(Prepared::NextRound) };
+    pool.expected_num_objects = expected_objects;
+    set_options(&mut pool, call);
+    add(round, id, name, pool);
+    Ok(changed(round, format!("pool '{name}' created")))
+}
+
+/// Names with a leading dot are reserved for Ceph itself. ceph-mon rejects them with the result code 0.
+pub(super) fn refuse_hidden(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
+    let is_hidden = name.starts_with('.') && round.identity.release > Release::Pacific;
+    (is_hidden && !call.arguments.switch("yes_i_really_mean_it"))
+        .then(|| Prepared::unchanged(CommandReply::done("pool names beginning with . are not allowed")))
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), Failure> {
+    match name.len() {
+        0 => Err(refused(Errno::EINVAL, "(22) Invalid argument")),
+        1..=NAME_BYTES_MAX => Ok(()),
+        _ => Err(refused(Errno::EINVAL, format!("pool name is longer than {NAME_BYTES_MAX} bytes"))),
+    }
+}
+
+/// Builds a pool and chooses its ID. Returns none after creating the profile or the rule that the pool needs: each
+/// takes an epoch of its own, and the request is prepared again in the next round.
+pub(super) fn make(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
+    build(round, wanted, &Modes::default())
+}
+
+fn build(
+    round: &mut Round<'_>,
+    wanted: &Wanted<'_>,
+    modes: &Modes<'_>,
+) -> Result<Option<(PoolId, Pool)>, Failure> {
+    check_name(wanted.name)?;
+    stretch::check_kind(round, wanted.kind)?;
+    let profile = wanted.profile.unwrap_or(erasure::DEFAULT);
+    if wanted.kind == PoolType::Erasure && erasure::restore_default(round, profile, false)? {
+        return Ok(None);
+    }
+    let named_rule = wanted.rule.map(|name| rule(round, name)).transpose()?;
+    let mut pool = with_defaults(round, wanted);
+    let autoscale_mode = modes.autoscale.or_else(|| modes.crimson.then_some("off"));
+    pool.pg_autoscale_mode = autoscale_mode.and_then(autoscale).unwrap_or(pool.pg_autoscale_mode);
+    set_pg_counts(round, &mut pool, wanted)?;
+    if modes.crimson {
+        set_crimson(round, &mut pool)?;
+    }
     match wanted.kind {
         PoolType::Replicated => {
-            let size =
-                wanted.size.filter(|size| *size > 0).unwrap_or_else(|| default("osd_pool_default_size"));
-            pool.size = u8::try_from(size)
+            if modes.fast_read == Some(true) {
+                return Err(refused(Errno::EINVAL, "'fast_read' can only apply to erasure coding pool"));
+            }
+            pool.crush_rule = named_rule.map_or_else(|| default_rule(round), Ok)?;
+            let size = wanted.size.filter(|size| *size != 0);
+            pool.size = u8::try_from(size.unwrap_or_else(|| round.number("osd_pool_default_size")))
                 .map_err(|_| refused(Errno::EINVAL, "pool size must be between 1 and 10"))?;
-            let min = round.number("osd_pool_default_min_size");
-            let least = pool.size - pool.size / 2;
-            pool.min_size = if min > 0 { u8::try_from(min).unwrap_or(least).min(pool.size) } else { least };
-            pool.crush_rule = match wanted.rule {
-                Some(name) => rule(round, name)?,
-                None => default_rule(round)?,
-            };
+            pool.min_size = default_min_size(round, pool.size);
         }
         PoolType::Erasure => {
-            let name = wanted.profile.unwrap_or("default");
-            let known = round.next_osdmap().erasure_code_profile(name).cloned();
-            let profile =
-                known.or_else(|| (name == "default").then(|| default_profile(release))).unwrap_or_default();
-            // Pools of the default profile share one.
-            let own_rule = if name == "default" { "erasure-code" } else { wanted.name };
-            let rule_name = wanted.rule.unwrap_or(own_rule);
-            if wanted.rule.is_none() && round.next_crush().rule_named(rule_name).is_none() {
-                let mut crush = round.next_crush().clone();
-                add_erasure_rule(&mut crush, rule_name, &profile, release == Release::Pacific)?;
-                set_crush(round, crush);
+            erasure_coded::shape(round, &mut pool, profile)?;
+            // Pools with the default profile share a rule.
+            let own_rule = if profile == erasure::DEFAULT { "erasure-code" } else { wanted.name };
+            let Some(rule) = named_rule.or_else(|| rule(round, own_rule).ok()) else {
+                add_erasure_rule(round, own_rule, profile)?;
                 return Ok(None);
-            }
-            let settings = settings(&profile);
-            let shape = shape(&settings)?;
-            pool.size = shape.all as u8;
-            pool.min_size =
-                (shape.data + 1).min(shape.all).min(shape.data + u32::from(shape.all > shape.data + 1)) as u8;
-            pool.erasure_code_profile = Text::from(name);
-            let unit = settings
-                .get("stripe_unit")
-                .and_then(|unit| crate::service::osd::number::size(release, unit).ok());
-            let unit = unit.unwrap_or_else(|| round.number("osd_pool_erasure_code_stripe_unit"));
-            pool.stripe_width = u32::try_from(unit).unwrap_or(4096).saturating_mul(shape.data);
-            pool.crush_rule = rule(round, rule_name)?;
+            };
+            pool.crush_rule = rule;
+            pool.fast_read = modes.fast_read.unwrap_or_else(|| round.is_on("osd_pool_default_ec_fast_read"));
         }
     }
     stretch::shape(round, &mut pool, wanted.size, wanted.rule.is_some())?;
+    check_density(round, None, &pool, pool.pg_num_target)?;
     check_rule(round, &pool)?;
-    check_density(round, &pool, None)?;
-    let id = PoolId(
-        round.osdmap().pool_max.0.max(round.next_osdmap().next.new_pool_max.unwrap_or(PoolId(0)).0) + 1,
-    );
-    Ok(Some((id, pool)))
+    let last = round.osdmap().pool_max.max(round.next_osdmap().next.new_pool_max.unwrap_or(PoolId(0)));
+    Ok(Some((PoolId(last.0 + 1), pool)))
 }
 
 /// Puts a new pool into the next map.
@@ -179,27 +177,89 @@ pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
     next.new_pool_names.insert(id, name.into());
 }
 
-fn default_flags(round: &Round<'_>, is_bulk: bool) -> PoolFlags {
-    let mut flags = PoolFlags::CREATING;
-    for (option, flag) in [
-        ("osd_pool_default_flag_hashpspool", PoolFlags::HASHPSPOOL),
-        ("osd_pool_default_flag_nodelete", PoolFlags::NODELETE),
-        ("osd_pool_default_flag_nopgchange", PoolFlags::NOPGCHANGE),
-        ("osd_pool_default_flag_nosizechange", PoolFlags::NOSIZECHANGE),
-        ("osd_pool_default_flag_bulk", PoolFlags::BULK),
+/// A pool with the settings that come from options.
+fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
+    let last_change = round.next_osdmap().next.epoch;
+    let mut flags = PoolFlags(round.number("osd_pool_default_flags") as u64).with(PoolFlags::CREATING);
+    for (is_set, flag) in [
+        (round.is_on("osd_pool_default_flag_hashpspool"), PoolFlags::HASHPSPOOL),
+        (round.is_on("osd_pool_default_flag_nodelete"), PoolFlags::NODELETE),
+        (round.is_on("osd_pool_default_flag_nopgchange"), PoolFlags::NOPGCHANGE),
+        (round.is_on("osd_pool_default_flag_nosizechange"), PoolFlags::NOSIZECHANGE),
+        (round.is_on("osd_pool_default_flag_bulk") || wanted.is_bulk, PoolFlags::BULK),
     ] {
-        if round.is_on(option) {
+        if is_set {
             flags = flags.with(flag);
         }
     }
-    if is_bulk { flags.with(PoolFlags::BULK) } else { flags }
+    let millionths = |option: &str| (round.fraction(option) * 1e6) as u32;
+    Pool {
+        kind: wanted.kind,
+        last_change,
+        create_time: round.now.wall,
+        flags,
+        pg_autoscale_mode: autoscale(&round.text_option("osd_pool_default_pg_autoscale_mode"))
+            .unwrap_or_default(),
+        use_gmt_hitset: round.is_on("osd_pool_use_gmt_hitset"),
+        cache_target_dirty_ratio: millionths("osd_pool_default_cache_target_dirty_ratio"),
+        cache_target_dirty_high_ratio: millionths("osd_pool_default_cache_target_dirty_high_ratio"),
+        cache_target_full_ratio: millionths("osd_pool_default_cache_target_full_ratio"),
+        cache_min_flush_age: round.number("osd_pool_default_cache_min_flush_age") as u32,
+        cache_min_evict_age: round.number("osd_pool_default_cache_min_evict_age") as u32,
+        ..Pool::default()
+    }
+}
+
+fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &Wanted<'_>) -> Result<(), Failure> {
+    let given = |count: Option<i64>| count.filter(|count| *count != 0);
+    // From Quincy on, the autoscaler chooses the initial number too.
+    let is_autoscaled =
+        pool.pg_autoscale_mode == AutoscaleMode::On && round.identity.release > Release::Pacific;
+    let default = if is_autoscaled { 1 } else { round.number("osd_pool_default_pg_num") };
+    let pg_num = check_count(round, given(wanted.pg_num).unwrap_or(default))?;
+    let pgp_num = given(wanted.pgp_num).or_else(|| given(Some(round.number("osd_pool_default_pgp_num"))));
+    let pgp_num = pgp_num.map_or(Ok(pg_num), u32::try_from).ok().filter(|count| *count <= pg_num);
+    pool.pg_num_target = pg_num;
+    pool.pgp_num_target = pgp_num.ok_or_else(|| {
+        let text = format!(
+            "'pgp_num' must be greater than 0 and lower or equal than 'pg_num', which in this case is {pg_num}"
+        );
+        refused(Errno::ERANGE, text)
+    })?;
+    // The manager splits these PGs until the pool reaches its targets.
+    let most = u32::try_from(round.number("mon_osd_max_initial_pgs")).ok().filter(|most| *most > 0);
+    let initial = most.map_or(pg_num, |most| most.min(pg_num));
+    (pool.pg_num, pool.pg_num_pending, pool.pgp_num) = (initial, initial, initial);
+    Ok(())
+}
+
+fn set_crimson(round: &Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
+    let problem = if pool.kind == PoolType::Erasure && round.identity.release < Release::Tentacle {
+        "crimson-osd only supports replicated pools"
+    } else if pool.pg_autoscale_mode != AutoscaleMode::Off {
+        "crimson-osd does not support changing pg_num or pgp_num, pg_autoscale_mode must be set to 'off'"
+    } else if !round.osdmap().allow_crimson {
+        "set-allow-crimson must be set to create a pool with the crimson flag"
+    } else {
+        pool.flags = pool.flags.with(PoolFlags::CRIMSON).with(PoolFlags::NOPGCHANGE);
+        return Ok(());
+    };
+    Err(refused(Errno::EINVAL, format!("{problem} (--crimson specified or osd_pool_default_crimson set)")))
+}
+
+/// The `min_size` of a replicated pool of this size.
+pub(super) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
+    match u8::try_from(round.number("osd_pool_default_min_size")) {
+        Ok(0) | Err(_) => size - size / 2,
+        Ok(configured) => configured.min(size),
+    }
 }
 
 pub(super) fn autoscale(word: &str) -> Option<AutoscaleMode> {
     [AutoscaleMode::Off, AutoscaleMode::Warn, AutoscaleMode::On].into_iter().find(|mode| mode.name() == word)
 }
 
-/// What comes with the command and has no field of its own.
+/// Sets the pool options that are arguments of the command.
 fn set_options(pool: &mut Pool, call: &Call) {
     let mut put = |name: &str, value: Option<OptionValue>| {
         if let (Some(option), Some(value)) = (PoolOption::from_name(name), value) {
@@ -209,16 +269,9 @@ fn set_options(pool: &mut Pool, call: &Call) {
     for name in ["pg_num_min", "pg_num_max", "target_size_bytes"] {
         put(name, call.arguments.int(name).filter(|number| *number > 0).map(OptionValue::Int));
     }
+    // Ceph passes this one through a 32-bit float.
     let ratio = call.arguments.float("target_size_ratio").filter(|ratio| *ratio > 0.0);
-    put("target_size_ratio", ratio.map(OptionValue::Float));
-    if let Some(mode) = call.arguments.text("autoscale_mode").and_then(autoscale) {
-        pool.pg_autoscale_mode = mode;
-    }
-    pool.expected_num_objects = call
-        .arguments
-        .int("expected_num_objects")
-        .and_then(|count| u64::try_from(count).ok())
-        .unwrap_or_default();
+    put("target_size_ratio", ratio.map(|ratio| OptionValue::Float((ratio as f32).min(f32::MAX).into())));
 }
 
 fn rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
@@ -226,38 +279,35 @@ fn rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
     id.ok_or_else(|| refused(Errno::ENOENT, format!("specified rule {name} doesn't exist")))
 }
 
-/// The rule of pools that name none: as configured, or the first that keeps whole copies.
+/// The rule of replicated pools that name none: `osd_pool_default_crush_rule`, or else the first replicated rule.
 pub(in crate::service::osd) fn default_rule(round: &Round<'_>) -> Result<u8, Failure> {
     let crush = round.next_crush();
-    let configured = i32::try_from(round.number("osd_pool_default_crush_rule")).unwrap_or(-1);
-    let is_replicated = |id: &i32| {
-        crush.rule(*id).is_some_and(|rule| rule.rule_type == mon_osdmap::crush::RuleType::REPLICATED)
+    let kind = |id: u8| crush.rule(id.into()).map(|rule| rule.rule_type);
+    let id = match round.number("osd_pool_default_crush_rule") {
+        ..0 => (0..=u8::MAX).find(|id| kind(*id) == Some(RuleType::REPLICATED)),
+        configured => u8::try_from(configured).ok().filter(|id| kind(*id).is_some()),
     };
-    let first = (0..crush.rules.len() as i32).find(is_replicated);
-    let id = Some(configured).filter(|id| crush.rule(*id).is_some()).or(first);
-    id.and_then(|id| u8::try_from(id).ok())
-        .ok_or_else(|| refused(Errno::ENOENT, "there is no crush rule for replicated pools: make one first"))
+    let text = "No suitable CRUSH rule exists, check 'osd pool default crush *' config options";
+    id.ok_or_else(|| refused(Errno::ENOENT, text))
 }
 
-/// Whether a pool's rule is one for its kind.
+/// Checks that a pool's rule fits its type and, in Pacific, its size.
 pub(in crate::service::osd) fn check_rule(round: &Round<'_>, pool: &Pool) -> Result<(), Failure> {
-    use mon_osdmap::crush::RuleType;
-    let crush = round.next_crush();
-    let kinds: &[RuleType] = match pool.kind {
-        PoolType::Replicated => &[RuleType::REPLICATED, RuleType::MSR_FIRSTN],
-        PoolType::Erasure => &[RuleType::ERASURE, RuleType::MSR_INDEP],
+    let kinds = match pool.kind {
+        PoolType::Replicated => [RuleType::REPLICATED, RuleType::MSR_FIRSTN],
+        PoolType::Erasure => [RuleType::ERASURE, RuleType::MSR_INDEP],
     };
-    let rule = crush.rule(pool.crush_rule.into());
-    let is_pacific = round.identity.release == Release::Pacific;
-    if !rule.is_some_and(|rule| kinds.contains(&rule.rule_type)) {
-        let text = match is_pacific {
-            true => "(22) Invalid argument".to_owned(),
-            false => format!("crush rule {} type does not match pool", pool.crush_rule),
-        };
-        return Err(refused(Errno::EINVAL, text));
-    }
-    if is_pacific && rule.is_some_and(|rule| pool.size > rule.max_size) {
-        return Err(refused(Errno::EINVAL, "pool size is bigger than the crush rule max size"));
-    }
-    Ok(())
+    let rule = round.next_crush().rule(pool.crush_rule.into()).filter(|rule| kinds.contains(&rule.rule_type));
+    let text = match (rule, round.identity.release == Release::Pacific) {
+        (None, true) => "(22) Invalid argument".to_owned(),
+        (None, false) => format!("crush rule {} type does not match pool", pool.crush_rule),
+        (Some(rule), true) if pool.size < rule.min_size => {
+            "pool size is smaller than the crush rule min size".into()
+        }
+        (Some(rule), true) if pool.size > rule.max_size => {
+            "pool size is bigger than the crush rule max size".into()
+        }
+        (Some(_), _) => return Ok(()),
+    };
+    Err(refused(Errno::EINVAL, text))
 }

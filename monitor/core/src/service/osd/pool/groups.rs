@@ -1,6 +1,6 @@
-//! How many placement groups a pool may have.
+//! Limits on the number of PGs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{OsdId, PoolId};
@@ -10,7 +10,10 @@ use super::refused;
 use crate::service::Round;
 use crate::service::request::{Errno, Failure};
 
-/// A number of groups that is possible at all.
+/// Pools may be created before OSDs, so the limit per OSD assumes at least this many.
+const OSDS_ASSUMED: u64 = 3;
+
+/// Checks a `pg_num` against `mon_max_pool_pg_num`.
 pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure> {
     let most = round.number("mon_max_pool_pg_num");
     u32::try_from(count).ok().filter(|_| (1..=most).contains(&count)).ok_or_else(|| {
@@ -22,56 +25,46 @@ pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure>
     })
 }
 
-/// Refuses a pool whose groups would be too many for the OSDs that hold them.
+/// Checks that a pool with `pg_num` PGs stays within `mon_max_pg_per_osd`. `id` is none for a new pool.
+///
+/// Pacific counts all pools and the OSDs that are in. Later releases count the pools with the same CRUSH rule, and all
+/// OSDs under that rule.
 pub(super) fn check_density(
     round: &mut Round<'_>,
+    id: Option<PoolId>,
     pool: &Pool,
-    known: Option<PoolId>,
+    pg_num: u32,
 ) -> Result<(), Failure> {
     let most = round.number("mon_max_pg_per_osd").max(1) as u64;
-    let release = round.identity.release;
-    let crush = round.next_crush().clone();
-    let devices = |rule: u8| -> BTreeSet<i32> {
-        let taken = crush.rule(rule.into()).into_iter().flat_map(|rule| rule.taken());
-        taken.flat_map(|item| crush.devices_under(item)).collect()
+    let is_pacific = round.identity.release == Release::Pacific;
+    let osds = if is_pacific {
+        let map = round.next_osdmap();
+        (0..map.max_osd() as i32).filter(|id| map.is_in(OsdId(*id))).count()
+    } else {
+        let crush = round.next_crush();
+        let roots = crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.taken());
+        roots.flat_map(|root| crush.devices_under(root)).collect::<BTreeSet<_>>().len()
     };
+    let osds = (osds as u64).max(OSDS_ASSUMED);
     let map = round.next_osdmap();
-    let ours = devices(pool.crush_rule);
-    let copies = |pool: &Pool| u64::from(pool.pg_num_target) * u64::from(pool.size);
-    let others = map.pools().filter(|(id, _)| Some(*id) != known);
-    let new = copies(pool);
-    if release == Release::Pacific {
-        let inside = (0..map.max_osd() as i32).filter(|id| map.is_in(OsdId(*id))).count() as u64;
-        let total = new + others.map(|(_, pool)| copies(pool)).sum::<u64>();
-        let allowed = most * inside.max(OSDS_ASSUMED);
-        if total <= allowed {
-            return Ok(());
-        }
-        let text = format!(
-            " pg_num {} size {} would mean {total} total pgs, which exceeds max {allowed} (mon_max_pg_per_osd {most} * \
-             num_in_osds {inside})",
-            pool.pg_num_target, pool.size
-        );
-        return Err(refused(Errno::ERANGE, text));
-    }
-    let inside = ours.iter().filter(|id| map.is_in(OsdId(**id))).count() as u64;
-    // Once for each rule: there may be hundreds of pools on thousands of devices.
-    let mut shares = BTreeMap::new();
-    let sharing = others.filter(|(_, pool)| {
-        *shares.entry(pool.crush_rule).or_insert_with(|| !devices(pool.crush_rule).is_disjoint(&ours))
-    });
-    let total = new + sharing.map(|(_, pool)| copies(pool)).sum::<u64>();
-    let each = total / inside.max(OSDS_ASSUMED);
-    if each <= most {
-        return Ok(());
-    }
-    let text = format!(
-        " pg_num {} size {} for this pool would result in {each} cumulative PGs per OSD ({total} total PG replicas on {inside} \
-         'in' root OSDs by crush rule) which exceeds the mon_max_pg_per_osd value of {most}",
-        pool.pg_num_target, pool.size
-    );
-    Err(refused(Errno::ERANGE, text))
+    let others = map
+        .pools()
+        .filter(|(other_id, other)| {
+            Some(*other_id) != id && (is_pacific || other.crush_rule == pool.crush_rule)
+        })
+        .map(|(_, other)| u64::from(other.pg_num_target) * u64::from(other.size));
+    let total = u64::from(pg_num) * u64::from(pool.size) + others.sum::<u64>();
+    let (allowed, each) = (most.saturating_mul(osds), total / osds);
+    let excess = match is_pacific {
+        true if total > allowed => format!(
+            "would mean {total} total pgs, which exceeds max {allowed} (mon_max_pg_per_osd {most} * num_in_osds {osds})"
+        ),
+        false if each > most => format!(
+            "for this pool would result in {each} cumulative PGs per OSD ({total} total PG replicas on {osds} 'in' root \
+             OSDs by crush rule) which exceeds the mon_max_pg_per_osd value of {most}"
+        ),
+        true | false => return Ok(()),
+    };
+    let subject = id.map(|id| format!("pool id {id}")).unwrap_or_default();
+    Err(refused(Errno::ERANGE, format!("{subject} pg_num {pg_num} size {} {excess}", pool.size)))
 }
-
-/// A cluster that is being built gets pools before its OSDs.
-const OSDS_ASSUMED: u64 = 3;

@@ -1,79 +1,15 @@
-//! Variables of pools that are kept as options: what each takes, and what is said where it takes it not.
+//! Pool variables that are stored as pool options, and the parsers of values.
 
-use mon_osdmap::pool::{OptionValue, Pool, PoolOption};
-use mon_osdmap::{PoolId, Text};
+use mon_osdmap::pool::{OptionValue, Pool, PoolOption, PoolType};
 use mon_types::release::Release;
 
-use super::refused;
-use crate::service::osd::number::size;
+use super::{refused, unrecognized};
+use crate::service::Round;
+use crate::service::osd::number::{float, integer, size};
 use crate::service::request::{Errno, Failure};
 
-/// What an option takes.
-#[derive(Clone, Copy)]
-enum Takes {
-    /// A fraction; from and to which, with what is said beyond that.
-    Fraction(f64, f64, fn(&str) -> String),
-    /// A whole number, likewise.
-    Whole(i64, i64, fn(&str) -> String),
-    /// The same, and says so in fewer words.
-    Plain,
-    /// Bytes; how the words about others begin.
-    Bytes(&'static str),
-    /// One of these.
-    Word(&'static [&'static str], fn(&str) -> String),
-    /// Any text.
-    Text,
-    /// A checksum, kept as its number.
-    Checksum,
-}
-
-const NO_LIMIT: fn(&str) -> String = |_| String::new();
-
-const OPTIONS: &[(&str, Takes)] = &[
-    ("scrub_min_interval", Takes::Fraction(f64::MIN, f64::MAX, NO_LIMIT)),
-    ("scrub_max_interval", Takes::Fraction(f64::MIN, f64::MAX, NO_LIMIT)),
-    ("deep_scrub_interval", Takes::Fraction(f64::MIN, f64::MAX, NO_LIMIT)),
-    (
-        "recovery_priority",
-        Takes::Whole(-10, 10, |_| "pool recovery_priority must be between -10 and 10".into()),
-    ),
-    ("recovery_op_priority", Takes::Whole(i64::MIN, i64::MAX, NO_LIMIT)),
-    ("scrub_priority", Takes::Whole(i64::MIN, i64::MAX, NO_LIMIT)),
-    (
-        "compression_mode",
-        Takes::Word(&["none", "passive", "aggressive", "force"], |word| {
-            format!("unrecognized compression mode '{word}'")
-        }),
-    ),
-    (
-        "compression_algorithm",
-        Takes::Word(&["none", "snappy", "zlib", "zstd", "lz4", "brotli"], |word| {
-            format!("unrecognized compression_algorithm '{word}'")
-        }),
-    ),
-    (
-        "compression_required_ratio",
-        Takes::Fraction(0.0, 1.0, |text| {
-            format!("compression_required_ratio is out of range (0-1): '{text}'")
-        }),
-    ),
-    ("compression_max_blob_size", Takes::Bytes("error parsing int value")),
-    ("compression_min_blob_size", Takes::Bytes("error parsing int value")),
-    ("csum_type", Takes::Checksum),
-    ("csum_max_block", Takes::Bytes("error parsing int value")),
-    ("csum_min_block", Takes::Bytes("error parsing int value")),
-    ("fingerprint_algorithm", Takes::Text),
-    ("target_size_bytes", Takes::Bytes("error parsing unit value")),
-    ("target_size_ratio", Takes::Fraction(0.0, f64::MAX, |_| "target_size_ratio cannot be negative".into())),
-    (
-        "pg_autoscale_bias",
-        Takes::Fraction(0.0, 1000.0, |_| "pg_autoscale_bias must be between 0 and 1000".into()),
-    ),
-    ("dedup_chunk_algorithm", Takes::Text),
-    ("dedup_cdc_chunk_size", Takes::Plain),
-    ("read_ratio", Takes::Plain),
-    ("pct_update_delay", Takes::Plain),
-];
+const COMPRESSION_MODES: [&str; 4] = ["none", "passive", "aggressive", "force"];
+const COMPRESSION_ALGORITHMS: [&str; 5] = ["none", "snappy", "zlib", "zstd", "lz4"];
 
 /// `Checksummer`'s numbers.
 const CHECKSUMS: [&str; 6] = ["none", "xxhash32", "xxhash64", "crc32c", "crc32c_16", "crc32c_8"];
@@ -83,84 +19,146 @@ pub(super) fn checksum(number: i64) -> Option<&'static str> {
     CHECKSUMS.get(usize::try_from(number).ok()?.checked_sub(1)?).copied()
 }
 
+fn invalid(text: impl Into<String>) -> Failure {
+    refused(Errno::EINVAL, text)
+}
+
+/// Turns a parser's error into the reply. `what` is Ceph's name for the type, which differs from variable to variable.
+pub(super) fn parsed<T>(what: &str, text: &str, result: Result<T, String>) -> Result<T, Failure> {
+    result.map_err(|why| invalid(format!("error parsing {what} '{text}': {why}")))
+}
+
 pub(super) fn whole(text: &str) -> Result<i64, Failure> {
-    text.parse().map_err(|_| {
-        let why = format!(
-            "error parsing integer value '{text}': Expected option value to be integer, got '{text}'"
-        );
-        refused(Errno::EINVAL, why)
-    })
+    parsed("integer value", text, integer(text))
 }
 
 pub(super) fn fraction(text: &str) -> Result<f64, Failure> {
-    text.parse().ok().filter(|number: &f64| number.is_finite()).ok_or_else(|| {
-        let why = format!(
-            "error parsing floating point value '{text}': strict_strtod: expected double, got: '{text}'"
-        );
-        refused(Errno::EINVAL, why)
-    })
+    parsed("floating point value", text, float(text))
 }
 
-/// Sets an option of a pool. None when there is no such option in this release.
+pub(super) fn switch(text: &str) -> Result<bool, Failure> {
+    match (text, integer::<i64>(text)) {
+        ("true", _) | (_, Ok(1)) => Ok(true),
+        ("false", _) | (_, Ok(0)) => Ok(false),
+        _ => Err(invalid("expecting value 'true', 'false', '0', or '1'")),
+    }
+}
+
+/// Sets a pool option. The value 0, or `unset` for a text, removes it.
 pub(super) fn set(
-    release: Release,
-    id: PoolId,
+    round: &mut Round<'_>,
+    pool_name: &str,
     pool: &mut Pool,
     name: &str,
     text: &str,
-) -> Option<Result<String, Failure>> {
-    let since_tentacle = ["read_ratio", "pct_update_delay"].contains(&name);
-    let (_, takes) = OPTIONS.iter().find(|(known, _)| *known == name)?;
-    let option = PoolOption::from_name(name).filter(|_| release >= Release::Tentacle || !since_tentacle)?;
-    Some(value(release, *takes, name, text).map(|value| match value {
-        Some(value) => {
-            pool.options.0.insert(option, value);
-            format!("set pool {id} {name} to {text}")
+) -> Result<(), Failure> {
+    let is_new = ["read_ratio", "pct_update_delay"].contains(&name);
+    let option =
+        PoolOption::from_name(name).filter(|_| round.identity.release >= Release::Tentacle || !is_new);
+    let option = option.ok_or_else(|| invalid(format!("unrecognized variable '{name}'")))?;
+    let value = match name {
+        "compression_mode" | "compression_algorithm" | "fingerprint_algorithm" | "dedup_chunk_algorithm" => {
+            word(name, text)?
         }
-        None => {
-            pool.options.0.remove(&option);
-            let verb =
-                if text == "unset" { "unset" } else { return format!("set pool {id} {name} to {text}") };
-            format!("{verb} pool {id} {name}")
+        "scrub_min_interval"
+        | "scrub_max_interval"
+        | "deep_scrub_interval"
+        | "read_lease_interval"
+        | "compression_required_ratio"
+        | "target_size_ratio"
+        | "pg_autoscale_bias" => {
+            Some(real(name, text)?).filter(|number| *number != 0.0).map(OptionValue::Float)
         }
-    }))
+        "dedup_tier" => Some(OptionValue::Int(dedup_tier(round, pool_name, pool, text)?)),
+        _ => Some(int(round, pool, name, text)?).filter(|number| *number != 0).map(OptionValue::Int),
+    };
+    match value {
+        Some(value) => pool.options.0.insert(option, value),
+        None => pool.options.0.remove(&option),
+    };
+    Ok(())
 }
 
-/// A value as it is kept; none for what takes an option back: 0, or the word for it.
-fn value(release: Release, takes: Takes, name: &str, text: &str) -> Result<Option<OptionValue>, Failure> {
-    let invalid = |why: String| Err(refused(Errno::EINVAL, why));
-    let number = |number: i64| Ok(Some(OptionValue::Int(number)).filter(|_| number != 0));
-    match takes {
-        Takes::Fraction(low, high, beyond) => match fraction(text)? {
-            number if number < low || number > high => invalid(beyond(text)),
-            number => Ok(Some(OptionValue::Float(number)).filter(|_| number != 0.0)),
-        },
-        Takes::Whole(low, high, beyond) => match whole(text)? {
-            value if value < low || value > high => invalid(beyond(text)),
-            value => number(value),
-        },
-        Takes::Plain => match text.parse::<i64>() {
-            Ok(value) if name == "read_ratio" && !(0..=100).contains(&value) => {
-                Err(refused(Errno::ERANGE, "read_ratio must be between 0 and 100"))
-            }
-            Ok(value) => number(value),
-            Err(_) => invalid(format!(
-                "error parsing int value '{text}': Expected option value to be integer, got '{text}'"
-            )),
-        },
-        Takes::Bytes(begin) => match size(release, text) {
-            Ok(value) => number(value),
-            Err(why) => invalid(format!("{begin} '{text}': {why}")),
-        },
-        Takes::Word(..) | Takes::Text | Takes::Checksum if text == "unset" => Ok(None),
-        Takes::Word(words, unknown) => match words.contains(&text) {
-            true => Ok(Some(OptionValue::Text(Text::from(text)))),
-            false => invalid(unknown(text)),
-        },
-        Takes::Text => Ok(Some(OptionValue::Text(Text::from(text)))),
-        Takes::Checksum => match CHECKSUMS.iter().position(|known| *known == text) {
-            Some(place) => Ok(Some(OptionValue::Int(place as i64 + 1))),
-            None => invalid(format!("unrecognized csum_type '{text}'")),
-        },
+fn word(name: &str, text: &str) -> Result<Option<OptionValue>, Failure> {
+    let unknown = match name {
+        _ if text == "unset" => return Ok(None),
+        "compression_mode" if !COMPRESSION_MODES.contains(&text) => "compression mode",
+        "compression_algorithm" if !COMPRESSION_ALGORITHMS.contains(&text) => "compression_algorithm",
+        "fingerprint_algorithm" | "dedup_chunk_algorithm" if text == "none" => "fingerprint_algorithm",
+        _ => return Ok(Some(OptionValue::Text(text.into()))),
+    };
+    Err(invalid(format!("unrecognized {unknown} '{text}'")))
+}
+
+fn real(name: &str, text: &str) -> Result<f64, Failure> {
+    let is_ratio = name == "compression_required_ratio";
+    let number = if is_ratio { parsed("float value", text, float(text))? } else { fraction(text)? };
+    match name {
+        _ if is_ratio && !(0.0..=1.0).contains(&number) => {
+            Err(invalid(format!("compression_required_ratio is out of range (0-1): '{text}'")))
+        }
+        "target_size_ratio" if number < 0.0 => Err(invalid("target_size_ratio cannot be negative")),
+        "pg_autoscale_bias" if !(0.0..=1000.0).contains(&number) => {
+            Err(invalid("pg_autoscale_bias must be between 0 and 1000"))
+        }
+        _ => Ok(number),
+    }
+}
+
+fn int(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Failure> {
+    let (release, pg_num) = (round.identity.release, i64::from(pool.pg_num_target));
+    let number = match name {
+        "read_ratio" if pool.kind != PoolType::Replicated => {
+            return Err(refused(Errno::EACCES, "(13) Permission denied"));
+        }
+        "csum_type" if text == "unset" => 0,
+        "csum_type" => (1..=CHECKSUMS.len() as i64)
+            .find(|number| checksum(*number) == Some(text))
+            .ok_or_else(|| invalid(format!("unrecognized csum_type '{text}'")))?,
+        "compression_max_blob_size" | "compression_min_blob_size" | "csum_max_block" | "csum_min_block" => {
+            parsed("int value", text, size(release, text))?
+        }
+        "target_size_bytes" => parsed("unit value", text, size(release, text))?,
+        "pg_num_min" | "pg_num_max" | "recovery_priority" | "dedup_cdc_chunk_size" | "read_ratio" => {
+            parsed("int value", text, integer(text))?
+        }
+        _ => whole(text)?,
+    };
+    match name {
+        "pg_num_min" if number > pg_num => {
+            Err(invalid(format!("specified pg_num_min {number} > pg_num {pg_num}")))
+        }
+        "pg_num_max" if number != 0 && number < pg_num => {
+            Err(invalid(format!("specified pg_num_max {number} < pg_num {pg_num}")))
+        }
+        "recovery_priority"
+            if !(-10..=10).contains(&number) && !round.is_on("debug_allow_any_pool_priority") =>
+        {
+            Err(invalid("pool recovery_priority must be between -10 and 10"))
+        }
+        "read_ratio" if !(0..=100).contains(&number) => {
+            Err(refused(Errno::ERANGE, "read_ratio must be between 0 and 100"))
+        }
+        _ => Ok(number),
+    }
+}
+
+/// The ID of the pool that is to hold deduplicated chunks.
+fn dedup_tier(round: &mut Round<'_>, pool_name: &str, pool: &Pool, text: &str) -> Result<i64, Failure> {
+    if integer::<i64>(text).is_ok() {
+        return Err(invalid("expecting value 'pool name'"));
+    }
+    if pool.kind == PoolType::Erasure {
+        let text = format!("pool '{pool_name}' is an ec pool, which cannot be a base tier");
+        return Err(refused(Errno::EOPNOTSUPP, text));
+    }
+    round.next_osdmap().pool_named(text).map(|id| id.0).ok_or_else(|| unrecognized(text))
+}
+
+/// The value of an integer option; 0 if it is not set.
+pub(super) fn int_value(pool: &Pool, name: &str) -> i64 {
+    match PoolOption::from_name(name).and_then(|option| pool.options.0.get(&option)) {
+        Some(OptionValue::Int(number)) => *number,
+        Some(OptionValue::Text(_) | OptionValue::Float(_)) | None => 0,
     }
 }

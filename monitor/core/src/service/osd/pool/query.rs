@@ -42,6 +42,8 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 enum Lacks {
     Tier,
     Erasure,
+    Replicated,
+    Bloom,
     Unset,
 }
 
@@ -86,7 +88,9 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
         "hit_set_count" => tier(pool.hit_set_count.into()),
         "hit_set_fpp" => match pool.hit_set {
             HitSet::Bloom(bloom) => tier((f64::from(bloom.false_positives_micro) / 1e6).into()),
-            HitSet::None | HitSet::ExplicitHash | HitSet::ExplicitObject => Err(Lacks::Tier),
+            HitSet::None | HitSet::ExplicitHash | HitSet::ExplicitObject => {
+                Err(if pool.is_tier() { Lacks::Bloom } else { Lacks::Tier })
+            }
         },
         "use_gmt_hitset" => one(pool.use_gmt_hitset.into()),
         "target_max_objects" => tier(pool.target_max_objects.into()),
@@ -104,6 +108,7 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
         "hit_set_search_last_n" => tier(pool.hit_set_search_last_n.into()),
         "pg_autoscale_mode" => one(pool.pg_autoscale_mode.name().into()),
         "allow_ec_optimizations" => erasure(pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS).into()),
+        "read_ratio" if pool.kind != PoolType::Replicated => Err(Lacks::Replicated),
         _ => {
             let set = PoolOption::from_name(name).and_then(|option| pool.options.0.get(&option));
             match set.ok_or(Lacks::Unset)? {
@@ -119,15 +124,25 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
     }
 }
 
-/// Text for people shows no more than six digits, and a switch that was a number once as one.
+/// A value as plain output shows it.
 fn shown(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(on) if name == "use_gmt_hitset" => u8::from(*on).to_string(),
-        Value::Number(number) if number.is_f64() => {
-            six_digits(number.as_f64().unwrap_or_default()).to_string()
+        Value::Number(number) if number.is_f64() || name.ends_with("_interval") => {
+            general(number.as_f64().unwrap_or_default())
         }
         other => other.to_string(),
+    }
+}
+
+/// Formats a number like `%g`: six significant digits, with an exponent if it is very large or small.
+fn general(number: f64) -> String {
+    let rounded = six_digits(number);
+    let scientific = format!("{rounded:e}");
+    match scientific.split_once('e').and_then(|(digits, power)| Some((digits, power.parse::<i32>().ok()?))) {
+        Some((digits, power)) if !(-4..6).contains(&power) => format!("{digits}e{power:+03}"),
+        Some(_) | None => rounded.to_string(),
     }
 }
 
@@ -162,6 +177,14 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
                     Lacks::Erasure => (
                         Errno::EACCES,
                         format!("pool '{name}' is not a erasure pool: variable not applicable"),
+                    ),
+                    Lacks::Replicated => (
+                        Errno::EACCES,
+                        format!("pool '{name}' is not a replicated pool: variable not applicable"),
+                    ),
+                    Lacks::Bloom => (
+                        Errno::EINVAL,
+                        "hit set is not of type Bloom; invalid to get a false positive rate!".to_owned(),
                     ),
                     Lacks::Unset => (Errno::ENOENT, format!("option '{var}' is not set on pool '{name}'")),
                 };

@@ -4,7 +4,7 @@ use mon_osdmap::PoolId;
 use mon_osdmap::pool::PoolFlags;
 use mon_types::release::Release;
 
-use super::create::refuse_hidden;
+use super::create::{check_name, refuse_hidden};
 use super::{refused, unrecognized};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
@@ -24,8 +24,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let Some(id) = round.next_osdmap().pool_named(name) else {
         return Ok(Prepared::unchanged(CommandReply::done(format!("pool '{name}' does not exist"))));
     };
-    let confirmed = call.arguments.switch("yes_i_really_really_mean_it")
-        || call.arguments.switch("yes_i_really_really_mean_it_not_faking");
+    // In ceph-mon it is this switch that overrides mon_fake_pool_delete, and not the one whose name says so.
+    let is_final = call.arguments.switch("yes_i_really_really_mean_it");
+    let confirmed = is_final || call.arguments.switch("yes_i_really_really_mean_it_not_faking");
     if text("pool2") != name || !confirmed {
         let text = format!(
             "WARNING: this will *PERMANENTLY DESTROY* all data stored in pool {name}.  If you are *ABSOLUTELY CERTAIN* that is \
@@ -34,7 +35,11 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EPERM, text));
     }
     check(round, id, name)?;
-    take_out(round, id);
+    if is_final {
+        delete(round, id)
+    } else {
+        take_out(round, id)
+    }
     Ok(changed(round, format!("pool '{name}' removed")))
 }
 
@@ -44,6 +49,9 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
     let is_used = fs::uses_pool(round, id).is_some();
     let map = round.next_osdmap();
     let pool = map.pool(id).ok_or_else(|| unrecognized(name))?;
+    if is_used {
+        return Err(refused(Errno::EBUSY, format!("pool '{name}' is in use by CephFS")));
+    }
     if pool.is_tier() {
         let text = format!("pool '{name}' is a tier of '{}'", map.name_of_pool(pool.tier_of));
         return Err(refused(Errno::EBUSY, text));
@@ -51,9 +59,6 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
     if !pool.tiers.is_empty() {
         let tiers: Vec<_> = pool.tiers.iter().map(|tier| map.name_of_pool(*tier)).collect();
         return Err(refused(Errno::EBUSY, format!("pool '{name}' has tiers {}", tiers.join(" "))));
-    }
-    if is_used {
-        return Err(refused(Errno::EBUSY, format!("pool '{name}' is in use by CephFS")));
     }
     if !may_delete {
         let text = "pool deletion is disabled; you must first set the mon_allow_pool_delete config option to true before you \
@@ -67,8 +72,18 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
     Ok(())
 }
 
-/// Takes a pool out of the next map, with what the map says of its groups.
+/// Deletes a pool, or with `mon_fake_pool_delete` only renames it.
 pub(super) fn take_out(round: &mut Round<'_>, id: PoolId) {
+    if !round.is_on("mon_fake_pool_delete") {
+        return delete(round, id);
+    }
+    let map = round.next_osdmap();
+    let name = format!("{}.{id}.DELETED", map.name_of_pool(id));
+    map.next.new_pool_names.insert(id, name.as_str().into());
+}
+
+/// Removes a pool from the next map, with the mappings of its PGs.
+fn delete(round: &mut Round<'_>, id: PoolId) {
     let release = round.identity.release;
     let map = round.next_osdmap();
     let rule = map.pool(id).map(|pool| pool.crush_rule);
@@ -120,6 +135,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         (None, None) => Err(unrecognized(from)),
         (Some(_), Some(_)) => Err(refused(Errno::EEXIST, format!("pool '{to}' already exists"))),
         (Some(id), None) => {
+            check_name(to)?;
             round.next_osdmap().next.new_pool_names.insert(id, to.into());
             Ok(changed(round, format!("pool '{from}' renamed to '{to}'")))
         }

@@ -1,19 +1,19 @@
 //! `osd pool set`.
 
 use mon_osdmap::PoolId;
-use mon_osdmap::pool::{Bloom, HitSet, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
+use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_types::release::Release;
 
-use super::create::{autoscale, check_rule};
+use super::create::{autoscale, check_rule, default_min_size};
 use super::groups::{check_count, check_density};
-use super::options::{self, fraction, whole};
-use super::quota::objects;
+use super::options::{self, fraction, int_value, parsed, switch, whole};
+use super::tier::hit_set;
 use super::variables::{FLAGS, OF_CACHES};
-use super::{named, refused, stored_as_change};
+use super::{erasure_coded, named, refused, stored_as_change};
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::erasure::{settings, shape};
-use crate::service::osd::number::size;
+use crate::service::osd::erasure::code;
+use crate::service::osd::number::{count, float, integer, size};
 use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -22,14 +22,6 @@ pub(in crate::service::osd) const COMMANDS: &[Command] =
 
 fn invalid(text: impl Into<String>) -> Failure {
     refused(Errno::EINVAL, text)
-}
-
-fn switch(text: &str) -> Result<bool, Failure> {
-    match text {
-        "true" | "1" => Ok(true),
-        "false" | "0" => Ok(false),
-        _ => Err(invalid("expecting value 'true', 'false', '0', or '1'")),
-    }
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -44,6 +36,9 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let is_flag = FLAGS.iter().find(|(name, _)| *name == var && (var != "eio" || release > Release::Pacific));
     if let Some((_, flag)) = is_flag {
         let on = switch(val)?;
+        if !on && *flag == PoolFlags::NOPGCHANGE && pool.flags.contains(PoolFlags::CRIMSON) {
+            return Err(invalid("cannot clear FLAG_NOPGCHANGE on a crimson pool"));
+        }
         pool.flags = if on { pool.flags.with(*flag) } else { pool.flags.without(*flag) };
         return stored_as_change(round, id, pool, format!("set pool {id} {var} to {val}"));
     }
@@ -51,7 +46,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         "size" => resize(round, id, &mut pool, val, confirmed)?,
         "min_size" => set_min_size(round, &mut pool, val)?,
         "pg_num" => {
-            if set_pg_num(round, id, &mut pool, val)? {
+            if set_pg_num(round, id, &mut pool, val, confirmed)? {
                 // It is so already: stock writes an epoch without a change.
                 return Ok(changed(round, ""));
             }
@@ -87,34 +82,18 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             }
             pool.fast_read = switch(val)?;
         }
-        "allow_ec_overwrites" => {
-            if pool.kind != PoolType::Erasure {
-                return Err(invalid("ec overwrites can only be enabled for an erasure coded pool"));
-            }
-            if !switch(val)? {
-                return Err(invalid("ec overwrites cannot be disabled once enabled"));
-            }
-            pool.flags = pool.flags.with(PoolFlags::EC_OVERWRITES);
+        "allow_ec_overwrites" => erasure_coded::set_overwrites(round, id, &mut pool, val)?,
+        "allow_ec_optimizations" if release >= Release::Tentacle => {
+            erasure_coded::set_optimizations(round, id, &mut pool, val)?;
         }
-        "allow_ec_optimizations" if release >= Release::Tentacle => optimize(round, &mut pool, val)?,
-        "pg_num_min" | "pg_num_max" => set_pg_bound(&mut pool, var, val)?,
-        "dedup_tier" => {
-            if val.parse::<i64>().is_ok() {
-                return Err(invalid("expecting value 'pool name'"));
-            }
-            let tier = round.next_osdmap().pool_named(val).ok_or_else(|| super::unrecognized(val))?;
-            if let Some(option) = PoolOption::from_name(var) {
-                pool.options.0.insert(option, OptionValue::Int(tier.0));
-            }
-        }
-        _ if pool.is_tier() && set_cache(release, &mut pool, var, val)? => {}
-        _ => {
-            let text = options::set(release, id, &mut pool, var, val);
-            let text = text.ok_or_else(|| invalid(format!("unrecognized variable '{var}'")))??;
-            return stored_as_change(round, id, pool, text);
-        }
+        _ if pool.is_tier() && set_cache(round, &mut pool, var, val)? => {}
+        _ => options::set(round, text("pool"), &mut pool, var, val)?,
     }
-    stored_as_change(round, id, pool, format!("set pool {id} {var} to {val}"))
+    let done = match val {
+        "unset" => format!("unset pool {id} {var}"),
+        _ => format!("set pool {id} {var} to {val}"),
+    };
+    stored_as_change(round, id, pool, done)
 }
 
 fn resize(
@@ -145,20 +124,22 @@ fn resize(
             return Err(refused(Errno::EPERM, text));
         }
     }
+    // From Quincy on, a pool on crowded OSDs may shrink.
+    let is_limited = size > pool.size.into() || round.identity.release == Release::Pacific;
     pool.size = size as u8;
-    pool.min_size = pool.size - pool.size / 2;
+    pool.min_size = default_min_size(round, pool.size);
     check_rule(round, pool)?;
-    check_density(round, pool, Some(id))
+    if is_limited { check_density(round, Some(id), pool, pool.pg_num) } else { Ok(()) }
 }
 
 fn set_min_size(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(), Failure> {
+    if pool.flags.contains(PoolFlags::NOSIZECHANGE) {
+        let text = "pool min size change is disabled; you must unset nosizechange flag for the pool first";
+        return Err(refused(Errno::EPERM, text));
+    }
     let least = match pool.kind {
         PoolType::Replicated => 1,
-        PoolType::Erasure => {
-            let name = pool.erasure_code_profile.to_string();
-            let profile = round.next_osdmap().erasure_code_profile(&name).cloned().unwrap_or_default();
-            i64::from(shape(&settings(&profile))?.data)
-        }
+        PoolType::Erasure => code(round, &pool.erasure_code_profile.to_string())?.data_chunks.into(),
     };
     let (number, size) = (whole(val)?, i64::from(pool.size));
     if !(least..=size).contains(&number) {
@@ -169,38 +150,64 @@ fn set_min_size(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(),
     Ok(())
 }
 
-fn check_pg_change(pool: &Pool) -> Result<(), Failure> {
+fn check_pg_change(pool: &Pool, var: &str) -> Result<(), Failure> {
     if pool.flags.contains(PoolFlags::NOPGCHANGE) {
-        let text = "pool pg_num change is disabled; you must unset nopgchange flag for the pool first";
+        let text =
+            format!("pool {var} change is disabled; you must unset nopgchange flag for the pool first");
         return Err(refused(Errno::EPERM, text));
     }
     Ok(())
 }
 
-/// What a pool is to have in the end. Whether it is so already.
-fn set_pg_num(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, val: &str) -> Result<bool, Failure> {
-    check_pg_change(pool)?;
+/// Sets the target for the number of PGs. Returns whether it had that value already.
+fn set_pg_num(
+    round: &mut Round<'_>,
+    id: PoolId,
+    pool: &mut Pool,
+    val: &str,
+    confirmed: bool,
+) -> Result<bool, Failure> {
+    check_pg_change(pool, "pg_num")?;
     let number = whole(val)?;
     if number == i64::from(pool.pg_num_target) {
         return Ok(true);
     }
-    let number = check_count(round, number)?;
-    let grows = number > pool.pg_num_target;
-    (pool.pg_num_target, pool.pgp_num_target) = (number, number);
-    if grows {
-        check_density(round, pool, Some(id))?;
+    let target = check_count(round, number)?;
+    if target > pool.pg_num_target {
+        check_density(round, Some(id), pool, target)?;
+        if pool.cache_mode != CacheMode::None && !confirmed {
+            let text = "splits in cache pools must be followed by scrubs and leave sufficient free space to avoid \
+                        overfilling.  use --yes-i-really-mean-it to force.";
+            return Err(refused(Errno::EPERM, text));
+        }
     }
+    let (least, most) = (int_value(pool, "pg_num_min"), int_value(pool, "pg_num_max"));
+    if number < least {
+        return Err(invalid(format!("specified pg_num {number} < pg_num_min {least}")));
+    }
+    if most != 0 && number > most {
+        // The sign is Ceph's.
+        return Err(invalid(format!("specified pg_num {number} < pg_num_max {most}")));
+    }
+    // A pgp_num that was set apart stays under the administrator's control.
+    if pool.pgp_num_target == pool.pg_num_target {
+        pool.pgp_num_target = target;
+    }
+    pool.pg_num_target = target;
     Ok(false)
 }
 
-/// What a pool has now, on the way there; the manager goes in steps.
+/// Sets the current number of PGs, which the manager moves towards the target. Returns whether it had that value already.
 fn set_pg_num_actual(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<bool, Failure> {
-    check_pg_change(pool)?;
+    if round.identity.release > Release::Pacific {
+        check_pg_change(pool, "pg_num")?;
+    }
     let number = whole(val)?;
     if number == i64::from(pool.pg_num) {
         return Ok(true);
     }
-    let number = check_count(round, number)?;
+    // 0 is rejected below, for being less than pgp_num.
+    let number = if number == 0 { 0 } else { check_count(round, number)? };
     let epoch = round.next_osdmap().next.epoch;
     if pool.flags.contains(PoolFlags::CREATING) {
         return Err(refused(Errno::EBUSY, "cannot adjust pg_num while initial PGs are being created"));
@@ -229,7 +236,7 @@ fn set_pg_num_actual(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Resul
 }
 
 fn set_pgp_num(pool: &mut Pool, val: &str, is_actual: bool) -> Result<(), Failure> {
-    check_pg_change(pool)?;
+    check_pg_change(pool, "pgp_num")?;
     let number = whole(val)?;
     if number <= 0 {
         return Err(invalid(format!("specified pgp_num must > 0, but you set to {number}")));
@@ -238,6 +245,13 @@ fn set_pgp_num(pool: &mut Pool, val: &str, is_actual: bool) -> Result<(), Failur
     let fitting = u32::try_from(number).ok().filter(|number| *number <= most);
     let number = fitting.ok_or_else(|| invalid(format!("specified pgp_num {number} > pg_num {most}")))?;
     if is_actual {
+        // The two PGs of a pending merge must stay on the same OSDs.
+        if number > pool.pg_num_pending {
+            return Err(invalid(format!(
+                "specified pgp_num {number} > pg_num_pending {}",
+                pool.pg_num_pending
+            )));
+        }
         pool.pgp_num = number;
     } else {
         pool.pgp_num_target = number;
@@ -245,70 +259,15 @@ fn set_pgp_num(pool: &mut Pool, val: &str, is_actual: bool) -> Result<(), Failur
     Ok(())
 }
 
-fn set_pg_bound(pool: &mut Pool, var: &str, val: &str) -> Result<(), Failure> {
-    let (number, now) = (whole(val)?, i64::from(pool.pg_num_target));
-    if var == "pg_num_min" && number > now {
-        return Err(invalid(format!("specified pg_num_min {number} > pg_num {now}")));
-    }
-    if var == "pg_num_max" && number != 0 && number < now {
-        return Err(invalid(format!("specified pg_num_max {number} < pg_num {now}")));
-    }
-    let Some(option) = PoolOption::from_name(var) else { return Ok(()) };
-    match number {
-        0 => pool.options.0.remove(&option),
-        number => pool.options.0.insert(option, OptionValue::Int(number)),
-    };
-    Ok(())
-}
-
-/// Partial writes of erasure-coded objects: only some shards may then be primary.
-fn optimize(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(), Failure> {
-    if pool.kind != PoolType::Erasure {
-        return Err(invalid("allow_ec_optimizations can only be enabled for an erasure coded pool"));
-    }
-    if !switch(val)? {
-        return Err(invalid("allow_ec_optimizations cannot be disabled once enabled"));
-    }
-    let name = pool.erasure_code_profile.to_string();
-    let profile = round.next_osdmap().erasure_code_profile(&name).cloned().unwrap_or_default();
-    let settings = settings(&profile);
-    if !settings.get("plugin").is_some_and(|plugin| ["isa", "jerasure"].contains(&plugin.as_str())) {
-        return Err(invalid(
-            "allow_ec_optimizations is not supported by the erasure code plugin of this pool",
-        ));
-    }
-    // The first data chunk and those with code know enough to lead.
-    pool.nonprimary_shards = (1..shape(&settings)?.data).fold(0, |bits, shard| bits | 1 << shard);
-    pool.flags = pool.flags.with(PoolFlags::EC_OPTIMIZATIONS);
-    Ok(())
-}
-
-/// Variables of caches. Whether this is one.
-fn set_cache(release: Release, pool: &mut Pool, var: &str, val: &str) -> Result<bool, Failure> {
-    let float = |val: &str| {
-        val.parse::<f64>().map_err(|_| {
-            invalid(format!("error parsing float '{val}': strict_strtod: expected double, got: '{val}'"))
-        })
-    };
-    let int = |val: &str| {
-        val.parse::<i64>().map_err(|_| {
-            invalid(format!("error parsing int '{val}': Expected option value to be integer, got '{val}'"))
-        })
-    };
-    let ratio = |val: &str| match float(val)? {
-        number if (0.0..=1.0).contains(&number) => Ok((number * 1e6) as u32),
+/// Sets a variable of a cache tier. Returns false if `var` is not one.
+fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result<bool, Failure> {
+    let int = |val: &str| parsed("int", val, integer::<i64>(val));
+    let ratio = |val: &str| match parsed("float", val, float(val))? {
+        number if (0.0..=1.0).contains(&number) => Ok((number * 1e6).round() as u32),
         _ => Err(refused(Errno::ERANGE, "value must be in the range 0..1")),
     };
     match var {
-        "hit_set_type" => {
-            pool.hit_set = match val {
-                "none" => HitSet::None,
-                "explicit_hash" => HitSet::ExplicitHash,
-                "explicit_object" => HitSet::ExplicitObject,
-                "bloom" => HitSet::Bloom(Bloom { false_positives_micro: 50_000, target_size: 0, seed: 0 }),
-                _ => return Err(invalid(format!("unrecognized hit_set type '{val}'"))),
-            }
-        }
+        "hit_set_type" => pool.hit_set = hit_set(round, val)?,
         "hit_set_period" | "hit_set_count" => {
             let number =
                 u32::try_from(whole(val)?).map_err(|_| invalid(format!("{var} should be non-negative")))?;
@@ -327,19 +286,13 @@ fn set_cache(release: Release, pool: &mut Pool, var: &str, val: &str) -> Result<
             };
             bloom.false_positives_micro = (number * 1e6).round() as u32;
         }
-        "use_gmt_hitset" => match val {
-            "true" | "1" => pool.use_gmt_hitset = true,
-            _ => return Err(invalid("expecting value 'true' or '1'")),
+        "use_gmt_hitset" => match switch(val) {
+            Ok(true) => pool.use_gmt_hitset = true,
+            Ok(false) | Err(_) => return Err(invalid("expecting value 'true' or '1'")),
         },
-        "target_max_objects" => {
-            let number =
-                objects(release, val).map_err(|why| invalid(format!("error parsing int '{val}': {why}")))?;
-            pool.target_max_objects = number as u64;
-        }
+        "target_max_objects" => pool.target_max_objects = parsed("int", val, count::<i64>(val))? as u64,
         "target_max_bytes" => {
-            let number =
-                size(release, val).map_err(|why| invalid(format!("error parsing int '{val}': {why}")))?;
-            pool.target_max_bytes = number as u64;
+            pool.target_max_bytes = parsed("int", val, size::<i64>(round.identity.release, val))? as u64;
         }
         "cache_target_dirty_ratio" => pool.cache_target_dirty_ratio = ratio(val)?,
         "cache_target_dirty_high_ratio" => pool.cache_target_dirty_high_ratio = ratio(val)?,

@@ -2,13 +2,14 @@
 
 use mon_osdmap::pool::{Bloom, CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_osdmap::{PoolId, SnapSet};
+use mon_types::pgmap::ObjectSum;
 
 use super::{named, refused, store};
 use crate::effect::CommandReply;
-use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::{Round, fs};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd tier add", "put a pool in front of another one, as its cache", add),
@@ -35,39 +36,105 @@ fn name_of(round: &mut Round<'_>, id: PoolId) -> String {
 
 type Named = (PoolId, Pool);
 
-/// Whether a pool can become the cache of another.
-fn check(round: &mut Round<'_>, call: &Call, base: &Named, tier: &Named) -> Result<(), Failure> {
+/// The manager's last statistics of a pool; zero before its first report.
+fn usage(round: &Round<'_>, id: PoolId) -> ObjectSum {
+    round.maps.mgrstat.stat.digest.pool(id.0).map(|usage| usage.stats.sum).unwrap_or_default()
+}
+
+/// Checks that a pool can become a tier of another. Returns whether it already is one.
+fn check_become_tier(
+    round: &mut Round<'_>,
+    call: &Call,
+    base: &Named,
+    tier: &Named,
+) -> Result<bool, Failure> {
     let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
+    let invalid = |text: String| Err(refused(Errno::EINVAL, text));
+    for (name, (_, pool)) in [(tier_name, tier), (name, base)] {
+        if pool.flags.contains(PoolFlags::CRIMSON) {
+            return invalid(format!("pool '{name}' is a crimson pool, tiering features are not supported"));
+        }
+    }
+    if fs::uses_pool(round, tier.0).is_some() {
+        return Err(refused(Errno::EBUSY, format!("pool '{tier_name}' is in use by CephFS")));
+    }
+    if base.1.tiers.contains(&tier.0) {
+        return Ok(true);
+    }
     if base.1.is_tier() {
         let of = name_of(round, base.1.tier_of);
-        let text =
-            format!("pool '{name}' is already a tier of '{of}', multiple tiers are not yet supported.");
-        return Err(refused(Errno::EINVAL, text));
+        return invalid(format!(
+            "pool '{name}' is already a tier of '{of}', multiple tiers are not yet supported."
+        ));
+    }
+    if !tier.1.tiers.is_empty() {
+        let has: String = tier.1.tiers.iter().map(|id| format!("'{}',", name_of(round, *id))).collect();
+        return invalid(format!(
+            "pool '{tier_name}' has following tier(s) already:{has} multiple tiers are not yet supported."
+        ));
     }
     if tier.1.is_tier() {
         let of = name_of(round, tier.1.tier_of);
-        return Err(refused(Errno::EINVAL, format!("tier pool '{tier_name}' is already a tier of '{of}'")));
+        return invalid(format!("tier pool '{tier_name}' is already a tier of '{of}'"));
     }
-    if let Some(first) = tier.1.tiers.first() {
-        let has = name_of(round, *first);
-        let text = format!(
-            "pool '{tier_name}' has following tier(s) already:'{has}', multiple tiers are not yet supported."
-        );
-        return Err(refused(Errno::EINVAL, text));
+    if base.0 == tier.0 {
+        return invalid(format!("pool '{name}' cannot be a tier of itself"));
     }
-    if tier.1.kind == PoolType::Erasure {
-        let text = format!("tier pool '{tier_name}' is an ec pool, which cannot be a tier");
+    Ok(false)
+}
+
+/// Checks that a pool can hold a cache: it is replicated, and has no snapshots for the base pool's to overwrite.
+fn check_content(round: &Round<'_>, call: &Call, tier: &Pool) -> Result<(), Failure> {
+    let name = text(call, "tierpool");
+    if tier.kind == PoolType::Erasure {
+        let text = format!("tier pool '{name}' is an ec pool, which cannot be a tier");
         return Err(refused(Errno::EOPNOTSUPP, text));
     }
-    let has_snaps =
-        !tier.1.snaps.is_empty() || tier.1.removed_snaps != SnapSet::default() || tier.1.snap_seq > 0;
-    if has_snaps {
+    let is_forced = call.arguments.switch("force_nonempty")
+        && round.is_on("mon_debug_unsafe_allow_tier_with_nonempty_snaps");
+    if (!tier.snaps.is_empty() || tier.removed_snaps != SnapSet::default()) && !is_forced {
         let text = format!(
-            "tier pool '{tier_name}' has snapshot state; it cannot be added as a tier without breaking the pool"
+            "tier pool '{name}' has snapshot state; it cannot be added as a tier without breaking the pool"
         );
         return Err(refused(Errno::ENOTEMPTY, text));
     }
     Ok(())
+}
+
+/// Checks that CephFS does not depend on a tier or an overlay of its pool.
+fn check_remove_tier(
+    round: &Round<'_>,
+    name: &str,
+    base: &Named,
+    tier: Option<&Pool>,
+) -> Result<(), Failure> {
+    if fs::uses_pool(round, base.0).is_none() {
+        return Ok(());
+    }
+    if base.1.kind == PoolType::Erasure && !base.1.flags.contains(PoolFlags::EC_OVERWRITES) {
+        let text = format!("pool '{name}' does not allow EC overwrites and is in use by CephFS via its tier");
+        return Err(refused(Errno::EBUSY, text));
+    }
+    if tier.is_some_and(|tier| tier.cache_mode == CacheMode::Writeback) {
+        let text = format!(
+            "pool '{name}' is in use by CephFS, and this tier is still in use as a writeback cache.  Change the cache \
+             mode and flush the cache before removing it"
+        );
+        return Err(refused(Errno::EBUSY, text));
+    }
+    Ok(())
+}
+
+/// The parameters of a new hit set of this type.
+pub(super) fn hit_set(round: &Round<'_>, kind: &str) -> Result<HitSet, Failure> {
+    let false_positives_micro = (round.fraction("osd_pool_default_hit_set_bloom_fpp") * 1e6).round() as u32;
+    match kind {
+        "none" => Ok(HitSet::None),
+        "explicit_hash" => Ok(HitSet::ExplicitHash),
+        "explicit_object" => Ok(HitSet::ExplicitObject),
+        "bloom" => Ok(HitSet::Bloom(Bloom { false_positives_micro, target_size: 0, seed: 0 })),
+        _ => Err(refused(Errno::EINVAL, format!("unrecognized hit_set type '{kind}'"))),
+    }
 }
 
 /// Puts one pool in front of the other.
@@ -85,10 +152,14 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         text(call, "tierpool"),
         text(call, "pool")
     );
-    if base.1.tiers.contains(&tier.0) {
+    if check_become_tier(round, call, &base, &tier)? {
         return unchanged(done);
     }
-    check(round, call, &base, &tier)?;
+    if usage(round, tier.0).objects != 0 && !call.arguments.switch("force_nonempty") {
+        let text = format!("tier pool '{}' is not empty; --force-nonempty to force", text(call, "tierpool"));
+        return Err(refused(Errno::ENOTEMPTY, text));
+    }
+    check_content(round, call, &tier.1)?;
     join(round, &mut base, &mut tier);
     store(round, base.0, base.1);
     store(round, tier.0, tier.1);
@@ -98,17 +169,20 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "tierpool")?);
     let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
-    if base.1.tiers.contains(&tier.0) {
+    if check_become_tier(round, call, &base, &tier)? {
         return unchanged(format!("pool '{tier_name}' is now (or already was) a tier of '{name}'"));
     }
-    check(round, call, &base, &tier)?;
+    if usage(round, tier.0).objects != 0 {
+        return Err(refused(Errno::ENOTEMPTY, format!("tier pool '{tier_name}' is not empty")));
+    }
+    check_content(round, call, &tier.1)?;
     let size = call.arguments.int("size").and_then(|size| u64::try_from(size).ok());
     let size = size.ok_or_else(|| refused(Errno::EINVAL, "'size' must not be negative"))?;
     join(round, &mut base, &mut tier);
     let number = |name: &str| u32::try_from(round.number(name)).unwrap_or_default();
     let cache = &mut tier.1;
-    cache.cache_mode = CacheMode::Writeback;
-    cache.hit_set = HitSet::Bloom(Bloom { false_positives_micro: 50_000, target_size: 0, seed: 0 });
+    cache.cache_mode = mode(&round.text_option("osd_tier_default_cache_mode"))?;
+    cache.hit_set = hit_set(round, &round.text_option("osd_tier_default_cache_hit_set_type"))?;
     cache.hit_set_period = number("osd_tier_default_cache_hit_set_period");
     cache.hit_set_count = number("osd_tier_default_cache_hit_set_count");
     cache.hit_set_grade_decay_rate = number("osd_tier_default_cache_hit_set_grade_decay_rate");
@@ -136,6 +210,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "tierpool")?);
     let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
     let done = format!("pool '{tier_name}' is now (or already was) not a tier of '{name}'");
+    check_remove_tier(round, name, &base, Some(&tier.1))?;
     if !base.1.tiers.contains(&tier.0) {
         return unchanged(done);
     }
@@ -147,9 +222,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     base.1.tiers.remove(&tier.0);
     let cache = &mut tier.1;
     (cache.tier_of, cache.read_tier, cache.write_tier) = (PoolId::NONE, PoolId::NONE, PoolId::NONE);
-    cache.cache_mode = CacheMode::None;
-    // What it was asked to keep may lack clones still.
-    cache.flags = cache.flags.with(PoolFlags::INCOMPLETE_CLONES);
+    if std::mem::take(&mut cache.cache_mode) != CacheMode::None {
+        cache.flags = cache.flags.with(PoolFlags::INCOMPLETE_CLONES);
+    }
     (cache.target_max_bytes, cache.target_max_objects) = (0, 0);
     (cache.cache_target_dirty_ratio, cache.cache_target_dirty_high_ratio, cache.cache_target_full_ratio) =
         (0, 0, 0);
@@ -193,6 +268,7 @@ fn remove_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     if base.read_tier == PoolId::NONE {
         return unchanged(done);
     }
+    check_remove_tier(round, text(call, "pool"), &(id, base.clone()), None)?;
     let tier = base.read_tier;
     let cache = round.next_osdmap().pool(tier).cloned();
     (base.read_tier, base.write_tier) = (PoolId::NONE, PoolId::NONE);
@@ -205,30 +281,17 @@ fn remove_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     Ok(changed(round, done))
 }
 
-fn mode(word: &str) -> Option<CacheMode> {
+fn mode(word: &str) -> Result<CacheMode, Failure> {
     use CacheMode::{Forward, None, Proxy, Readforward, Readonly, Readproxy, Writeback};
     [None, Writeback, Forward, Readonly, Readforward, Readproxy, Proxy]
         .into_iter()
         .find(|mode| mode.name() == word)
+        .ok_or_else(|| refused(Errno::EINVAL, format!("'{word}' is not a valid cache mode")))
 }
 
-/// What may follow on a mode: data that is only in the cache must not be left there.
-fn may_follow(now: CacheMode) -> &'static [CacheMode] {
-    match now {
-        CacheMode::Writeback => &[CacheMode::Proxy, CacheMode::Readproxy],
-        CacheMode::None
-        | CacheMode::Forward
-        | CacheMode::Readonly
-        | CacheMode::Readforward
-        | CacheMode::Readproxy
-        | CacheMode::Proxy => &[
-            CacheMode::None,
-            CacheMode::Writeback,
-            CacheMode::Readonly,
-            CacheMode::Readproxy,
-            CacheMode::Proxy,
-        ],
-    }
+/// Whether a cache in this mode can hold objects that are newer than the base pool's, and serves them to clients.
+fn serves_dirty_objects(mode: CacheMode) -> bool {
+    !matches!(mode, CacheMode::None | CacheMode::Readonly)
 }
 
 fn set_mode(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -237,8 +300,7 @@ fn set_mode(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !pool.is_tier() {
         return Err(refused(Errno::EINVAL, format!("pool '{name}' is not a tier")));
     }
-    let mode =
-        mode(word).ok_or_else(|| refused(Errno::EINVAL, format!("'{word}' is not a valid cache mode")))?;
+    let mode = mode(word)?;
     if [CacheMode::Forward, CacheMode::Readforward].contains(&mode) {
         return Err(refused(Errno::EPERM, format!("'{word}' is no longer a supported cache mode")));
     }
@@ -248,23 +310,28 @@ fn set_mode(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(refused(Errno::EPERM, text));
     }
-    let done = format!("set cache-mode for pool '{name}' to {word}");
+    let mut done = format!("set cache-mode for pool '{name}' to {word}");
     if pool.cache_mode == mode {
         return unchanged(done);
     }
-    if !may_follow(pool.cache_mode).contains(&mode) {
+    if pool.cache_mode == CacheMode::Writeback && !serves_dirty_objects(mode) {
         let text = format!(
             "unable to set cache-mode '{word}' on a '{}' pool; only 'proxy','readproxy' allowed.",
             pool.cache_mode.name()
         );
         return Err(refused(Errno::EINVAL, text));
     }
+    if serves_dirty_objects(pool.cache_mode) && !serves_dirty_objects(mode) && usage(round, id).dirty > 0 {
+        let text = format!("unable to set cache-mode '{word}' on pool '{name}': dirty objects found");
+        return Err(refused(Errno::EBUSY, text));
+    }
     pool.cache_mode = mode;
-    // A cache in use may lack clones that its pool has.
-    pool.flags = match mode {
-        CacheMode::None => pool.flags.without(PoolFlags::INCOMPLETE_CLONES),
-        _ => pool.flags.with(PoolFlags::INCOMPLETE_CLONES),
-    };
+    // A pool that was a cache may lack clones that its base pool has.
+    pool.flags = pool.flags.with(PoolFlags::INCOMPLETE_CLONES);
+    let is_overlay = |base: &Pool| base.read_tier == id || base.write_tier == id;
+    if mode == CacheMode::None && round.next_osdmap().pool(pool.tier_of).is_some_and(is_overlay) {
+        done += " (WARNING: pool is still configured as read or write tier)";
+    }
     store(round, id, pool);
     Ok(changed(round, done))
 }
