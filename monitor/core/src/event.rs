@@ -1,7 +1,7 @@
 //! What can happen to a monitor: the inputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 pub use mon_cephx::server::IdOrigin;
 use mon_types::addr::AddrVec;
@@ -127,9 +127,19 @@ pub enum AdminCommand {
         command: String,
         /// The content of `-i FILE`.
         input: bytes::Bytes,
+        /// None for the process itself.
+        caller: Option<Caller>,
     },
     /// A command of the admin socket (`mon_status`, `quorum enter`, `sync_force`, `sessions`, `ops` ...).
     Socket { prefix: String, arguments: BTreeMap<String, serde_json::Value> },
+}
+
+/// A client of the HTTP endpoint, as the audit log names it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Caller {
+    /// The entity's name without `client.`.
+    pub name: String,
+    pub ip: IpAddr,
 }
 
 /// The state of the disk under the store.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_core::effect::{CommandReply, KvVersion};
-use mon_core::event::AdminCommand;
+use mon_core::event::{AdminCommand, Caller};
 use mon_core::status::Status;
 use mon_types::log::LogEntry;
 use tokio::sync::{Semaphore, watch};
@@ -22,6 +22,8 @@ pub(crate) struct CoreHandle {
     /// Limit of waiting requests; others are refused.
     places: Arc<Semaphore>,
     published: Published,
+    /// The HTTP client that the audit log names for commands.
+    caller: Option<Caller>,
 }
 
 /// State that the engine publishes.
@@ -56,7 +58,12 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 impl CoreHandle {
     /// Asks through `requests`.
     pub(crate) fn new(requests: Requests, published: Published) -> Self {
-        Self { requests, places: Arc::new(Semaphore::new(WAITING_MAX)), published }
+        Self { requests, places: Arc::new(Semaphore::new(WAITING_MAX)), published, caller: None }
+    }
+
+    /// A handle whose commands are attributed to an HTTP client.
+    pub(crate) fn on_behalf_of(&self, caller: Caller) -> Self {
+        Self { caller: Some(caller), ..self.clone() }
     }
 
     /// Runs a monitor command, with full rights.
@@ -65,7 +72,8 @@ impl CoreHandle {
         command: serde_json::Value,
         input: Bytes,
     ) -> Result<CommandReply, NoAnswer> {
-        self.ask(AdminCommand::Monitor { command: command.to_string(), input }, ANSWER_WITHIN).await
+        let (command, caller) = (command.to_string(), self.caller.clone());
+        self.ask(AdminCommand::Monitor { command, input, caller }, ANSWER_WITHIN).await
     }
 
     /// Runs a command of the admin socket.

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `/livez` `/startupz` `/readyz` (`?verbose`) | kubelet | no |
 //! | `/metrics` | Prometheus | no |
-//! | `/v1/...` | operators and programs | yes, when one is configured |
+//! | `/v1/...` | operators and programs | yes; if none is configured, only root and the monitor's user pass |
 //!
 //! Without both TLS and a token the endpoint listens on loopback only. Errors are `application/problem+json`
 //! (RFC 9457). One router serves everything and the OpenAPI document is generated from it.
@@ -15,6 +15,7 @@ mod certificate;
 mod connection_limit;
 mod listen;
 pub(crate) mod metrics;
+mod peer;
 mod probes;
 pub(crate) mod problem;
 mod v1;

@@ -97,7 +97,7 @@ impl Core {
             while let Some(event) = events.next(None).await {
                 let Event::Admin { request, command } = event else { continue };
                 let (prefix, text) = match command {
-                    AdminCommand::Monitor { command, input } => {
+                    AdminCommand::Monitor { command, input, .. } => {
                         let json: serde_json::Value = serde_json::from_str(&command).unwrap();
                         let input = String::from_utf8_lossy(&input).into_owned();
                         (json["prefix"].as_str().unwrap().to_owned(), format!("{command} {input}"))

@@ -73,7 +73,11 @@ impl Process for Monitor {
 
 /// The commands for a request.
 fn commands(request: &Request) -> Vec<AdminCommand> {
-    let monitor = |command: Json| AdminCommand::Monitor { command: command.to_string(), input: Bytes::new() };
+    let monitor = |command: Json| AdminCommand::Monitor {
+        command: command.to_string(),
+        input: Bytes::new(),
+        caller: None,
+    };
     match request {
         Request::Client(key, action) => vec![monitor(kv_command(*key, *action, 0))],
         Request::Command(command) => vec![monitor(command.clone())],

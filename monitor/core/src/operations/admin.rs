@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
+use mon_types::addr::{AddrType, AddrVec, EntityAddr};
+use mon_types::entity::{EntityName, EntityType};
 use mon_types::message::MMonCommand;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::cx::Cx;
 use crate::effect::{Asker, Halt};
-use crate::event::{AdminCommand, RequestId};
+use crate::event::{AdminCommand, Caller, RequestId};
 use crate::service::request::Requester;
 
 impl Operations {
@@ -23,12 +25,23 @@ impl Operations {
                 self.socket_command(cx, Asker::Request(request), &prefix, arguments);
                 Ok(())
             }
-            AdminCommand::Monitor { command, input } => {
+            AdminCommand::Monitor { command, input, caller } => {
                 let fsid = self.state.identity.fsid;
                 let message = MMonCommand { fsid, cmd: vec![command], input, ..Default::default() };
-                let (origin, requester) = (Origin::Admin(request), Arc::new(Requester::own()));
+                let (origin, requester) = (Origin::Admin(request), Arc::new(requester(caller)));
                 self.begin(cx, Operation::new(origin, requester, 0, message.into(), cx.now.mono), None)
             }
         }
+    }
+}
+
+fn requester(caller: Option<Caller>) -> Requester {
+    let Some(Caller { name, ip }) = caller else { return Requester::own() };
+    // Port 0, as Ceph's clients have it. Repeated reads of one caller then share a line in the audit log.
+    let addr = EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some((ip, 0).into()) };
+    Requester {
+        entity: EntityName::new(EntityType::Client, name),
+        addrs: AddrVec([addr].into()),
+        ..Requester::own()
     }
 }

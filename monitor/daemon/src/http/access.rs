@@ -1,30 +1,36 @@
 //! Decides who may use `/v1`.
 //!
 //! With a token file, clients must send the token. Without one, they must connect over loopback, which the listener
-//! ensures. Web pages in a browser on this machine are kept out by checking `Host` and `Origin`, which pages cannot
-//! forge.
+//! ensures, and run as root or as the monitor's user, as for the admin socket. Web pages in a browser of these users are
+//! kept out by checking `Host` and `Origin`, which pages cannot forge.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
-use axum::extract::{Request, State};
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use mon_core::event::Caller;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::HttpError;
+use super::peer::Peer;
 use super::problem::Problem;
+use super::{AppState, HttpError};
 
 /// What `/v1` requires.
 pub(crate) enum Access {
     Token(TokenFile),
-    /// Nothing, over loopback.
+    /// A process of root or of the monitor's user, over loopback.
     Loopback,
 }
+
+/// The state for a handler whose commands run in the name of the client that [`check`] has admitted.
+pub(super) struct Authorized(pub(super) AppState);
 
 /// A token, read again when its file changes.
 pub(crate) struct TokenFile {
@@ -34,6 +40,8 @@ pub(crate) struct TokenFile {
 
 /// A token that can be guessed protects nothing.
 const TOKEN_LEN_MIN: usize = 16;
+/// Minimum time between two warnings about rejected requests, which any client can cause.
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Access {
     /// As configured.
@@ -58,16 +66,64 @@ impl Access {
             )),
         }
     }
+
+    /// Returns the client's name for the audit log, if it may pass.
+    async fn authorize(&self, headers: &HeaderMap, peer: &Peer) -> Result<Caller, Problem> {
+        self.admits(headers)?;
+        let name = match self {
+            Self::Token(_) => "http-token".to_owned(),
+            Self::Loopback => format!("http-uid-{}", privileged_uid(peer).await?),
+        };
+        Ok(Caller { name, ip: peer.ip() })
+    }
+}
+
+async fn privileged_uid(peer: &Peer) -> Result<u32, Problem> {
+    let own = rustix::process::geteuid().as_raw();
+    let reason = match peer.uid().await {
+        Ok(uid) if uid == 0 || uid == own => return Ok(uid),
+        Ok(uid) => format!("uid {uid} is not allowed"),
+        Err(error) => format!("cannot determine the client's uid: {error}"),
+    };
+    let detail = format!(
+        "{reason}; without a token only root and the monitor's user (uid {own}) may use /v1: run as one of them, or \
+         set mon_http_token_file"
+    );
+    Err(Problem::new(StatusCode::FORBIDDEN, detail))
 }
 
 /// Lets a request pass, or refuses it.
 pub(crate) async fn check(
     State(access): State<Arc<Access>>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    access.admits(request.headers())?;
+    let peer = request.extensions().get::<Arc<Peer>>().cloned().ok_or_else(unidentified)?;
+    let caller = access.authorize(request.headers(), &peer).await;
+    request.extensions_mut().insert(caller.inspect_err(|problem| warn_rejected(&peer, problem))?);
     Ok(next.run(request).await)
+}
+
+fn unidentified() -> Problem {
+    Problem::new(StatusCode::FORBIDDEN, "cannot identify the client of this connection")
+}
+
+fn warn_rejected(peer: &Peer, problem: &Problem) {
+    static WARNED: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+    if warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {
+        *warned = Some(Instant::now());
+        tracing::warn!(client = %peer.ip(), "rejected an http request: {}", problem.detail);
+    }
+}
+
+impl FromRequestParts<AppState> for Authorized {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<Self, Problem> {
+        let caller = parts.extensions.get::<Caller>().ok_or_else(unidentified)?;
+        Ok(Self(AppState { core: state.core.on_behalf_of(caller.clone()), ..state.clone() }))
+    }
 }
 
 impl TokenFile {
@@ -145,10 +201,24 @@ mod tests {
         );
 
         std::fs::write(&file, "fedcba9876543210\n").unwrap();
-        let later = SystemTime::now() + std::time::Duration::from_secs(5);
+        let later = SystemTime::now() + Duration::from_secs(5);
         std::fs::File::options().write(true).open(&file).unwrap().set_modified(later).unwrap();
         assert!(bearer("Bearer fedcba9876543210"));
         assert!(!bearer("Bearer 0123456789abcdef"));
+    }
+
+    #[tokio::test]
+    async fn without_a_token_only_root_and_the_monitors_user_pass() {
+        let headers = headers(&[(header::HOST, "localhost")]);
+        let name = async |uid| {
+            let caller = Access::Loopback.authorize(&headers, &Peer::with_uid(uid)).await;
+            caller.map(|caller| caller.name).map_err(|problem| problem.status)
+        };
+        let own = rustix::process::geteuid().as_raw();
+        assert_eq!(name(Some(0)).await, Ok("http-uid-0".to_owned()));
+        assert_eq!(name(Some(own)).await, Ok(format!("http-uid-{own}")));
+        assert_eq!(name(Some(own + 1)).await, Err(403));
+        assert_eq!(name(None).await, Err(403));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use tower::ServiceExt;
 
 use super::access::Access;
 use super::metrics::Metrics;
+use super::peer::Peer;
 use super::{AppState, HttpConfig, HttpError, TlsFiles, router, serve};
 use crate::handle::CoreHandle;
 use crate::testing::Core;
@@ -82,6 +83,7 @@ async fn send(core: &CoreHandle, request: Request<Body>) -> Reply {
 
 fn request(method: Method, path: &str, headers: &[(&str, &str)], body: &str) -> Request<Body> {
     let mut request = Request::builder().method(method).uri(path).header("host", "localhost");
+    request = request.extension(Peer::with_uid(Some(0)));
     for (name, value) in headers {
         request = request.header(*name, *value);
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use axum_server::Handle;
-use axum_server::accept::DefaultAcceptor;
 use axum_server::tls_rustls::RustlsConfig;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
@@ -14,6 +13,7 @@ use rustls::pki_types::pem::PemObject;
 use super::access::Access;
 use super::connection_limit::ConnectionLimit;
 use super::metrics::Metrics;
+use super::peer::PeerAcceptor;
 use super::{AppState, HttpConfig, HttpError, TlsFiles, certificate, router};
 
 /// An open endpoint.
@@ -58,16 +58,14 @@ pub(crate) async fn serve(config: &HttpConfig, state: AppState) -> Result<Listen
                 axum_server::from_tcp_rustls(listener, certificates).map_err(bind)?.handle(handle.clone());
             // Under the encryption: handshakes are watched, too.
             let server = server
-                .map(|tls| {
-                    tls.acceptor(ConnectionLimit::new(DefaultAcceptor::new(), *connections_max, *patience))
-                })
+                .map(|tls| tls.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *patience)))
                 .http1_only();
             tokio::spawn(async move { report(server.serve(service).await) });
         }
         None => {
             let server = axum_server::from_tcp(listener).map_err(bind)?.handle(handle.clone());
             let server =
-                server.map(|plain| ConnectionLimit::new(plain, *connections_max, *patience)).http1_only();
+                server.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *patience)).http1_only();
             tokio::spawn(async move { report(server.serve(service).await) });
         }
     }

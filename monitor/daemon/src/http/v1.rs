@@ -1,5 +1,5 @@
-//! `/v1`: the cluster for programs. Each request becomes a monitor command with full rights (the token is
-//! the right), so what HTTP changes goes through the same checks and Paxos rounds as `ceph` commands.
+//! `/v1`: the cluster for programs. Each request becomes a monitor command with full rights (`access.rs`
+//! decides who may send it), so what HTTP changes goes through the same checks and Paxos rounds as `ceph` commands.
 
 #![allow(unused_qualifications, reason = "utoipa's macro repeats type names")]
 

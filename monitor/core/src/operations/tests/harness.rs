@@ -274,7 +274,7 @@ impl World {
         self.requests += 1;
         let request = RequestId(self.requests);
         let input = Bytes::copy_from_slice(input);
-        let command = AdminCommand::Monitor { command: command.to_string(), input };
+        let command = AdminCommand::Monitor { command: command.to_string(), input, caller: None };
         self.with(|services, cx| services.admin(cx, request, command).unwrap());
         request
     }

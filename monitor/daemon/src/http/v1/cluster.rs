@@ -1,14 +1,14 @@
 //! What the cluster is and does.
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::IntoParams;
 
 use super::command_json;
-use crate::http::AppState;
+use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 use crate::http::view::{QuorumView, StatusView};
 
@@ -19,7 +19,7 @@ use crate::http::view::{QuorumView, StatusView};
     get, path = "/v1/status", tag = "cluster",
     responses((status = OK, description = "Its status.", body = StatusView), Problem)
 )]
-pub(super) async fn status(State(state): State<AppState>) -> Json<StatusView> {
+pub(super) async fn status(Authorized(state): Authorized) -> Json<StatusView> {
     Json(StatusView::from(state.core.status().as_ref()))
 }
 
@@ -30,7 +30,7 @@ pub(super) async fn status(State(state): State<AppState>) -> Json<StatusView> {
     get, path = "/v1/quorum", tag = "cluster",
     responses((status = OK, description = "The quorum.", body = QuorumView), Problem)
 )]
-pub(super) async fn quorum(State(state): State<AppState>) -> Json<QuorumView> {
+pub(super) async fn quorum(Authorized(state): Authorized) -> Json<QuorumView> {
     Json(StatusView::from(state.core.status().as_ref()).quorum)
 }
 
@@ -41,7 +41,7 @@ pub(super) async fn quorum(State(state): State<AppState>) -> Json<QuorumView> {
     get, path = "/v1/monmap", tag = "cluster",
     responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
 )]
-pub(super) async fn monmap(State(state): State<AppState>) -> Result<Json<Value>, Problem> {
+pub(super) async fn monmap(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     command_json(&state, json!({"prefix": "mon dump"})).await.map(Json)
 }
 
@@ -74,7 +74,7 @@ fn lines_default() -> u32 {
     responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
 )]
 pub(super) async fn log(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Query(query): Query<LogQuery>,
 ) -> Result<Json<Value>, Problem> {
     if query.lines == 0 {

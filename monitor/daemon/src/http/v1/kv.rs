@@ -8,7 +8,7 @@
 use std::convert::Infallible;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -22,6 +22,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::events::{last_event_id, stream};
 use super::{command_bytes, command_json};
 use crate::http::AppState;
+use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 
 /// Which keys to list.
@@ -105,7 +106,7 @@ const PAGE_KEYS_MAX: usize = 10_000;
     responses((status = OK, description = "A page of keys.", body = Keys), Problem)
 )]
 pub(super) async fn list(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Query(query): Query<ListQuery>,
 ) -> Result<Json<Keys>, Problem> {
     if query.limit == 0 {
@@ -130,7 +131,7 @@ pub(super) async fn list(
     get, path = "/v1/kv/{*key}", tag = "kv", params(("key" = String, Path, description = "The key; it may hold slashes.")),
     responses((status = OK, description = "The value.", body = Vec<u8>, content_type = "application/octet-stream", headers(("ETag" = String, description = "The revision."))), Problem)
 )]
-pub(super) async fn get(State(state): State<AppState>, Path(key): Path<String>) -> Result<Response, Problem> {
+pub(super) async fn get(Authorized(state): Authorized, Path(key): Path<String>) -> Result<Response, Problem> {
     let key = checked(key)?;
     // A value that is no text comes by a second read; the revision tells whether both saw the same.
     let mut before = stat(&state, &key).await?;
@@ -167,7 +168,7 @@ pub(super) async fn get(State(state): State<AppState>, Path(key): Path<String>) 
     )
 )]
 pub(super) async fn put(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Path(key): Path<String>,
     headers: HeaderMap,
     value: Bytes,
@@ -191,7 +192,7 @@ pub(super) async fn put(
     )
 )]
 pub(super) async fn delete(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Path(key): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
@@ -220,7 +221,7 @@ pub(super) struct WatchQuery {
     responses((status = OK, description = "Events.", body = KvEvent, content_type = "text/event-stream"), Problem)
 )]
 pub(super) async fn watch(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Query(query): Query<WatchQuery>,
     headers: HeaderMap,
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {

@@ -5,13 +5,14 @@
 //! gives the first result instead of doing it twice.
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};
 
 use super::{Done, command_done, command_json};
 use crate::http::AppState;
+use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 
 /// What makes a change safe to send, as a query. A word that is misspelt is refused, here and in bodies: a guard
@@ -59,7 +60,7 @@ pub(super) struct Replacement {
     get, path = "/v1/members", tag = "members",
     responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
 )]
-pub(super) async fn list(State(state): State<AppState>) -> Result<Json<Value>, Problem> {
+pub(super) async fn list(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     let map = command_json(&state, json!({"prefix": "mon dump"})).await?;
     let epoch = map.get("epoch").cloned().unwrap_or_default();
     let members = map.get("mons").cloned().unwrap_or_default();
@@ -72,7 +73,7 @@ pub(super) async fn list(State(state): State<AppState>) -> Result<Json<Value>, P
     responses(Done)
 )]
 pub(super) async fn add(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Json(member): Json<Member>,
 ) -> Result<Json<Done>, Problem> {
     add_as(&state, "mon add", member).await
@@ -85,7 +86,7 @@ pub(super) async fn add(
     responses(Done)
 )]
 pub(super) async fn remove(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Path(name): Path<String>,
     Query(guards): Query<Guards>,
 ) -> Result<Json<Done>, Problem> {
@@ -101,7 +102,7 @@ pub(super) async fn remove(
     responses(Done)
 )]
 pub(super) async fn replace(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Path(voter): Path<String>,
     Json(Replacement { learner, expected_epoch, operation_id }): Json<Replacement>,
 ) -> Result<Json<Done>, Problem> {
@@ -115,7 +116,7 @@ pub(super) async fn replace(
     get, path = "/v1/learners", tag = "members",
     responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
 )]
-pub(super) async fn learners(State(state): State<AppState>) -> Result<Json<Value>, Problem> {
+pub(super) async fn learners(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     command_json(&state, json!({"prefix": "mon learner ls"})).await.map(Json)
 }
 
@@ -127,7 +128,7 @@ pub(super) async fn learners(State(state): State<AppState>) -> Result<Json<Value
     responses(Done)
 )]
 pub(super) async fn learner_add(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Json(member): Json<Member>,
 ) -> Result<Json<Done>, Problem> {
     add_as(&state, "mon learner add", member).await
@@ -140,7 +141,7 @@ pub(super) async fn learner_add(
     responses(Done)
 )]
 pub(super) async fn learner_remove(
-    State(state): State<AppState>,
+    Authorized(state): Authorized,
     Path(name): Path<String>,
     Query(guards): Query<Guards>,
 ) -> Result<Json<Done>, Problem> {
@@ -151,7 +152,7 @@ pub(super) async fn learner_remove(
 ///
 /// Another monitor leads before the answer comes.
 #[utoipa::path(post, path = "/v1/leader/step-down", tag = "members", responses(Done))]
-pub(super) async fn step_down(State(state): State<AppState>) -> Result<Json<Done>, Problem> {
+pub(super) async fn step_down(Authorized(state): Authorized) -> Result<Json<Done>, Problem> {
     command_done(&state, json!({"prefix": "mon step-down"})).await
 }
 
