@@ -150,6 +150,16 @@ impl Connection {
         }
     }
 
+    /// When the socket was connected or accepted.
+    pub(crate) fn opened_at(&self) -> Duration {
+        self.opened_at
+    }
+
+    /// When the last bytes were received.
+    pub(crate) fn received_at(&self) -> Duration {
+        self.received_at
+    }
+
     /// Which side we are.
     #[must_use]
     pub fn side(&self) -> Side {

@@ -112,6 +112,8 @@ pub struct Session {
     cookie_spare: u64,
     server_cookie: u64,
     peer_global_seq: u64,
+    /// When `peer_global_seq` was received.
+    peer_global_seq_at: Duration,
     connect_seq: u64,
     /// The session was open since the last call of ours: the next one counts as a reconnect.
     was_open: bool,
@@ -159,6 +161,7 @@ impl Session {
             cookie_spare: 0,
             server_cookie: 0,
             peer_global_seq: 0,
+            peer_global_seq_at: Duration::ZERO,
             connect_seq: 0,
             was_open: false,
             persistent: false,
@@ -381,7 +384,7 @@ impl Session {
                 self.queue.acknowledge(seq);
                 Ok(())
             }
-            (State::Identifying, SessionFrame::ServerIdent(ident)) => self.handle_server_ident(ident),
+            (State::Identifying, SessionFrame::ServerIdent(ident)) => self.handle_server_ident(now, ident),
             (State::Identifying, SessionFrame::ReconnectOk { msg_seq }) if self.server_cookie != 0 => {
                 self.queue.acknowledge_requeued(msg_seq);
                 self.open(true);

@@ -14,6 +14,7 @@ mod osds;
 mod peon;
 mod pools;
 mod power;
+mod ranks;
 mod refusals;
 mod rust_client;
 mod shapes;
@@ -56,6 +57,7 @@ pub(crate) const ALL: &[Case] = &[
     case("peon::survives_the_leader", EACH, peon::survives_the_leader),
     case("peon::catches_up", EACH, peon::catches_up),
     case("peon::votes_and_forwards", EACH, peon::votes_and_forwards),
+    case("ranks::stock_returns_after_a_change", EACH, ranks::stock_returns_after_a_change),
     case("store::stock_takes_over_ours", EACH, store::stock_takes_over_ours),
     case("store::stock_mkfs_runs_under_ours", EACH, store::stock_mkfs_runs_under_ours),
     case("store::tools_read_ours", EACH, store::tools_read_ours),

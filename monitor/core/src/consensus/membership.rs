@@ -213,9 +213,10 @@ impl Consensus {
 
     /// Stock monitors know us by the rank that our session with them began with, so it must be made anew. Ours go by the
     /// address: a session that closed would look like a death, and the election that lets us in would not wait for us.
+    /// A peer that has reconnected since its last election message may be a ceph-mon by now.
     pub(crate) fn publish_under_new_rank(&mut self, cx: &mut Cx<'_>) {
         self.publish_peers(cx);
-        for peer in self.peers().into_iter().filter(|peer| !self.liveness.is_ours(peer)) {
+        for peer in self.peers().into_iter().filter(|peer| !self.liveness.is_certainly_ours(peer)) {
             cx.out.push(Effect::RenewPeer { peer });
         }
     }

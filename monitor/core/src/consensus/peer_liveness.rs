@@ -33,6 +33,8 @@ struct Peer {
     knocked: bool,
     /// Whether its last election message had our peer info.
     ours: Option<bool>,
+    /// Whether `ours` was learned over the present connection. Otherwise another program may run at its address now.
+    is_ours_current: bool,
     /// What the session with it can do.
     features: Option<Features>,
 }
@@ -64,6 +66,7 @@ impl Liveness {
         }
         peer.connected = false;
         peer.down = true;
+        peer.is_ours_current = false;
         peer.knocked = false;
     }
 
@@ -82,7 +85,13 @@ impl Liveness {
     }
 
     pub(crate) fn note_ours(&mut self, addrs: &AddrVec, ours: bool) {
-        self.peers.entry(addrs.clone()).or_default().ours = Some(ours);
+        let peer = self.peers.entry(addrs.clone()).or_default();
+        (peer.ours, peer.is_ours_current) = (Some(ours), true);
+    }
+
+    /// Whether the process that is connected now is known to be moncluster.
+    pub(crate) fn is_certainly_ours(&self, addrs: &AddrVec) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(true) && peer.is_ours_current)
     }
 
     pub(crate) fn is_ours(&self, addrs: &AddrVec) -> bool {

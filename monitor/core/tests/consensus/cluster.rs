@@ -102,6 +102,8 @@ pub(crate) struct Cluster {
     pub(crate) plays_first_release: bool,
     /// The next value that is offered to this node gets lost.
     pub(crate) misses_value: Option<usize>,
+    /// Sessions that were replaced, by the node that asked for it and its peer.
+    pub(crate) renewed: BTreeSet<(usize, usize)>,
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -130,6 +132,7 @@ impl Cluster {
             commits: [0; 2],
             plays_first_release: false,
             misses_value: None,
+            renewed: BTreeSet::new(),
         }
     }
 
@@ -193,6 +196,7 @@ impl Cluster {
     /// One begins a session anew: the other sees the connection close, and they make a new one. On a busy machine that takes
     /// longer than an election.
     fn renew_session(&mut self, node: usize, other: usize) {
+        self.renewed.insert((node, other));
         if self.nodes[other].runs() && !self.is_cut(node, other) {
             let (life, event) =
                 (self.nodes[other].life, Event::PeerDown { peer: addrs(node), refused: false });

@@ -4,6 +4,7 @@ mod elections;
 mod forced_sync;
 mod leaving;
 mod parted;
+mod ranks;
 mod scores;
 mod sync;
 

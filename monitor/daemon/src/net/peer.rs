@@ -28,7 +28,7 @@ use crate::queue::Stopping;
 pub(super) enum PeerCommand {
     /// With how long it may wait for a further message.
     Send(Box<Envelope>, Duration),
-    /// The monitor is in the monmap: stay connected.
+    /// The monitor is in the monmap: stay connected. Follows every change of our rank.
     Keep,
     /// The monitor has connected by itself.
     Incoming(Box<Call>),
@@ -258,6 +258,8 @@ impl Peer {
             }
             PeerCommand::Keep => {
                 self.kept = true;
+                // The next process at that address may be a ceph-mon, which identifies us by the rank in our ident.
+                self.session.set_number(self.shared.identity.load().number);
                 self.session.set_persistent(now, true);
             }
             PeerCommand::Incoming(call) => self.take_call(*call),

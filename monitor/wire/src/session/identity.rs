@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::entity::EntityType;
 
+use super::Session;
+
 /// What we tell about ourselves when a session opens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
@@ -20,6 +22,15 @@ pub struct Identity {
     pub features_supported: u64,
     /// Features that the other side must have.
     pub features_required: u64,
+}
+
+impl Session {
+    /// Changes the rank that later idents announce. A peer that is connected keeps the earlier one until it restarts.
+    pub fn set_number(&mut self, number: Option<i64>) {
+        if self.identity.number != number {
+            Arc::make_mut(&mut self.identity).number = number;
+        }
+    }
 }
 
 /// The attempt counter that all sessions of a process share. Start it at the wall clock's milliseconds, so that

@@ -6,6 +6,11 @@
 //! peer: WAIT is only said while an ident of ours is really on its way (stock says it also when none is, and
 //! then both wait); and it is also said when the peer's ident carries the cookie that we know, where stock
 //! lets both calls replace each other.
+//!
+//! A third difference: a lower `global_seq` makes an ident stale only if the same process may have sent it. ceph-mon
+//! counts from 1, so after a restart, or in moncluster's place, it would be rejected until the old session times out.
+
+use std::time::Duration;
 
 use mon_types::addr::AddrVec;
 
@@ -46,7 +51,7 @@ impl Session {
         cookie: u64,
     ) -> Result<Incoming, ConnectionError> {
         let verdict = match ident {
-            SessionFrame::ClientIdent(ident) => self.judge_ident(ident),
+            SessionFrame::ClientIdent(ident) => self.judge_ident(ident, connection.opened_at()),
             SessionFrame::Reconnect(reconnect) => self.judge_reconnect(reconnect),
             other => Verdict::Refuse(SessionError::Unexpected(super::name(other))),
         };
@@ -91,7 +96,7 @@ impl Session {
         }
     }
 
-    fn judge_ident(&self, ident: &ClientIdent) -> Verdict {
+    fn judge_ident(&self, ident: &ClientIdent, accepted_at: Duration) -> Verdict {
         let lacking = self.identity.features_required & !ident.features_supported;
         if lacking != 0 {
             return Verdict::RefuseWith(
@@ -113,7 +118,9 @@ impl Session {
         if !self.identity.addrs.0.iter().any(|addr| addr.socket == ident.target.socket) {
             return Verdict::Refuse(SessionError::NotUs(ident.target));
         }
-        if self.peer_global_seq > ident.global_seq {
+        // The peer has completed a handshake after it sent the higher number, so this is no attempt that it gave up.
+        let is_new_process = ident.cookie != self.client_cookie && accepted_at > self.peer_global_seq_at;
+        if self.peer_global_seq > ident.global_seq && !is_new_process {
             return Verdict::Refuse(SessionError::Stale(ident.global_seq, self.peer_global_seq));
         }
         let stood = self.client_cookie != 0 && self.server_cookie != 0;
@@ -167,7 +174,7 @@ impl Session {
         let lossless = self.policy == Policy::Peer;
         self.peer = ident.addrs.clone();
         self.peer_number = ident.number;
-        self.peer_global_seq = ident.global_seq;
+        (self.peer_global_seq, self.peer_global_seq_at) = (ident.global_seq, connection.received_at());
         self.features = ident.features_supported & self.identity.features_supported;
         self.client_cookie = ident.cookie;
         self.server_cookie = if lossless { cookie.max(1) } else { 0 };
@@ -194,7 +201,7 @@ impl Session {
         connection: &mut Connection,
         reconnect: &Reconnect,
     ) -> Result<(), ConnectionError> {
-        self.peer_global_seq = reconnect.global_seq;
+        (self.peer_global_seq, self.peer_global_seq_at) = (reconnect.global_seq, connection.received_at());
         self.connect_seq = reconnect.connect_seq;
         self.queue.acknowledge_requeued(reconnect.msg_seq);
         connection.send(&SessionFrame::ReconnectOk { msg_seq: self.in_seq })

@@ -1,5 +1,7 @@
 //! Our calls: we identify, and say it again differently as long as the peer tells us to.
 
+use std::time::Duration;
+
 use mon_types::addr::EntityAddr;
 
 use super::{Policy, Session, SessionError, SessionKey, State};
@@ -28,7 +30,11 @@ impl Session {
         true
     }
 
-    pub(super) fn handle_server_ident(&mut self, ident: ServerIdent) -> Result<(), ConnectionError> {
+    pub(super) fn handle_server_ident(
+        &mut self,
+        now: Duration,
+        ident: ServerIdent,
+    ) -> Result<(), ConnectionError> {
         if self.server_cookie != 0 {
             return Err(SessionError::Unexpected("ServerIdent").into());
         }
@@ -43,7 +49,7 @@ impl Session {
         if !ident.addrs.is_blank() && SessionKey::of(&ident.addrs).is_some() {
             self.peer = ident.addrs;
         }
-        self.peer_global_seq = ident.global_seq;
+        (self.peer_global_seq, self.peer_global_seq_at) = (ident.global_seq, now);
         self.features = ident.features_supported & self.identity.features_supported;
         self.peer_number = ident.number;
         self.open(false);

@@ -57,6 +57,9 @@ pub(crate) struct Node {
     calling: Option<usize>,
     pub(crate) received: Vec<u64>,
     pub(crate) opened: Vec<bool>,
+    /// The rank that the peer announced last.
+    #[allow(dead_code, reason = "not every test program reads it")]
+    pub(crate) peer_rank: i64,
     pub(crate) closed: Vec<String>,
     identity: Arc<Identity>,
     global_seq: GlobalSeq,
@@ -91,6 +94,7 @@ fn node(number: usize, global_seq: u64) -> Node {
         calling: None,
         received: Vec::new(),
         opened: Vec::new(),
+        peer_rank: -1,
         closed: Vec::new(),
         identity,
         global_seq,
@@ -116,6 +120,13 @@ impl Pair {
         let peer = AddrVec([address(1 - number)].into());
         self.nodes[number].session =
             Session::new(Policy::Peer, identity, peer, Arc::new(Limits::peer()), global_seq);
+    }
+
+    /// Like [`Pair::restart`], but the new process counts its attempts from 1, as ceph-mon does.
+    #[allow(dead_code, reason = "not every test program replaces a process")]
+    pub(crate) fn replace(&mut self, number: usize) {
+        self.nodes[number].global_seq = GlobalSeq::starting_at(0);
+        self.restart(number);
     }
 
     pub(crate) fn links_open(&self) -> Vec<usize> {
@@ -277,7 +288,10 @@ impl Pair {
         let node = &mut self.nodes[number];
         while let Some(event) = node.session.poll_event(self.now) {
             match event {
-                SessionEvent::Opened(peer) => node.opened.push(peer.resumed),
+                SessionEvent::Opened(peer) => {
+                    node.opened.push(peer.resumed);
+                    node.peer_rank = peer.number;
+                }
                 SessionEvent::Message(raw) => {
                     assert_eq!(raw, message(raw.tid), "message changed on the way");
                     node.received.push(raw.tid);
