@@ -156,6 +156,8 @@ bugs! {
     SubscriptionGap,
     /// `operations/subscribe.rs`: the last version that was sent is sent again.
     SubscriptionRepeats,
+    /// `operations/subscribe.rs`: a new subscription is answered without a confirmed read.
+    SubscriptionUnconfirmed,
     /// `service/kv/subscribe.rs`: caps for one key also show longer keys that begin with it.
     SubscriptionIgnoresCaps,
     /// `operations/subscribe.rs`: subscribers get content of a store that a sync has filled in part.
@@ -245,6 +247,7 @@ impl Bug {
                 | Self::ReadUnconfirmed
                 | Self::SubscriptionGap
                 | Self::SubscriptionRepeats
+                | Self::SubscriptionUnconfirmed
                 | Self::OneTimeGoesOn
                 | Self::SubscriptionIgnoresCaps
                 | Self::HalfSyncedServed

@@ -1,8 +1,8 @@
 //! Users: clients with a session to one monitor at a time, and with caps. They log in, send commands, subscribe,
 //! disconnect, and return through another monitor. They send open requests again with the same numbers where the
 //! protocol promises that this is safe. Everything that they receive is checked at once: answers match requests and
-//! come once ([`answer`]), subscriptions have no gaps ([`stream`]), and nobody gets more than the caps allow
-//! ([`caps_profile`]).
+//! come once ([`answer`]), subscriptions start fresh and have no gaps ([`stream`]), and nobody gets more than the caps
+//! allow ([`caps_profile`]).
 
 pub mod answer;
 pub mod caps_profile;
@@ -36,6 +36,8 @@ pub struct Users {
     next_tid: u64,
     /// The highest epoch of the monmap that a user has seen.
     pub map_told: u64,
+    /// A version of the config keys that an acknowledged write has at least.
+    pub kv_acknowledged: u64,
     /// The keys of entities, as users have seen them.
     pub keys: BTreeMap<String, String>,
     /// Global ids that were given out.

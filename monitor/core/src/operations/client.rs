@@ -10,7 +10,6 @@ use mon_types::osd::OsdId;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
-use super::subscribe::must_be_recent;
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
@@ -91,8 +90,19 @@ impl Operations {
         let answer: Message = match message {
             Message::Ping(_) => MPing { report: Some(self.ping_report(cx)) }.into(),
             Message::MonGetMap(_) => MMonMap { monmap: self.monmap().to_bytes() }.into(),
-            Message::Subscribe(subscribe) if !must_be_recent(&requester, &subscribe) => {
-                return self.subscribe(cx, session, &subscribe);
+            Message::Subscribe(subscribe) => {
+                let Some(rest) = self.subscribe_without_quorum(cx, session, subscribe)? else {
+                    return Ok(());
+                };
+                if let Some(found) = self.state.sessions.find_mut(session) {
+                    found.operations += 1;
+                }
+                let origin = Origin::Client(session);
+                return self.begin(
+                    cx,
+                    Operation::new(origin, requester, tid, rest.into(), cx.now.mono),
+                    None,
+                );
             }
             Message::Auth(auth) => {
                 auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth).into()
@@ -119,8 +129,8 @@ pub(super) fn osd_of(entity: &EntityName) -> Option<OsdId> {
     (entity.kind == EntityType::Osd).then(|| entity.id.parse().ok().map(OsdId)).flatten()
 }
 
-/// Whether a message is a command, a subscription or for a service. Monitors ask to join in their own sessions, not as clients.
+/// Whether a message is a command or for a service. Monitors ask to join in their own sessions, not as clients.
 fn is_operation(message: &Message) -> bool {
-    matches!(message, Message::MonCommand(_) | Message::Subscribe(_))
+    matches!(message, Message::MonCommand(_))
         || (takes(message).is_some() && !matches!(message, Message::Join(_)))
 }

@@ -11,6 +11,9 @@ use super::held::Hold;
 use crate::event::{RequestId, SessionId};
 use crate::service::request::{Call, Requester};
 
+/// Approximate memory of one name in a subscription, besides its text.
+const ITEM_BYTES: usize = 64;
+
 /// Where an operation comes from, and where its answer goes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -61,6 +64,10 @@ impl Operation {
             }
             Message::Log(log) => log.entries.iter().map(|entry| entry.message.len()).sum(),
             Message::MonMgrReport(report) => report.digest.len() + report.service_map.len(),
+            Message::Subscribe(subscribe) => {
+                subscribe.hostname.len()
+                    + subscribe.what.keys().map(|name| name.len() + ITEM_BYTES).sum::<usize>()
+            }
             Message::MgrBeacon(beacon) => beacon.to_bytes().len(),
             _ => 0,
         }

@@ -23,13 +23,32 @@ const INTERVAL_SECS: u32 = 86_400;
 /// Limit of subscriptions per session.
 const SUBSCRIPTIONS_MAX: usize = 64;
 
-/// Whether a subscription waits for a confirmed read. A manager that changes monitors does not say which map it has, and takes
-/// whichever comes for the newest. From a peon that is a moment behind it would learn that it is no longer active, and end.
-pub(super) fn must_be_recent(requester: &Requester, subscribe: &MMonSubscribe) -> bool {
-    requester.entity.kind == EntityType::Mgr && subscribe.what.contains_key("mgrmap")
-}
-
 impl Operations {
+    /// A subscription waits for a confirmed read, because a peon may lack a commit that the leader has acknowledged.
+    /// Without a quorum this serves the topics that help to find one, and returns only the others.
+    pub(super) fn subscribe_without_quorum(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: SessionId,
+        subscribe: MMonSubscribe,
+    ) -> Result<Option<MMonSubscribe>, Halt> {
+        let has_quorum = self.state.quorum.is_some();
+        let is_immediate = |name: &str| match has_quorum {
+            true => bug::is_on(Bug::SubscriptionUnconfirmed),
+            false => {
+                topic(name).is_some_and(|(_, topic)| topic.is_always_sent)
+                    || bug::is_on(Bug::HalfSyncedServed)
+            }
+        };
+        if !subscribe.what.keys().any(|name| is_immediate(name)) {
+            return Ok(Some(subscribe));
+        }
+        let MMonSubscribe { what, hostname } = subscribe;
+        let (now, later) = what.into_iter().partition(|(name, _)| is_immediate(name));
+        self.subscribe(cx, id, &MMonSubscribe { what: now, hostname: hostname.clone() })?;
+        Ok(Some(MMonSubscribe { what: later, hostname }).filter(|rest| !rest.what.is_empty()))
+    }
+
     pub(super) fn subscribe(
         &mut self,
         cx: &mut Cx<'_>,

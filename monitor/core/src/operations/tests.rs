@@ -11,6 +11,7 @@ mod config_masks;
 mod config_replay;
 mod done;
 mod failover;
+mod fresh_subscriptions;
 mod fs_replay;
 mod groups;
 mod harness;

@@ -87,6 +87,10 @@ impl Users {
         if !permitted {
             return Ok((asked, None));
         }
+        if ack.code == 0 && matches!(asked.op, UserOp::Kv { action: Action::Write(_) | Action::Swap(..), .. })
+        {
+            self.kv_acknowledged = self.kv_acknowledged.max(asked.kv_version + 1);
+        }
         let meaning = match &asked.op {
             UserOp::Kv { key, action, .. } => match (action, ack.code) {
                 (Action::Read, 0) => {

@@ -1,5 +1,6 @@
 //! Checks subscriptions over all sessions of a user: in order, nothing twice, no gaps, nothing that was not committed,
-//! nothing that the caps forbid. They continue where they were, through any monitor.
+//! nothing that the caps forbid. They continue where they were, through any monitor. A full list of keys has every
+//! write that was acknowledged before the subscription.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +25,8 @@ pub struct Stream {
     pub once: bool,
     /// Whether that one time has passed.
     pub over: bool,
+    /// The version of the config keys that was acknowledged to any user before the subscription was sent.
+    pub kv_acknowledged: u64,
 }
 
 impl Stream {
@@ -43,6 +46,12 @@ impl Stream {
         }
         let wanted = |key: &str| key.starts_with(&told.prefix) && profile.may_see(key);
         if !told.incremental {
+            if version < self.kv_acknowledged {
+                return Err(format!(
+                    "all keys as of {version}, after {} was acknowledged",
+                    self.kv_acknowledged
+                ));
+            }
             let full: BTreeMap<String, Option<Bytes>> = committed
                 .kv_at(version)
                 .into_iter()

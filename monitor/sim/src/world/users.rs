@@ -219,7 +219,10 @@ impl<P: Process> World<P> {
 
     /// Subscribes to one topic or all, from the right version on.
     fn subscribe(&mut self, user: usize, only: Option<&str>) {
-        let this = &self.users.list[user];
+        let this = &mut self.users.list[user];
+        for (_, stream) in this.streams.iter_mut().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
+            stream.kv_acknowledged = self.users.kv_acknowledged;
+        }
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         let item =
             |stream: &Stream| SubscribeItem { start: Version(stream.next), flags: u8::from(stream.once) };
