@@ -103,6 +103,8 @@ pub struct Config {
     /// Whether to follow as a learner where the monmap does not hold us, instead of asking to join.
     /// Default no.
     pub learner: bool,
+    /// Whether the presented release was not configured, and must be the cluster's. Default no.
+    pub follows_release: bool,
 
     /// Settings and limits of the services.
     pub services: Settings,
@@ -155,6 +157,7 @@ impl Default for Config {
             connection_score_persist_interval: 10,
             stock_rule: false,
             learner: false,
+            follows_release: false,
             services: Settings::default(),
         }
     }

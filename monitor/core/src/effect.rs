@@ -15,6 +15,7 @@ use mon_types::kv::Transaction;
 use mon_types::kv_delta::StoredKvDelta;
 use mon_types::log::StoredLog;
 use mon_types::message::{Envelope, MCommandReply};
+use mon_types::release::ReleaseNumber;
 
 use crate::event::{RequestId, SessionId};
 use crate::job::Job;
@@ -178,6 +179,11 @@ pub enum Halt {
     /// The cluster has been raised to a release that this one is too old for.
     #[error("the cluster requires features that this release lacks: {0}; run a newer release")]
     FeaturesMissing(String),
+    /// This monitor has learned the cluster's release, and must not go on with the one that it presents.
+    #[error(
+        "the cluster is at release {0}, which does not fit the one that this monitor presents; check mon_release"
+    )]
+    ReleaseMismatch(ReleaseNumber),
     /// This monitor was never in a quorum, and has the address of another one.
     #[error(
         "the address {addrs} belongs to mon.{holder} in the monmap, but this is mon.{name}: start it as `{holder}`; or \

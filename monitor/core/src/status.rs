@@ -18,6 +18,8 @@ pub struct Status {
     pub fsid: Fsid,
     /// Number of the presented release.
     pub release: u8,
+    /// Number of the cluster's release, from the monmap; 0 before the first quorum.
+    pub min_mon_release: u8,
     pub state: Role,
     /// Whether the monitor is in a quorum and serves reads and writes. `/readyz` answers this.
     pub ready: bool,

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use clap::Parser;
-use mon_rocksdb::TableFormat;
 use mon_store::KvStore;
 use mon_types::encode::{Decode, Encode};
 use mon_types::monmap::MonMap;
@@ -18,7 +17,7 @@ use crate::config::options::Options;
 use crate::ctl::CtlError;
 use crate::exit::{Exit, Failed};
 use crate::mkfs::Made;
-use crate::{check, ctl, detach, dev, host, mkfs, monmap_store, run, user};
+use crate::{check, ctl, detach, dev, host, mkfs, monmap_store, release, run, user};
 
 /// Reads the command line of this process and does what it says.
 pub(crate) fn main() -> Result<Exit, Failed> {
@@ -160,7 +159,7 @@ fn shrink_monmap(
 }
 
 fn inject(settings: &Settings, monmap: MonMap) -> Result<(), Failed> {
-    let store = mon_rocksdb::open(&settings.data, TableFormat::for_release(settings.release.number().0))?;
+    let store = mon_rocksdb::open(&settings.data, release::table_format(settings, &monmap))?;
     let (injected, transaction) = monmap_store::injection(&store, monmap)?;
     store.apply(&[transaction], true)?;
     println!("injected as monmap epoch {}, with {}", injected.epoch, injected.ranks.join(", "));

@@ -56,7 +56,7 @@ pub(crate) struct Settings {
     pub(crate) mkfs_if_empty: bool,
     /// `key=value` pairs.
     pub(crate) crush_location: Vec<(String, String)>,
-    /// What to present ourselves as.
+    /// The release to present. If `mon_release` is unset this is the newest, until [`crate::release::resolve`] has read the store.
     pub(crate) release: Release,
     /// What is set of Ceph's options that services read.
     pub(crate) of_services: BTreeMap<String, String>,
@@ -180,7 +180,7 @@ impl Settings {
         if !unknown.is_empty() {
             warnings.push(format!("these options have no effect here: {}", unknown.join(", ")));
         }
-        let release = options.parse("mon_release", str::parse)?;
+        let release = options.parse_optional("mon_release", str::parse)?.unwrap_or(Release::Tentacle);
         let of_services = options.of_services(release, &mut warnings);
         let whereabouts = Whereabouts::from_options(options, &mut warnings)?;
         let auth = AuthSettings::from_options(options, &mut warnings)?;
@@ -283,6 +283,7 @@ fn core_config(options: &Options) -> Result<CoreConfig, BadValue> {
         elector_ignore_propose_margin: options.number("mon_elector_ignore_propose_margin")?,
         connection_score_persist_interval: options.integer("mon_con_tracker_persist_interval")?,
         learner: options.boolean("mon_learner")?,
+        follows_release: !options.is_configured("mon_release"),
         ..CoreConfig::default()
     })
 }

@@ -14,6 +14,7 @@ mod admin_socket;
 mod cluster;
 mod files;
 mod health;
+mod installed;
 mod membership;
 mod process;
 mod progress;
@@ -103,9 +104,9 @@ pub(crate) struct UpArgs {
     /// that is there]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65000))]
     base_port: Option<u16>,
-    /// The release to present
-    #[arg(long, default_value = "tentacle")]
-    release: Release,
+    /// The release of a new cluster [default: that of the `ceph` on the PATH, else the newest]
+    #[arg(long)]
+    release: Option<Release>,
     /// Key types: every client can log in, or aes256k only
     #[arg(long, value_enum, default_value_t = Ciphers::Compatible)]
     ciphers: Ciphers,

@@ -72,8 +72,8 @@ impl Exit {
         (Self::WrongFsid, "the store belongs to another cluster", "correct fsid or the data path"),
         (
             Self::FeaturesMissing,
-            "the store or the cluster needs a newer release than the one shown",
-            "raise `mon_release`, or run a newer version",
+            "the store or the cluster needs a newer release than the one shown, or is more than two releases older",
+            "correct or unset `mon_release`, or run a newer version",
         ),
         (Self::NoSpace, "the disk is full", "free some space, then start again"),
         (Self::ReadOnly, "the data directory cannot be written", "check owner, mode and mount"),

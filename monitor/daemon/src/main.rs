@@ -32,6 +32,7 @@ mod mkfs;
 mod monmap_store;
 mod own_address;
 mod panics;
+mod release;
 mod start;
 mod user;
 

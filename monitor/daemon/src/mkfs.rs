@@ -9,7 +9,6 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::time::SystemTime;
 
-use mon_rocksdb::TableFormat;
 use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::encode::Decode;
@@ -24,7 +23,7 @@ use mon_types::time::UTime;
 use crate::check;
 use crate::config::{Settings, Whereabouts};
 use crate::exit::{Exit, Failed};
-use crate::{host, keyring_file, monmap_store, own_address};
+use crate::{host, keyring_file, monmap_store, own_address, release};
 
 /// What came of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +68,7 @@ pub(crate) fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, F
         keyring_file::write(&data.join("keyring"), &own).map_err(io)?;
     }
     host::note_creation(data, settings.release).map_err(io)?;
-    let store = mon_rocksdb::create(data, TableFormat::for_release(settings.release.number().0))?;
+    let store = mon_rocksdb::create(data, release::table_format(settings, &monmap))?;
     store.apply(&[mon_core::mkfs::mkfs(&monmap, &keyring)], true)?;
     Ok(Made::New(monmap.fsid))
 }

@@ -247,7 +247,7 @@ mod tests {
         let commands = commands();
         let ask = |command, given: &[(&str, &str)]| show(&commands, command, given);
         let all = ask("config show", &[]).unwrap();
-        assert_eq!((&all["mon_lease"], &all["mon_release"]), (&json!("7"), &json!("tentacle")));
+        assert_eq!((&all["mon_lease"], &all["mon_release"]), (&json!("7"), &json!("")));
         assert_eq!(ask("config get", &[("var", "mon lease")]), Ok(json!({"mon_lease": "7"})));
         assert_eq!(ask("config get", &[("var", "nonsense")]), Err(ENOENT));
         assert_eq!(ask("config get", &[]), Err(EINVAL));

@@ -26,6 +26,7 @@ use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::{Features, MonFeatures};
+use mon_types::release::Release;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -50,7 +51,7 @@ use crate::queue::{self, EventSender};
 use crate::requests::Requests;
 use crate::start::{self, PidFile, Prepared};
 use crate::storage::Storage;
-use crate::{detach, endpoints, host, panics};
+use crate::{detach, endpoints, host, panics, release, user};
 
 /// Limits of waiting events, of monitors and of clients.
 const PEER_EVENTS_MAX: u32 = 4096;
@@ -76,21 +77,46 @@ pub(crate) fn run(settings: &Settings) -> Result<Exit, Failed> {
     }
     host::allow_many_connections();
     // This may change the user, which must happen before any thread starts.
-    let prepared = start::prepare(settings)?;
+    user::become_user(&settings.process, &endpoints::folders(settings))?;
+    let mut prepared = start::prepare(settings)?;
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;
-    let logs = logging::start(&settings.log)?;
+    let logs = logging::start(&prepared.settings.log)?;
     panics::watch();
+    loop {
+        let presented = prepared.settings.release;
+        let halt = run_once(prepared, &logs).inspect_err(|failed| error!("{failed}"))?;
+        if halt == Halt::Terminated {
+            info!("{halt}");
+            return Ok(Exit::Success);
+        }
+        prepared = prepare_restart(settings, presented, &halt).inspect_err(|failed| error!("{failed}"))?;
+    }
+}
+
+fn run_once(prepared: Prepared, logs: &Logs) -> Result<Halt, Failed> {
     for note in &prepared.notes {
         warn!("{note}");
     }
+    let settings = prepared.settings.clone();
     let runtime = start_threads(settings.process.threads)
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot start threads: {error}")))?;
-    let exit = runtime.block_on(serve(settings, prepared, logs));
-    if let Err(failed) = &exit {
-        error!("{failed}");
-    }
+    let halt = runtime.block_on(serve(&settings, prepared, logs.clone()));
     runtime.shutdown_timeout(SHUTDOWN_TIME);
-    exit
+    halt
+}
+
+/// A monitor that has learned its cluster's release starts over with it, because features, commands and options all depend
+/// on the release. Every other halt is a failure.
+fn prepare_restart(settings: &Settings, presented: Release, halt: &Halt) -> Result<Prepared, Failed> {
+    if !matches!(halt, Halt::ReleaseMismatch(_)) {
+        return Err(failed_by(halt));
+    }
+    let prepared = start::prepare(settings)?;
+    if prepared.settings.release == presented {
+        return Err(failed_by(halt));
+    }
+    info!("restarting as {}, the release of the cluster", prepared.settings.release);
+    Ok(prepared)
 }
 
 /// With few CPUs waking another thread costs more than it gains. With a single thread on two CPUs a write of one client
@@ -114,7 +140,7 @@ fn cpus() -> usize {
     std::thread::available_parallelism().map_or(1, NonZero::get)
 }
 
-async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Exit, Failed> {
+async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Halt, Failed> {
     let identity = identity(settings, &prepared);
     let Identity { name, fsid, addrs, .. } = &identity;
     info!(%name, %fsid, %addrs, release = settings.release.name(), "starting");
@@ -134,6 +160,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
 
     let (status, status_reader) = watch::channel(Arc::new(Status::default()));
+    tokio::spawn(release::keep_file_current(settings.data.clone(), status_reader.clone()));
     let kv = Arc::new(Feed::new(FEED_ENTRIES_MAX, FEED_BYTES_MAX));
     let log = Arc::new(Feed::new(FEED_ENTRIES_MAX, FEED_BYTES_MAX));
     let published = Published { status: status_reader, kv: kv.clone(), log: log.clone() };
@@ -175,17 +202,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ex
     let halt = engine.run(inbox).await;
     tokio::time::sleep(FLUSH_TIME).await;
     net.stop().await;
-    match halt {
-        Halt::Terminated => {
-            info!("{halt}");
-            Ok(Exit::Success)
-        }
-        Halt::Removed
-        | Halt::StoreDamaged(_)
-        | Halt::FeaturesMissing(_)
-        | Halt::AddressOfAnother { .. }
-        | Halt::Invariant(_) => Err(failed_by(&halt)),
-    }
+    Ok(halt)
 }
 
 fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
@@ -324,7 +341,7 @@ fn failed_by(halt: &Halt) -> Failed {
         Halt::Terminated => Exit::Success,
         Halt::Removed => Exit::Removed,
         Halt::StoreDamaged(error) => Exit::of_store(error),
-        Halt::FeaturesMissing(_) => Exit::FeaturesMissing,
+        Halt::FeaturesMissing(_) | Halt::ReleaseMismatch(_) => Exit::FeaturesMissing,
         Halt::AddressOfAnother { .. } => Exit::Address,
         Halt::Invariant(_) => Exit::Invariant,
     };

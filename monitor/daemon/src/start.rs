@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use mon_rocksdb::{RocksStore, TableFormat};
+use mon_rocksdb::RocksStore;
 use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, PORT_LEGACY, PORT_MSGR2};
 use mon_types::crypto_key::CryptoKey;
@@ -15,11 +15,13 @@ use mon_types::monmap::MonMap;
 use crate::check;
 use crate::config::{Settings, Whereabouts};
 use crate::exit::{Exit, Failed};
-use crate::{endpoints, keyring_file, mkfs, monmap_store, own_address, user};
+use crate::{keyring_file, mkfs, monmap_store, own_address, release};
 
 /// What it takes to run.
 #[derive(Debug)]
 pub(crate) struct Prepared {
+    /// The settings, with the release that fits the store.
+    pub(crate) settings: Settings,
     pub(crate) fsid: Fsid,
     pub(crate) store: Arc<RocksStore>,
     /// The own addresses, as the monmap has them if it has us.
@@ -69,9 +71,8 @@ impl Drop for PidFile {
     }
 }
 
-/// Becomes the user that the settings name, makes the store if that is wanted, then checks and opens it.
+/// Makes the store if that is wanted, then checks and opens it.
 pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
-    user::become_user(&settings.process, &endpoints::folders(settings))?;
     if settings.mkfs_if_empty {
         mkfs::mkfs(settings, None)?;
     }
@@ -82,6 +83,8 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     })?;
     // RocksDB locks the store again when it opens it.
     drop(peeked);
+    let table_format = release::table_format(settings, &monmap);
+    let settings = &release::resolve(settings, &monmap)?;
     let enabled = monmap.enable_msgr2();
     let addrs = own_addrs(settings, &monmap)?;
     let bind = match settings.whereabouts.bind_addr {
@@ -93,7 +96,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
         Err(_) if !settings.auth.needs_keyring() => CryptoKey::default(),
         key => key?,
     };
-    let store = mon_rocksdb::open(&settings.data, TableFormat::for_release(settings.release.number().0))?;
+    let store = mon_rocksdb::open(&settings.data, table_format)?;
     let mut notes = Vec::new();
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replacement(&store, monmap)?], true)?;
@@ -107,7 +110,17 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     let seeds = mon_host.iter().chain(named.iter().map(|(_, addrs)| addrs));
     let seeds = seeds.filter(|seed| !shares_addr(seed, &addrs)).cloned().collect();
     let legacy = legacy_socket(&addrs, bind).filter(|_| settings.whereabouts.bind_msgr1);
-    Ok(Prepared { legacy, fsid, store: Arc::new(store), addrs, bind, mon_key, seeds, notes })
+    Ok(Prepared {
+        settings: settings.clone(),
+        legacy,
+        fsid,
+        store: Arc::new(store),
+        addrs,
+        bind,
+        mon_key,
+        seeds,
+        notes,
+    })
 }
 
 /// Our place in the monmap; otherwise what we are told, or find.

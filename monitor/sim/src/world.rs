@@ -256,6 +256,7 @@ impl<P: Process> World<P> {
             }
             Halt::StoreDamaged(_)
             | Halt::FeaturesMissing(_)
+            | Halt::ReleaseMismatch(_)
             | Halt::AddressOfAnother { .. }
             | Halt::Invariant(_) => {
                 self.violate("halt", format!("{} gave up: {halt}", name(node)));

@@ -83,6 +83,12 @@ impl ReleaseNumber {
     pub fn name(self) -> &'static str {
         NAMES.get(usize::from(self.0)).copied().unwrap_or(NAMES[0])
     }
+
+    /// Whether an upgrade from this release to `to` spans at most two releases, as Ceph requires. An unknown release allows any.
+    #[must_use]
+    pub fn can_upgrade_to(self, to: Self) -> bool {
+        self.0 == 0 || to.0 <= self.0.saturating_add(2)
+    }
 }
 
 impl From<Release> for ReleaseNumber {

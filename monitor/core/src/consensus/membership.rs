@@ -68,6 +68,14 @@ pub(super) fn check_release(identity: &Identity, map: &MonMap) -> Result<(), Hal
     Ok(())
 }
 
+/// A map of the cluster may show that the presented release would raise the cluster's by accident, or too far.
+fn check_release_step(identity: &Identity, follows: bool, map: &MonMap) -> Result<(), Halt> {
+    let (cluster, presented) = (map.min_mon_release, identity.release.number());
+    let is_known = map.epoch > MapEpoch(0) && cluster.0 > 0;
+    let fits = if follows { cluster == presented } else { cluster.can_upgrade_to(presented) };
+    if is_known && !fits { Err(Halt::ReleaseMismatch(cluster)) } else { Ok(()) }
+}
+
 /// The map may have our address as that of another monitor, whose host was given a new name, say. We would take its place
 /// with an empty store, and might even lead from there. One that has been in a quorum is known to its peers by its address.
 pub(super) fn check_name(identity: &Identity, joined: bool, map: &MonMap) -> Result<(), Halt> {
@@ -135,6 +143,7 @@ impl Consensus {
     }
 
     pub(crate) fn install(&mut self, cx: &mut Cx<'_>, map: MonMap, from_store: bool) -> Result<(), Halt> {
+        check_release_step(&self.identity, self.config.follows_release, &map)?;
         check_release(&self.identity, &map)?;
         check_name(&self.identity, self.joined, &map)?;
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));

@@ -76,6 +76,7 @@ impl Operations {
         status.name.clone_from(&self.state.identity.name);
         status.fsid = self.state.identity.fsid;
         status.release = self.state.identity.release as u8;
+        status.min_mon_release = if map.epoch.0 > 0 { map.min_mon_release.0 } else { 0 };
         status.ready = quorum.is_some();
         status.rank = map.rank_of(&self.state.identity.name);
         status.leader = quorum.and_then(|quorum| name_of(quorum.leader));

@@ -71,6 +71,8 @@ pub(crate) struct Seen {
     is_located: bool,
     /// Whether new metadata of members must be stored.
     metadata_due: bool,
+    /// Whether this quorum has logged that `require_osd_release` holds the cluster's release back.
+    warned_of_osd_release: bool,
 }
 
 const KEY_LEARNERS: &str = "learners";
@@ -143,6 +145,7 @@ impl Service for Monmap {
 
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
         here.live.monmap.metadata_due = quorum.we_lead;
+        here.live.monmap.warned_of_osd_release = false;
         join::claim_entry(here);
     }
 

@@ -14,7 +14,7 @@ fn settings(given: &[(&str, &str)]) -> Result<Settings, BadValue> {
 #[test]
 fn defaults_are_those_of_the_parts() {
     let settings = settings(&[]).unwrap();
-    assert_eq!(settings.core, CoreConfig::default());
+    assert_eq!(settings.core, CoreConfig { follows_release: true, ..CoreConfig::default() });
     assert_eq!(settings.disk, DiskLimits::default());
     assert_eq!(settings.limits.peer, Limits::peer());
     assert_eq!(settings.limits.history, HistoryLimits::default());

@@ -218,6 +218,16 @@ impl Options {
         self.values.contains_key(name)
     }
 
+    /// Whether the administrator has given the option a value that is not empty.
+    pub(crate) fn is_configured(&self, name: &str) -> bool {
+        self.raw(name).0 != Source::Default && self.text(name).is_some()
+    }
+
+    /// Sets a default that depends on the store.
+    pub(crate) fn set_derived(&mut self, name: &'static str, value: &str) {
+        self.values.insert(name, (Source::Default, value.into()));
+    }
+
     /// The value in text with its metavariables replaced; none when it is empty.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         let text = self.expand(&self.raw(name).1, 0);

@@ -50,8 +50,8 @@ pub(crate) const TABLE: &[Spec] = &[
         "mon_release",
         Text,
         Identity,
-        "tentacle",
-        "the release to present: pacific, reef or tentacle; see docs/configuration.md before choosing",
+        "",
+        "the Ceph release to present, such as reef; a newer one than the cluster's upgrades it irreversibly. Unset: the cluster's release, and the newest for a new cluster",
     ).ours(),
     Spec::new(
         "mon_ciphers",

@@ -16,10 +16,9 @@ use mon_types::time::UTime;
 
 use crate::dev::cluster::{Cluster, Member};
 use crate::dev::files::{self, cannot};
-use crate::dev::health;
 use crate::dev::process::{self, Signal};
 use crate::dev::status::{all_in_quorum, wait};
-use crate::dev::{Ciphers, UpArgs};
+use crate::dev::{Ciphers, UpArgs, health, installed};
 use crate::exit::{Exit, Failed};
 use crate::{host, keyring_file};
 
@@ -190,16 +189,15 @@ pub(crate) fn first_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
 fn plan(folder: &Path, arguments: &UpArgs) -> Result<Cluster, Failed> {
     let folder = folder.canonicalize().map_err(|error| cannot("find", folder, &error))?;
     let strict = arguments.ciphers == Ciphers::Strict;
-    if strict && arguments.release != Release::Tentacle {
-        let message = format!(
-            "{} has no {} keys: strict needs --release tentacle",
-            arguments.release,
-            CryptoKind::Aes256k
-        );
+    // Only tentacle has the keys that strict needs.
+    let installed = || if strict { None } else { installed::release() };
+    let release = arguments.release.or_else(installed).unwrap_or(Release::Tentacle);
+    if strict && release != Release::Tentacle {
+        let message =
+            format!("{release} has no {} keys: strict needs --release tentacle", CryptoKind::Aes256k);
         return Err(Failed::new(Exit::Usage, message));
     }
-    let mut cluster =
-        Cluster::new(folder, arguments.release, strict, arguments.base_port.unwrap_or(BASE_PORT));
+    let mut cluster = Cluster::new(folder, release, strict, arguments.base_port.unwrap_or(BASE_PORT));
     for _ in 0..arguments.mons {
         let member = cluster.next_member();
         cluster.members.push(member);

@@ -38,6 +38,10 @@ impl Dev {
         let port = dev.port.to_string();
         let mut arguments = vec!["up", "--mons", mons, "--base-port", &port];
         arguments.extend(more);
+        if !more.contains(&"--release") {
+            // The default depends on the packages of the host.
+            arguments.extend(["--release", "tentacle"]);
+        }
         dev.run(&arguments);
         dev
     }

@@ -3,7 +3,9 @@
 use mon_types::compat_set::CompatSet;
 use mon_types::encode::Encode;
 use mon_types::features::MonFeatures;
+use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::release::ReleaseNumber;
 use serde_json::json;
 
@@ -14,7 +16,7 @@ use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::versions::stored_optional;
-use crate::service::{Here, Read, Round};
+use crate::service::{Here, Read, Round, log};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("mon feature ls", "print monitor features: known, and required by the cluster", ls)
@@ -22,21 +24,45 @@ pub(super) const COMMANDS: &[Command] = &[
     write("mon feature set", "require a monitor feature from now on", |round, call| plain(round, call, set)),
 ];
 
-/// Raises the requirements when a complete quorum meets them, as in Ceph.
+/// Raises the requirements when a complete quorum meets them, as in Ceph. A new cluster starts with those of its first
+/// quorum, whatever `monmaptool` has put into the map.
 pub(super) fn raise(round: &mut Round<'_>) {
     let Some(quorum) = round.view.quorum else { return };
+    let is_new = round.view.monmap().epoch == MapEpoch(0);
     let map = current(round);
-    if !quorum.we_lead || quorum.members.len() != map.size() {
+    if !quorum.we_lead || (quorum.members.len() != map.size() && !is_new) {
         return;
     }
     let shown = round.identity.release as u8;
     let persistent = map.persistent_features | (quorum.mon_features & round.identity.mon_features);
     let release = ReleaseNumber(quorum.release_min.min(shown)).max(map.min_mon_release);
-    if persistent != map.persistent_features || release != map.min_mon_release {
-        let map = edit(round);
-        map.persistent_features = persistent;
-        map.min_mon_release = release;
+    if persistent == map.persistent_features && release == map.min_mon_release {
+        return;
     }
+    if release > map.min_mon_release && is_held_back_by_osds(round, release) {
+        return;
+    }
+    let map = edit(round);
+    map.persistent_features = persistent;
+    map.min_mon_release = release;
+}
+
+/// OSDs of `release` cannot boot while `require_osd_release` is more than two releases older. Warns once per quorum.
+fn is_held_back_by_osds(round: &mut Round<'_>, release: ReleaseNumber) -> bool {
+    let osds = &round.view.maps.osd.map;
+    let required = osds.require_osd_release;
+    if required.can_upgrade_to(release) || osds.existing().next().is_none() {
+        return false;
+    }
+    if !std::mem::replace(&mut round.live.monmap.warned_of_osd_release, true) {
+        let text = format!(
+            "min_mon_release is not raised to {release}: require_osd_release is {required}, more than two releases older; \
+             upgrade the OSDs and run 'ceph osd require-osd-release {}'",
+            ReleaseNumber(release.0 - 2)
+        );
+        log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    }
+    true
 }
 
 /// Stores the features that a reader of the store must have, when the monmap requires more.
