@@ -1,10 +1,15 @@
-//! Entries of the cluster log on their way to its file. Those of many commits share a write, and no answer waits for it.
+//! Entries of the cluster log on their way to its outputs. Those of many commits share a write, and no answer waits for it.
+
+mod datagrams;
+mod format;
+mod outputs;
 
 use std::time::Duration;
 
 use mon_types::log::StoredLog;
 use tokio::time::Instant;
 
+pub(crate) use self::outputs::Outputs;
 use crate::logging::Logs;
 
 /// What a killed process had not written is missing in the file. The store has it.

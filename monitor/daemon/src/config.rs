@@ -2,6 +2,7 @@
 
 mod address;
 mod auth;
+mod cluster_log;
 #[cfg(test)]
 mod config_test;
 mod network;
@@ -25,13 +26,13 @@ use mon_core::config::{HistoryLimits, ManagerTimes};
 use mon_store::DiskLimits;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
-use mon_types::log::Priority;
 use mon_types::monmap::CipherPolicy;
 use mon_types::release::Release;
 use mon_wire::auth::Mode;
 use mon_wire::limits::Limits;
 
 pub(crate) use crate::config::auth::AuthSettings;
+pub(crate) use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
 use crate::config::options::{BadValue, Options};
 pub(crate) use crate::config::whereabouts::Whereabouts;
 use crate::config::words::{list, parse_cipher_policy, parse_debug_level, parse_modes, parse_pairs};
@@ -128,10 +129,7 @@ pub(crate) struct LogSettings {
     /// A filter of tracing-subscriber.
     pub(crate) filter: String,
     pub(crate) json: bool,
-    pub(crate) cluster_file: Option<PathBuf>,
-    pub(crate) cluster_to_stderr: bool,
-    /// What is less grave goes to neither.
-    pub(crate) cluster_level: Priority,
+    pub(crate) cluster: ClusterLogSettings,
 }
 
 #[derive(Debug, Clone)]
@@ -213,7 +211,7 @@ impl Settings {
                 stop_percent: percent(options, "mon_data_avail_crit")?,
             },
             http: http(options)?,
-            log: log(options, foreground)?,
+            log: log(options, foreground, release)?,
             process: ProcessSettings {
                 foreground,
                 user: options.text("setuser"),
@@ -352,9 +350,8 @@ fn http(options: &Options) -> Result<HttpSettings, BadValue> {
     })
 }
 
-fn log(options: &Options, foreground: bool) -> Result<LogSettings, BadValue> {
+fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSettings, BadValue> {
     let file = if options.boolean("log_to_file")? { options.path("log_file") } else { None };
-    let to_cluster_file = options.boolean("mon_cluster_log_to_file")?;
     let filter = match options.text("mon_log_level") {
         Some(filter) => filter,
         None => options.parse("debug_mon", parse_debug_level)?.into(),
@@ -368,11 +365,7 @@ fn log(options: &Options, foreground: bool) -> Result<LogSettings, BadValue> {
             "json" => Ok(true),
             _ => Err("use text or json"),
         })?,
-        cluster_file: if to_cluster_file { options.path("mon_cluster_log_file") } else { None },
-        cluster_to_stderr: options.boolean("mon_cluster_log_to_stderr")?,
-        cluster_level: options.parse("mon_cluster_log_level", |word| {
-            Priority::from_word(word).ok_or("use debug, info, sec, warn or error")
-        })?,
+        cluster: ClusterLogSettings::from_options(options, release)?,
     })
 }
 

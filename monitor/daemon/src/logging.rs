@@ -6,17 +6,18 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use compact_str::ToCompactString;
-use mon_types::log::{LogEntryKey, Priority, StoredEntry, StoredLog};
+use mon_types::log::StoredLog;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
+use crate::cluster_log::Outputs;
 use crate::config::LogSettings;
 use crate::exit::{Exit, Failed};
 
@@ -24,6 +25,8 @@ use crate::exit::{Exit, Failed};
 #[derive(Debug)]
 pub(crate) struct LogFile {
     path: PathBuf,
+    /// Permissions of a new file, before the umask.
+    mode: u32,
     /// None while it cannot be opened.
     file: Mutex<Option<File>>,
 }
@@ -33,15 +36,7 @@ pub(crate) struct LogFile {
 pub(crate) struct Logs {
     own: Option<Arc<LogFile>>,
     filter: Option<reload::Handle<EnvFilter, Registry>>,
-    cluster: Arc<Mutex<ClusterLog>>,
-}
-
-/// Where the cluster log goes.
-#[derive(Debug, Clone, Default)]
-struct ClusterLog {
-    file: Option<Arc<LogFile>>,
-    to_stderr: bool,
-    level: Priority,
+    cluster: Arc<Mutex<Outputs>>,
 }
 
 /// Starts logging for the whole process; to be called once.
@@ -52,9 +47,9 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     let filter = filter(settings).map_err(|why| Failed::new(Exit::Configuration, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let logs = Logs {
-        own: settings.file.as_deref().map(LogFile::new),
+        own: settings.file.as_deref().map(|path| Arc::new(LogFile::new(path, 0o666))),
         filter: Some(handle),
-        cluster: Arc::new(Mutex::new(ClusterLog::of(settings, None))),
+        cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))),
     };
     let complaints = logs.open();
     let base = tracing_subscriber::fmt::layer().with_ansi(false);
@@ -111,104 +106,52 @@ impl Logs {
     /// Applies changed settings, as far as they can change.
     pub(crate) fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
-        if let Some(handle) = &self.filter {
-            handle.reload(filter).map_err(|error| error.to_string())?;
+        self.cluster().change(&settings.cluster)?;
+        match &self.filter {
+            Some(handle) => handle.reload(filter).map_err(|error| error.to_string()),
+            None => Ok(()),
         }
-        let before = self.cluster().file.clone();
-        let changed = ClusterLog::of(settings, before.as_ref());
-        if let Some(file) =
-            changed.file.as_ref().filter(|file| !before.as_ref().is_some_and(|old| Arc::ptr_eq(old, file)))
-        {
-            file.open().map_err(|error| file.complaint(&error))?;
-        }
-        *self.cluster() = changed;
-        Ok(())
     }
 
     /// Opens all files. A file that cannot be opened is reported, and stays as it was.
     fn open(&self) -> Vec<String> {
-        let cluster = self.cluster().file.clone();
-        let open = |file: &Arc<LogFile>| file.open().err().map(|error| file.complaint(&error));
-        [&self.own, &cluster].into_iter().flatten().filter_map(open).collect()
+        self.own.iter().filter_map(|file| file.open().err()).chain(self.cluster().open()).collect()
     }
 
     /// Writes entries of the cluster log.
     pub(crate) fn write_cluster_log(&self, versions: &[StoredLog]) {
-        let ClusterLog { file, to_stderr, level } = self.cluster().clone();
-        if file.is_none() && !to_stderr {
-            return;
-        }
-        let lines = cluster_lines(versions, level);
-        if let Some(file) = &file
-            && let Some(file) = file.lock().as_mut()
-        {
-            // A full disk has its own warning, and the entries are in the store, too.
-            let _ = file.write_all(&lines);
-        }
-        if to_stderr {
-            let _ = io::stderr().write_all(&lines);
-        }
+        self.cluster().write(versions);
     }
 
-    fn cluster(&self) -> MutexGuard<'_, ClusterLog> {
+    fn cluster(&self) -> MutexGuard<'_, Outputs> {
         self.cluster.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl ClusterLog {
-    /// As the settings have it, with the file that is open already if it is the same.
-    fn of(settings: &LogSettings, open: Option<&Arc<LogFile>>) -> Self {
-        let file = settings.cluster_file.as_deref().map(|path| match open {
-            Some(open) if open.path == path => open.clone(),
-            Some(_) | None => LogFile::new(path),
-        });
-        Self { file, to_stderr: settings.cluster_to_stderr, level: settings.cluster_level }
-    }
-}
-
-/// Lines as stock monitors write them: stamp, who, count, channel, priority, text.
-fn cluster_lines(versions: &[StoredLog], level: Priority) -> Vec<u8> {
-    let mut lines = Vec::with_capacity(versions.iter().map(StoredLog::size_bytes).sum());
-    let (mut start, mut start_of) = (String::new(), None);
-    for entry in versions.iter().flat_map(StoredLog::iter).filter(|entry| entry.priority >= level) {
-        let StoredEntry { name, key: LogEntryKey { rank, stamp, seq }, priority, message, channel, .. } =
-            entry;
-        // The entries of one value mostly begin alike.
-        if start_of.replace((stamp, name, rank)) != Some((stamp, name, rank)) {
-            let micros = i64::from(stamp.sec) * 1_000_000 + i64::from(stamp.nsec / 1000);
-            let time = jiff::Timestamp::from_microsecond(micros).unwrap_or_default();
-            start = format!(
-                "{} {}.{} ({rank}) ",
-                time.strftime("%Y-%m-%dT%H:%M:%S.%6f+0000"),
-                name.0.as_str(),
-                String::from_utf8_lossy(name.1)
-            );
-        }
-        let (seq, tag) = (seq.to_compact_string(), priority.tag().as_bytes());
-        for part in [start.as_bytes(), seq.as_bytes(), b" : ", channel, b" ", tag, b" ", message, b"\n"] {
-            lines.extend_from_slice(part);
-        }
-    }
-    lines
-}
-
 impl LogFile {
-    fn new(path: &Path) -> Arc<Self> {
-        Arc::new(Self { path: path.into(), file: Mutex::default() })
+    pub(crate) fn new(path: &Path, mode: u32) -> Self {
+        Self { path: path.into(), mode, file: Mutex::default() }
     }
 
-    fn open(&self) -> io::Result<()> {
-        let file = OpenOptions::new().create(true).append(true).open(&self.path)?;
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub(crate) fn open(&self) -> Result<(), String> {
+        let file = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path).map_err(|error| {
+            format!(
+                "cannot write log file {}: {error}; make its folder, and let this user write there, then send SIGHUP or \
+                 restart; or set log_to_file / mon_cluster_log_to_file to false",
+                self.path.display()
+            )
+        })?;
         *self.lock() = Some(file);
         Ok(())
     }
 
-    fn complaint(&self, error: &io::Error) -> String {
-        format!(
-            "cannot write log file {}: {error}; make its folder, and let this user write there, then send SIGHUP or \
-             restart; or set log_to_file / mon_cluster_log_to_file to false",
-            self.path.display()
-        )
+    /// Does nothing while the file cannot be opened.
+    pub(crate) fn append(&self, bytes: &[u8]) -> io::Result<()> {
+        self.lock().as_mut().map_or(Ok(()), |file| file.write_all(bytes))
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<File>> {
@@ -251,7 +194,7 @@ impl Write for LockedFile<'_> {
 
 #[cfg(test)]
 mod tests {
-    use mon_types::log::LogEntry;
+    use mon_types::log::{LogEntry, Priority};
 
     use super::*;
     use crate::cluster_log::ClusterLogQueue;
@@ -271,7 +214,7 @@ mod tests {
     }
 
     fn logs(settings: &LogSettings) -> Logs {
-        Logs { cluster: Arc::new(Mutex::new(ClusterLog::of(settings, None))), ..Logs::default() }
+        Logs { cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))), ..Logs::default() }
     }
 
     #[test]

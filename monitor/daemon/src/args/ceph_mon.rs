@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(read.whereabouts.mon_host.len(), 2);
         assert_eq!(read.mon_initial_members, ["a", "b"]);
         assert_eq!(read.log.file, None);
-        assert!(read.log.to_stderr && read.log.cluster_to_stderr);
+        assert!(read.log.to_stderr && read.log.cluster.to_stderr);
         assert_eq!(read.process.user.as_deref(), Some("ceph"));
         assert_eq!(read.warnings, Vec::<String>::new());
 
