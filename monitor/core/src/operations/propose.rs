@@ -9,9 +9,9 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt};
 use crate::service::command::Run;
-use crate::service::osd;
 use crate::service::request::{Answer, Errno, Prepared};
 use crate::service::versions::OWN_PREFIX;
+use crate::service::{log, osd};
 
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]
@@ -139,6 +139,7 @@ impl Operations {
             if let Some(Run::Consensus(order, answer)) = operation.call.as_ref().map(|call| call.command.run)
             {
                 self.audit(cx, &operation, false);
+                log::keep_last(&mut self.state.here(cx));
                 self.consensus_commands.push(order());
                 self.deliver(cx, &operation, Answer::Command(CommandReply::done(answer)));
                 continue;

@@ -192,6 +192,11 @@ pub(crate) fn write_lazily(round: &mut Round<'_>, priority: Priority, channel: &
     round.live.log.deferred.note(entry);
 }
 
+/// Keeps the entry of the last [`write_lazily`] until it is committed, even if this monitor stops leading.
+pub(crate) fn keep_last(here: &mut Here<'_>) {
+    here.live.log.deferred.keep_last_note();
+}
+
 /// Adds an entry about an election: committed with the next change, or soon without one.
 pub(crate) fn report_election(here: &mut Here<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_CLUSTER, text);

@@ -38,6 +38,14 @@ impl Deferred {
         push(&mut self.news, entry, NEWS_MAX);
     }
 
+    /// Turns the newest note into news.
+    pub(super) fn keep_last_note(&mut self) {
+        let newest = self.news.back().map(|entry| entry.seq);
+        if let Some(entry) = self.notes.pop_back_if(|entry| Some(entry.seq) > newest) {
+            self.note_news(entry);
+        }
+    }
+
     pub(super) fn note_read(&mut self, entry: LogEntry, now: Duration) {
         if self.reads.is_empty() {
             self.reads_since = now;
