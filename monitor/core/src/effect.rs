@@ -86,6 +86,8 @@ pub enum Effect {
     PublishAuth(Arc<mon_cephx::server::AuthView>),
     /// The state that the HTTP endpoint shows has changed.
     PublishStatus(Arc<Status>),
+    /// The options that the configuration database has for this monitor: at the start, and after each change.
+    PublishOptions(BTreeMap<String, String>),
     /// The entries of a newly committed version of the cluster log.
     ClusterLog(StoredLog),
     /// New committed changes of config keys, for watchers over HTTP.

@@ -57,7 +57,7 @@ use crate::bug::{self, Bug};
 use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};
 use crate::cx::Cx;
-use crate::effect::{Effects, Halt};
+use crate::effect::{Effect, Effects, Halt};
 use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
@@ -161,8 +161,12 @@ impl Operations {
     /// # Errors
     /// When the store is damaged.
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        let is_first = self.started.is_none();
         self.started.get_or_insert(cx.now.mono);
         let changed = self.state.refresh(cx)?;
+        if is_first || changed.contains(&ConfigDb::NAME) {
+            cx.out.push(Effect::PublishOptions(self.state.settings.options.clone()));
+        }
         if self.in_flight.is_none() || self.unproposed.is_some() {
             // The value was made by somebody else.
             self.highest.forget();

@@ -194,6 +194,10 @@ impl Driver for Engine {
             Effect::PublishStatus(status) => {
                 self.outlets.status.send_replace(status);
             }
+            Effect::PublishOptions(options) => {
+                self.outlets.log_file.flush();
+                self.process.apply_database(options);
+            }
             Effect::ClusterLog(entries) => {
                 self.outlets.log.push_lines(&entries);
                 self.outlets.log_file.add(entries);

@@ -107,6 +107,17 @@ impl Logs {
     pub(crate) fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
         self.cluster().change(&settings.cluster)?;
+        self.reload(filter)
+    }
+
+    /// Like [`Logs::change`], but a file that cannot be opened is only reported. Returns the errors.
+    pub(crate) fn force(&self, settings: &LogSettings) -> Vec<String> {
+        let mut errors = self.cluster().force(&settings.cluster);
+        errors.extend(filter(settings).and_then(|filter| self.reload(filter)).err());
+        errors
+    }
+
+    fn reload(&self, filter: EnvFilter) -> Result<(), String> {
         match &self.filter {
             Some(handle) => handle.reload(filter).map_err(|error| error.to_string()),
             None => Ok(()),

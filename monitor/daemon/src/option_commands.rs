@@ -22,7 +22,9 @@ pub(crate) struct OptionCommands {
     started: Options,
     /// Changes since then.
     given: BTreeMap<&'static str, String>,
-    /// Both together.
+    /// The values of the configuration database for options that can change at run time.
+    database: BTreeMap<String, String>,
+    /// All three together.
     options: Options,
     foreground: bool,
     logs: Logs,
@@ -39,7 +41,39 @@ const EINVAL: i32 = -22;
 impl OptionCommands {
     /// With the options that the monitor was started with.
     pub(crate) fn new(options: Options, foreground: bool, logs: Logs, apply: Apply) -> Self {
-        Self { started: options.clone(), given: BTreeMap::new(), options, foreground, logs, apply }
+        let (given, database) = (BTreeMap::new(), BTreeMap::new());
+        Self { started: options.clone(), given, database, options, foreground, logs, apply }
+    }
+
+    /// Applies what `ceph config set` has stored. Files, the command line and `ceph tell` take precedence, as in Ceph.
+    pub(crate) fn apply_database(&mut self, mut database: BTreeMap<String, String>) {
+        database.retain(|name, _| Spec::named(name).is_some_and(|spec| spec.is_live && spec.from_ceph));
+        if database == self.database {
+            return;
+        }
+        self.database = database;
+        let settings = match Settings::from_options(&self.layered(&self.given), self.foreground) {
+            Ok(settings) => settings,
+            Err(error) => return tracing::warn!("cannot apply the configuration database: {error}"),
+        };
+        let origin = format!("({})", Source::Database);
+        let ignored = settings.warnings.iter().filter(|warning| warning.contains(&origin)).cloned();
+        for warning in ignored.chain(self.logs.force(&settings.log)) {
+            tracing::warn!("{warning}");
+        }
+        (self.apply)(&settings);
+        self.options = settings.options;
+    }
+
+    fn layered(&self, given: &BTreeMap<&'static str, String>) -> Options {
+        let mut options = self.started.clone();
+        for (name, value) in &self.database {
+            options.set(name, value.as_str(), Source::Database);
+        }
+        for (name, value) in given {
+            options.set(name, value.as_str(), Source::Override);
+        }
+        options
     }
 
     /// Answers the commands that change nothing.
@@ -125,15 +159,12 @@ impl OptionCommands {
             Some(value) => given.insert(spec.name, value),
             None => given.remove(spec.name),
         };
-        let mut options = self.started.clone();
-        for (name, value) in &given {
-            options.set(name, value.as_str(), Source::Override);
-        }
+        let options = self.layered(&given);
         let invalid = |error: &dyn std::fmt::Display| refused(EINVAL, error.to_string());
         let settings = Settings::from_options(&options, self.foreground).map_err(|error| invalid(&error))?;
         self.logs.change(&settings.log).map_err(|error| invalid(&error))?;
         (self.apply)(&settings);
-        (self.given, self.options) = (given, options);
+        (self.given, self.options) = (given, settings.options);
         let shown = self.options.text(spec.name).unwrap_or_default();
         tracing::info!("{} = '{shown}', as asked", spec.name);
         Ok(format!("{} = '{shown}' ", spec.name))
@@ -259,6 +290,22 @@ mod tests {
         assert_eq!(ask("config diff get", &[("var", "mon_lease")]), Ok(diff));
         let help = ask("config help", &[("var", "mon_lease")]).unwrap();
         assert_eq!((&help["option"]["default"], &help["option"]["type"]), (&json!("5"), &json!("secs")));
+    }
+
+    #[test]
+    fn the_database_is_between_defaults_and_all_other_sources() {
+        let mut commands = commands();
+        let mut apply = |stored: &[(&str, &str)]| {
+            commands.apply_database(
+                stored.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect(),
+            );
+            let all = show(&commands, "config show", &[]).unwrap();
+            ["mon_lease", "paxos_min", "paxos_trim_min", "mon_session_timeout"].map(|name| all[name].clone())
+        };
+        let stored =
+            [("mon_lease", "9"), ("paxos_min", "20"), ("paxos_trim_min", "0"), ("mon_session_timeout", "1")];
+        assert_eq!(apply(&stored), ["7", "20", "250", "300"], "given, stored, invalid, read at the start");
+        assert_eq!(apply(&[]), ["7", "500", "250", "300"]);
     }
 
     /// The codes are those of stock 16, 18 and 20.

@@ -35,6 +35,11 @@ impl Process {
         Self { options, logs }
     }
 
+    /// Applies the options that the configuration database has for this monitor.
+    pub(crate) fn apply_database(&mut self, options: BTreeMap<String, String>) {
+        self.options.apply_database(options);
+    }
+
     /// Answers a command of the kind `About::Process`.
     pub(crate) fn answer(
         &mut self,

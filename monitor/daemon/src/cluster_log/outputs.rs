@@ -62,7 +62,7 @@ impl Outputs {
         if *settings == self.settings {
             return Ok(());
         }
-        let mut changed = Self::new(settings);
+        let changed = Self::new(settings);
         for file in &changed.files {
             if let Err(error) = file.open()
                 && self.file_index(file.path()).is_none()
@@ -70,10 +70,23 @@ impl Outputs {
                 return Err(error);
             }
         }
+        self.replace(changed);
+        Ok(())
+    }
+
+    /// Applies new settings in any case. Returns the errors of files that cannot be opened.
+    pub(crate) fn force(&mut self, settings: &ClusterLogSettings) -> Vec<String> {
+        if *settings == self.settings {
+            return Vec::new();
+        }
+        self.replace(Self::new(settings));
+        self.open()
+    }
+
+    fn replace(&mut self, mut changed: Self) {
         // The paths of the sockets cannot change at run time.
         (changed.syslog, changed.journald) = (self.syslog.take(), self.journald.take());
         *self = changed;
-        Ok(())
     }
 
     pub(crate) fn write(&mut self, versions: &[StoredLog]) {

@@ -3,6 +3,7 @@
 //! ```text
 //! lowest   built-in default
 //!          --default-NAME=VALUE (command line of ceph-mon)
+//!          configuration database, for options that can change at run time
 //!          ceph.conf: [global], [mon], [mon.ID]
 //!          YAML file
 //!          environment: MON_NAME
@@ -27,6 +28,7 @@ use crate::config::values::{parse_bool, parse_duration, parse_integer, parse_num
 pub(crate) enum Source {
     Default,
     DefaultFlag,
+    Database,
     CephConf {
         section: u8,
         path: PathBuf,
@@ -168,7 +170,7 @@ impl Options {
     pub(crate) fn ignore(&mut self, name: &str) -> bool {
         let Some(spec) = Spec::named(name) else { return false };
         let is_cephs = match self.values.get(spec.name).map(|(source, _)| source) {
-            Some(Source::DefaultFlag | Source::CephConf { .. }) => true,
+            Some(Source::DefaultFlag | Source::Database | Source::CephConf { .. }) => true,
             Some(Source::CommandLine) => self.as_ceph_mon,
             Some(Source::Default | Source::Yaml(_) | Source::Environment(_) | Source::Override) | None => {
                 false
@@ -376,6 +378,7 @@ impl Source {
     fn word(&self) -> Option<&'static str> {
         match self {
             Self::Default | Self::DefaultFlag => None,
+            Self::Database => Some("mon"),
             Self::CephConf { .. } | Self::Yaml(_) => Some("file"),
             Self::Environment(_) => Some("env"),
             Self::CommandLine => Some("cmdline"),
@@ -389,6 +392,7 @@ impl fmt::Display for Source {
         match self {
             Self::Default => f.write_str("default"),
             Self::DefaultFlag => f.write_str("a --default flag"),
+            Self::Database => f.write_str("configuration database"),
             Self::CephConf { path, line, .. } => write!(f, "{}, line {line}", path.display()),
             Self::Yaml(path) => write!(f, "{}", path.display()),
             Self::Environment(name) => write!(f, "variable {name}"),

@@ -103,6 +103,7 @@ impl<P: Process> World<P> {
             | Effect::KeepCopy
             | Effect::PublishAuth(_)
             | Effect::PublishStatus(_)
+            | Effect::PublishOptions(_)
             | Effect::ClusterLog(_) => {}
         }
     }
