@@ -345,9 +345,9 @@ fn a_manager_gets_its_first_map_after_a_confirmed_read() {
         sessions
             .map(|id| world.heard(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count())
     };
-    assert_eq!(maps(&mut world), [0, 1]);
+    assert_eq!(maps(&mut world), [0, 0]);
     world.settle();
-    assert_eq!(maps(&mut world), [1, 0]);
+    assert_eq!(maps(&mut world), [1, 1]);
 }
 
 #[test]
