@@ -13,7 +13,7 @@ mod whole;
 
 use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 
-pub use self::of_map::{Placement, PoolGroups};
+pub use self::of_map::{Compiled, Placement, PoolGroups};
 pub use self::whole::GroupsByOsd;
 
 /// An OSD's state: it exists.

@@ -2,7 +2,7 @@
 
 use mon_types::release::ReleaseNumber;
 
-use crate::crush::{Alg, CrushMap, Op, Rule, RuleType};
+use crate::crush::{Alg, ChooseArgs, CrushMap, DEFAULT_CHOOSE_ARGS, Op, Rule, RuleType};
 use crate::map::OsdMap;
 use crate::osd::Share;
 use crate::pool::PoolFlags;
@@ -41,12 +41,17 @@ fn of_crush(crush: &CrushMap) -> ReleaseNumber {
     let is_msr = |rule: &Rule| [RuleType::MSR_FIRSTN, RuleType::MSR_INDEP].contains(&rule.rule_type);
     newest([
         (crush.rules.iter().flatten().any(is_msr), SQUID),
-        (!crush.choose_args.is_empty(), LUMINOUS),
+        (crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args)), LUMINOUS),
         (tunables.chooseleaf_stable != 0, JEWEL),
         (crush.all_buckets().any(|bucket| bucket.alg() == Alg::Straw2), HAMMER),
         (tunables.chooseleaf_vary_r != 0, FIREFLY),
         (tunables.chooseleaf_descend_once != 0, DUMPLING),
     ])
+}
+
+/// Whether a weight-set can be given to old clients as ordinary bucket weights.
+fn is_compat(pool: i64, args: &ChooseArgs) -> bool {
+    pool == DEFAULT_CHOOSE_ARGS && args.values().all(|arg| arg.weight_set.len() <= 1 && arg.ids.is_empty())
 }
 
 fn newest(needs: impl IntoIterator<Item = (bool, ReleaseNumber)>) -> ReleaseNumber {

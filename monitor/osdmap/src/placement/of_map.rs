@@ -1,5 +1,7 @@
 //! Placement by a whole map.
 
+use std::sync::Arc;
+
 use crate::crush::Mapper;
 use crate::map::OsdMap;
 use crate::osd::Share;
@@ -11,6 +13,12 @@ use mon_types::osd::{OsdId, PgId, PoolId};
 #[derive(Debug)]
 pub struct Placement<'a> {
     pub(super) map: &'a OsdMap,
+    compiled: Arc<Compiled>,
+}
+
+/// The part of a [`Placement`] that takes time in proportion to the cluster. It can be cached with its map.
+#[derive(Debug)]
+pub struct Compiled {
     mapper: Mapper,
     osds: Osds,
 }
@@ -27,6 +35,18 @@ impl OsdMap {
     /// Makes the map ready to be asked where groups are.
     #[must_use]
     pub fn placement(&self) -> Placement<'_> {
+        self.placement_with(self.compile().into())
+    }
+
+    /// As [`Self::placement`], with the result of [`Self::compile`] on this same map.
+    #[must_use]
+    pub fn placement_with(&self, compiled: Arc<Compiled>) -> Placement<'_> {
+        Placement { map: self, compiled }
+    }
+
+    /// Compiles the CRUSH map and the OSDs' states for [`Self::placement_with`].
+    #[must_use]
+    pub fn compile(&self) -> Compiled {
         let affinity = |share: Share| share.0;
         let osds = Osds {
             states: self.osds.iter().map(|osd| osd.state.0).collect(),
@@ -36,7 +56,7 @@ impl OsdMap {
                 false => Vec::new(),
             },
         };
-        Placement { map: self, mapper: Mapper::new(&self.crush), osds }
+        Compiled { mapper: Mapper::new(&self.crush), osds }
     }
 }
 
@@ -45,7 +65,8 @@ impl Placement<'_> {
     #[must_use]
     pub fn pool(&self, id: PoolId) -> Option<PoolGroups<'_>> {
         let shape = PoolShape::of(id, self.map.pool(id)?);
-        Some(PoolGroups { map: self.map, id, placement: PoolPlacement::new(&self.mapper, &self.osds, shape) })
+        let Compiled { mapper, osds } = &*self.compiled;
+        Some(PoolGroups { map: self.map, id, placement: PoolPlacement::new(mapper, osds, shape) })
     }
 
     /// One group; none when there is no such pool.
@@ -108,5 +129,22 @@ impl PoolShape {
             is_erasure: pool.kind == PoolType::Erasure,
             nonprimary_shards: pool.nonprimary_shards,
         }
+    }
+}
+
+impl Pool {
+    /// An acting set in the order in which `pg_temp` stores it. With `allow_ec_optimizations` the shards that can be
+    /// primary come first, because every client takes the first OSD of the entry as the primary.
+    #[must_use]
+    pub fn pg_temp_of(&self, acting: &[OsdId]) -> Vec<OsdId> {
+        let mut shards: Vec<_> = acting.iter().copied().enumerate().collect();
+        shards.sort_by_key(|(shard, _)| !self.can_be_primary(*shard));
+        shards.into_iter().map(|(_, osd)| osd).collect()
+    }
+
+    /// Whether a shard has the whole PG log, which a primary needs.
+    #[must_use]
+    pub fn can_be_primary(&self, shard: usize) -> bool {
+        self.nonprimary_shards >> (shard % 128) & 1 == 0
     }
 }

@@ -13,7 +13,21 @@ const SLOTS_MIN: usize = 8;
 const ALGS: [Alg; 5] = [Alg::Straw2, Alg::Straw, Alg::Tree, Alg::List, Alg::Uniform];
 
 impl CrushMap {
-    /// `osd crush add` and `set`: a device with this weight at this place, moved there if it is elsewhere.
+    /// `osd crush add` for a place that the device is not at yet. It also stays wherever it is already.
+    ///
+    /// # Errors
+    /// [`EditError`] for names, places and weights that cannot be.
+    pub fn add_item(
+        &mut self,
+        item: i32,
+        weight: u32,
+        name: &str,
+        location: &Location,
+    ) -> Result<(), EditError> {
+        self.insert(item, weight, name, location, WeightSets::Follow)
+    }
+
+    /// `osd crush set`: a device with this weight at this place, moved there if it is elsewhere.
     /// Gives whether that is a change.
     ///
     /// # Errors

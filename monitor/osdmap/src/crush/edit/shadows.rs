@@ -141,6 +141,9 @@ impl CrushMap {
             };
             let weight = |position: usize, item: i32, origin: usize| match slot(item) {
                 None => arg.weight_set[position][origin],
+                // ceph-mon keeps a nested shadow's sum for the last position only. Anything else would move data at the
+                // first CRUSH edit after a takeover.
+                Some(_) if position + 1 < arg.weight_set.len() => 0,
                 Some(below) => {
                     let below = args.get(&(below as u32)).and_then(|arg| arg.weight_set.get(position));
                     below.map_or(0, |weights| {

@@ -110,6 +110,16 @@ impl CrushMap {
         args.flat_map(|arg| &mut arg.weight_set).for_each(&mut change);
     }
 
+    /// Makes every bucket's weight in every set the sum of its items' weights there.
+    pub(super) fn carry_up_all_weight_sets(&mut self) {
+        if self.choose_args.is_empty() {
+            return;
+        }
+        for bucket in self.all_buckets().map(|bucket| bucket.id).collect::<Vec<_>>() {
+            self.carry_up_weight_sets(bucket);
+        }
+    }
+
     /// Makes the buckets above a bucket hold its sums, in all sets.
     pub(super) fn carry_up_weight_sets(&mut self, bucket: i32) {
         let Some(slot) = slot(bucket) else {

@@ -52,12 +52,13 @@ impl CrushMap {
         while let Some(id) = buckets.pop_front() {
             for item in self.bucket(id).map_or(Vec::new(), |bucket| bucket.items.clone()) {
                 if item >= 0 {
-                    self.set_weight_in(id, item, weight, WeightSets::Follow);
+                    self.propagate_weight(id, item, weight, WeightSets::Follow);
                 } else {
                     buckets.push_back(item);
                 }
             }
         }
+        self.carry_up_all_weight_sets();
         self.rebuild_shadows()
     }
 
@@ -83,6 +84,15 @@ impl CrushMap {
 
     /// Sets an item's weight in one bucket, and that bucket's in those above. Whether the item is there.
     pub(super) fn set_weight_in(&mut self, bucket: i32, item: i32, weight: u32, sets: WeightSets) -> bool {
+        let is_there = self.propagate_weight(bucket, item, weight, sets);
+        if is_there {
+            // A bucket that was just moved or linked is in its new parent's weight-sets with 0, and gets its sums here.
+            self.carry_up_all_weight_sets();
+        }
+        is_there
+    }
+
+    fn propagate_weight(&mut self, bucket: i32, item: i32, weight: u32, sets: WeightSets) -> bool {
         let straw_calc = self.tunables.straw_calc_version;
         let places = |map: &Self| {
             let items = map.bucket(bucket).map_or(&[][..], |bucket| bucket.items.as_slice());
@@ -99,7 +109,9 @@ impl CrushMap {
             };
             changed.set_item_weight(*index, weight, straw_calc);
             let sum = changed.weight;
-            self.set_weight(bucket, sum, WeightSets::Keep);
+            for holder in self.holders(bucket).collect::<Vec<_>>() {
+                self.propagate_weight(holder, bucket, sum, WeightSets::Keep);
+            }
         }
         self.carry_up_weight_sets(bucket);
         !places.is_empty()
