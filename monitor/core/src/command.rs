@@ -3,6 +3,7 @@
 pub mod arguments;
 pub(crate) mod columns;
 pub(crate) mod format;
+pub(crate) mod lenient;
 pub mod parsed;
 pub mod sent;
 pub mod signature;

@@ -89,8 +89,10 @@ pub struct Operations {
     forward_counter: u64,
     /// Operations that arrived without a quorum, and wait for one.
     waiting: VecDeque<Operation>,
-    /// Counts of elections since the process started, for the metrics.
+    /// Counts of elections and dropped messages since the process started, for the metrics.
     counters: BTreeMap<&'static str, u64>,
+    /// Message types without a handler that a warning was logged for.
+    unhandled: BTreeSet<u16>,
     consensus_commands: Vec<ConsensusCommand>,
     /// A larger clock skew is a health warning.
     clock_drift_allowed: Duration,
@@ -131,7 +133,10 @@ impl Operations {
             forwarded: BTreeMap::new(),
             forward_counter: 0,
             waiting: VecDeque::new(),
-            counters: ["election_call", "election_win", "election_lose"].map(|name| (name, 0)).into(),
+            counters: ["election_call", "election_win", "election_lose", client::UNHANDLED]
+                .map(|name| (name, 0))
+                .into(),
+            unhandled: BTreeSet::new(),
             consensus_commands: Vec::new(),
             clock_drift_allowed: config.clock_drift_allowed,
             outside_quorum: BTreeSet::new(),

@@ -27,6 +27,7 @@ pub mod mgr_report;
 pub mod mgrmap;
 pub mod mon_ping;
 pub mod monmap;
+mod numbers;
 mod op;
 pub mod opaque;
 pub mod osd;
@@ -77,7 +78,7 @@ pub use own::{
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
 pub use ping::MPing;
-pub use pool::{MGetPoolStats, MGetPoolStatsReply, MPoolOp, MPoolOpReply};
+pub use pool::{MGetPoolStats, MGetPoolStatsReply, MPoolOp, MPoolOpReply, MRemoveSnaps};
 pub use probe::{MMonProbe, ProbeOp};
 pub use scrub::{MMonScrub, ScrubOp, ScrubResult};
 pub use statfs::{MStatfs, MStatfsReply};
@@ -303,6 +304,8 @@ messages! {
     PoolOpReply(MPoolOpReply), PRIORITY_MON;
     /// A pool operation.
     PoolOp(MPoolOp), PRIORITY_DEFAULT;
+    /// CephFS snapshots that an MDS has deleted, and the acknowledgement.
+    RemoveSnaps(MRemoveSnaps), PRIORITY_DEFAULT;
     /// A command to the quorum.
     MonCommand(MMonCommand), PRIORITY_DEFAULT;
     /// Its result.
@@ -371,79 +374,6 @@ messages! {
     HeartbeatAck(HeartbeatAck), PRIORITY_MON;
     /// Our own: answers to forwarded commands.
     Bundle(Bundle), PRIORITY_MON;
-}
-
-macro_rules! numbers {
-    ($($body:ty = $kind:literal, $version:literal / $compat:literal;)*) => {
-        $(impl Payload for $body {
-            const KIND: u16 = $kind;
-            const VERSION: u16 = $version;
-            const COMPAT: u16 = $compat;
-        })*
-    };
-}
-
-// Type number, header version / compat as Ceph sends them. Types that have more to say, such as what older versions
-// lack, have theirs beside them.
-numbers! {
-    MPing = 2, 1/1;
-    MMonMap = 4, 1/1;
-    MMonGetMap = 5, 1/1;
-    MMonGetOSDMap = 6, 1/1;
-    MStatfsReply = 14, 1/1;
-    MMonSubscribeAck = 16, 1/1;
-    MAuth = 17, 1/1;
-    MAuthReply = 18, 1/1;
-    MMonGetVersion = 19, 1/1;
-    MMonGetVersionReply = 20, 2/1;
-    MMDSMap = 21, 2/1;
-    MOSDMap = 41, 4/3;
-    MFSMap = 45, 1/1;
-    MRoute = 47, 3/3;
-    MPoolOpReply = 48, 1/1;
-    MLog = 52, 1/1;
-    MLogAck = 53, 1/1;
-    MKVData = 54, 1/1;
-    MGetPoolStats = 58, 1/1;
-    MGetPoolStatsReply = 59, 2/1;
-    MMonGlobalID = 60, 1/1;
-    MConfig = 62, 1/1;
-    MGetConfig = 63, 1/1;
-    MMonScrub = 64, 2/2;
-    MMonElection = 65, 9/5;
-    MMonPaxos = 66, 4/3;
-    MMonJoin = 68, 3/2;
-    MMonSync = 69, 2/2;
-    MOSDBoot = 71, 7/7;
-    MOSDFailure = 72, 4/4;
-    MOSDAlive = 73, 1/1;
-    MOSDMarkMeDown = 74, 4/3;
-    MOSDFull = 75, 1/1;
-    MMonGetPurgedSnaps = 76, 1/1;
-    MMonGetPurgedSnapsReply = 77, 1/1;
-    MOSDPGTemp = 78, 2/1;
-    MOSDBeacon = 79, 3/1;
-    MFSMapUser = 103, 1/1;
-    MOSDPGCreated = 116, 1/1;
-    MOSDPGCreate2 = 120, 2/1;
-    MOSDPGReadyToMerge = 122, 1/1;
-    MOSDMarkMeDead = 123, 1/1;
-    MMonPing = 140, 1/1;
-    MMonUsedPendingKeys = 141, 1/1;
-    MMDSLoadTargets = 0x20a, 1/1;
-    MMonHealthChecks = 0x608, 1/1;
-    MTimeCheck2 = 0x609, 1/1;
-    MMgrBeacon = 0x703, 11/8;
-    MMgrMap = 0x704, 1/1;
-    MMgrDigest = 0x705, 1/1;
-    MServiceMap = 0x707, 1/1;
-    ReadIndex = 0x6d01, 1/1;
-    StepDown = 0x6d02, 1/1;
-    Follow = 0x6d03, 1/1;
-    Heartbeat = 0x6d04, 1/1;
-    HeartbeatAck = 0x6d05, 1/1;
-    Bundle = 0x6d06, 1/1;
-    SessionFeatures = 0x6d10, 1/1;
 }
 
 impl Envelope {

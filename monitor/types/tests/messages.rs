@@ -115,8 +115,8 @@ fn fsid() -> Fsid {
 
 #[test]
 fn layouts_of_types_that_were_not_captured() {
-    let maps = MMonGetOSDMap { full_first: 1, full_last: 2, inc_first: 3, inc_last: 4 };
-    check_layout(maps, 6, (1, 1), "01000000 02000000 03000000 04000000");
+    let maps = MMonGetOSDMap { paxos: prefix(), full_first: 1, full_last: 2, inc_first: 3, inc_last: 4 };
+    check_layout(maps, 6, (1, 1), &format!("{PREFIX} 01000000 02000000 03000000 04000000"));
     let ack = MMonSubscribeAck { interval: 60, fsid: fsid() };
     check_layout(ack, 16, (1, 1), &format!("3c000000 {FSID}"));
     let auth =

@@ -15,6 +15,7 @@ const READ: &[&str] = &[
     "mon_allow_pool_size_one",
     "mon_crush_min_required_version",
     "mon_data_size_warn",
+    "mon_debug_block_osdmap_trim",
     "mon_debug_no_require_bluestore_for_ec_overwrites",
     "mon_debug_unsafe_allow_tier_with_nonempty_snaps",
     "mon_down_mkfs_grace",
@@ -38,6 +39,7 @@ const READ: &[&str] = &[
     "mon_osd_destroyed_out_interval",
     "mon_osd_down_out_interval",
     "mon_osd_down_out_subtree_limit",
+    "mon_osd_force_trim_to",
     "mon_osd_full_ratio",
     "mon_osd_laggy_halflife",
     "mon_osd_laggy_max_interval",
@@ -106,6 +108,8 @@ const READ: &[&str] = &[
     "osd_tier_default_cache_min_read_recency_for_promote",
     "osd_tier_default_cache_min_write_recency_for_promote",
     "osd_tier_default_cache_mode",
+    "paxos_service_trim_max",
+    "paxos_service_trim_min",
 ];
 
 /// Whether services read this option.

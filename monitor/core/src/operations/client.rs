@@ -17,6 +17,11 @@ use crate::event::{ClientInfo, SessionId};
 use crate::service::cluster::features::session_opened;
 use crate::service::{auth, config, osd, takes};
 
+/// The counter of dropped messages: `moncluster_unhandled_messages_total`.
+pub(super) const UNHANDLED: &str = "unhandled_messages";
+/// A client that tries every type number must not fill the log.
+const UNHANDLED_WARNINGS_MAX: usize = 100;
+
 impl Operations {
     pub fn client_opened(&mut self, cx: &mut Cx<'_>, session: SessionId, client: ClientInfo) {
         let is_full = self.state.sessions.count() >= self.state.settings.sessions_max;
@@ -115,13 +120,22 @@ impl Operations {
                 return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono), parsed);
             }
             other => {
-                let text = format!("ignored message {} in session {}", other.name(), session.0);
-                cx.out.log(Level::Debug, text);
+                self.drop_unhandled(cx, &requester.entity, &other);
                 return Ok(());
             }
         };
         cx.out.reply(session, answer.with_tid(tid), None);
         Ok(())
+    }
+
+    /// Counts a message that no service handles, and warns of the first one of each type.
+    pub(super) fn drop_unhandled(&mut self, cx: &mut Cx<'_>, from: &EntityName, message: &Message) {
+        self.count(UNHANDLED);
+        let (kind, name) = (message.kind(), message.name());
+        let is_first = self.unhandled.len() < UNHANDLED_WARNINGS_MAX && self.unhandled.insert(kind);
+        let text =
+            format!("dropping message type {kind} ({name}) from {from}: this monitor has no handler for it");
+        cx.out.log(if is_first { Level::Warn } else { Level::Debug }, text);
     }
 }
 

@@ -16,11 +16,13 @@ mod clean;
 mod commands;
 mod creating;
 mod crush;
+mod down_out;
 mod erasure;
 mod failure;
 mod first;
 mod fullness;
 mod health;
+mod last_epoch_clean;
 mod load;
 mod metadata;
 mod number;
@@ -39,9 +41,9 @@ mod trim;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use mon_osdmap::crush::CrushMap;
+use mon_osdmap::placement::{Compiled, Placement};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
@@ -52,6 +54,7 @@ use mon_types::metadata::Metadata;
 use self::beacon::Beacon;
 use self::creating::Creating;
 use self::failure::Reports;
+use self::last_epoch_clean::LastEpochClean;
 use super::command::Command;
 use super::request::{Answer, Prepared, Requester};
 use super::topic::Topic;
@@ -84,6 +87,14 @@ pub(crate) struct Committed {
     recent: recent::RecentSteps,
     /// What health has to say of this map.
     found: Arc<health::Found>,
+    compiled: OnceLock<Arc<Compiled>>,
+}
+
+impl Committed {
+    /// Maps PGs to OSDs. The CRUSH map is compiled once per epoch, however many messages need it.
+    fn placement(&self) -> Placement<'_> {
+        self.map.placement_with(self.compiled.get_or_init(|| self.map.compile().into()).clone())
+    }
 }
 
 /// What a round changes. Some of it is large, and shared with the copy that is kept while a command is prepared.
@@ -110,8 +121,9 @@ pub(crate) struct Changes {
 pub(crate) struct Live {
     beacons: BTreeMap<OsdId, Beacon>,
     reports: BTreeMap<OsdId, Reports>,
-    /// Since when OSDs that are in are down, by our own clock.
-    down_since: BTreeMap<OsdId, Duration>,
+    /// The down-to-out timers of OSDs that are down and in. Every member keeps them, so an election does not restart them.
+    down_since: BTreeMap<OsdId, down_out::Timer>,
+    last_epoch_clean: LastEpochClean,
     /// Since when a lost site of a stretched cluster catches up.
     recovery: Option<stretch::Recovery>,
     /// Whether the map that we build on has been compared with what is stored since we lead.
@@ -176,10 +188,10 @@ impl Service for Osd {
     }
 
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
-        let Live { index, reports, .. } = std::mem::take(&mut here.live.osd);
+        let Live { index, reports, down_since, last_epoch_clean, .. } = std::mem::take(&mut here.live.osd);
         // OSDs do not repeat a report, and they take it back with whoever leads.
         let reports = if quorum.we_lead { reports } else { BTreeMap::new() };
-        here.live.osd = Live { index, reports, ..Live::default() };
+        here.live.osd = Live { index, reports, down_since, last_epoch_clean, ..Live::default() };
         beacon::map_changed(here);
     }
 
@@ -203,6 +215,7 @@ impl Service for Osd {
             | Message::OsdPgTemp(_)
             | Message::OsdPgCreated(_)
             | Message::OsdPgReadyToMerge(_)
+            | Message::RemoveSnaps(_)
             | Message::PoolOp(_) => Some(Treatment::Change),
             _ => None,
         }
@@ -231,6 +244,7 @@ impl Service for Osd {
             Message::OsdPgCreated(created) => creating::created(round, requester, created),
             Message::OsdPgReadyToMerge(ready) => pg_temp::ready_to_merge(round, requester, ready),
             Message::PoolOp(asked) => pool::operation(round, requester, asked)?,
+            Message::RemoveSnaps(asked) => snaps::remove(round, requester, asked)?,
             _ => Prepared::Unchanged(Answer::Nothing),
         })
     }

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::PaxosServiceMessage;
 use crate::encode::{Decode, Encode};
 use crate::id::Fsid;
 
 /// Asks for ranges of OSD map epochs; a last of 0 means none of that kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetOSDMap {
+    /// The service prefix.
+    pub paxos: PaxosServiceMessage,
     /// First full map.
     pub full_first: u32,
     /// Last full map.

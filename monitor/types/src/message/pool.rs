@@ -1,4 +1,4 @@
-//! `MGetPoolStats` and `MPoolOp`: pool statistics and the pool operations of librados.
+//! `MGetPoolStats`, `MPoolOp` and `MRemoveSnaps`: pool statistics, and the pool operations of librados and the MDS.
 
 use std::collections::BTreeMap;
 
@@ -91,4 +91,13 @@ pub struct MPoolOpReply {
     pub epoch: u32,
     /// What the operation returns (a snapshot id).
     pub response: Option<Bytes>,
+}
+
+/// The MDS asks that deleted CephFS snapshots be trimmed; the monitor acknowledges with the same message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+pub struct MRemoveSnaps {
+    /// The service prefix.
+    pub paxos: PaxosServiceMessage,
+    /// Snapshot ids by pool id.
+    pub snaps: BTreeMap<i32, Vec<u64>>,
 }

@@ -42,7 +42,6 @@ const DIFFERS: &[(&[u64], &str)] = &[
         "the test's monitors: there were three, and keys are of the old type",
     ),
     (&[153], "a command that names no file system lacks an argument"),
-    (&[208], "a cache tier is refused as what it is, not for whose pool it caches"),
     (&[272, 273], "a client that gets the right to read elsewhere keeps that to write where it may"),
 ];
 

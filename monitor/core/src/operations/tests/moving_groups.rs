@@ -21,7 +21,7 @@ fn places(world: &World) -> (Vec<Vec<i32>>, Vec<Vec<i32>>) {
     (0..GROUPS).map(place).map(|placed| (placed.up, placed.acting)).unzip()
 }
 
-fn with_data() -> World {
+pub(super) fn with_data() -> World {
     let mut world = two_sites();
     let session = world.open_session(200, "osd.0", "allow profile osd");
     for seed in 0..GROUPS {

@@ -53,7 +53,23 @@ fn one_that_is_up_keeps_the_others() {
 }
 
 #[test]
-fn a_class_that_cannot_be_leaves_no_key() {
+fn a_dm_crypt_key_that_does_not_match_leaves_no_cephx_key() {
+    let mut world = with_osds();
+    let destroy = json!({"prefix": "osd destroy-actual", "id": 0, "yes_i_really_mean_it": true});
+    assert_eq!(world.run(&destroy).code, 0);
+    let stored =
+        json!({"prefix": "config-key set", "key": format!("dm-crypt/osd/{}/luks", UUIDS[0]), "val": "old"});
+    assert_eq!(world.run(&stored).code, 0);
+
+    let new = json!({"prefix": "osd new", "uuid": UUIDS[0], "id": 0});
+    let key = "AQBCp+VnAAAAABAAVmZ2bXl0ZXN0a2V5MDAwMQ==";
+    let input = json!({"cephx_secret": key, "cephx_lockbox_secret": key, "dmcrypt_key": "new"}).to_string();
+    assert_eq!(refused_beside_a_change(&mut world, &new, input.as_bytes()), -17);
+    assert_eq!(world.run(&json!({"prefix": "auth get", "entity": "osd.0"})).code, -2);
+}
+
+#[test]
+fn a_replacement_disk_of_another_class_is_accepted_with_a_remark() {
     let mut world = with_osds();
     let class = json!({"prefix": "osd crush set-device-class", "class": "ssd", "ids": ["0"]});
     assert_eq!(world.run(&class).code, 0);
@@ -61,11 +77,7 @@ fn a_class_that_cannot_be_leaves_no_key() {
     assert_eq!(world.run(&destroy).code, 0);
 
     let new = json!({"prefix": "osd new", "uuid": UUIDS[0], "id": 0});
-    let input = json!({
-        "cephx_secret": "AQBCp+VnAAAAABAAVmZ2bXl0ZXN0a2V5MDAwMQ==",
-        "crush_device_class": "hdd",
-    });
-    let input = input.to_string();
-    assert_ne!(refused_beside_a_change(&mut world, &new, input.as_bytes()), 0);
-    assert_eq!(world.run(&json!({"prefix": "auth get", "entity": "osd.0"})).code, -2);
+    let reply = world.run_with_input(&new, br#"{"crush_device_class": "hdd"}"#);
+    assert!(reply.code == 0 && reply.message.contains("rm-device-class"), "{reply:?}");
+    assert_eq!(world.services.osdmap().crush.class_of(0), Some("ssd"));
 }

@@ -51,6 +51,9 @@ const CHANGES_OTHERWISE: &[(Release, u64, &str)] = &[
     (Release::Tentacle, 720, "the same"),
 ];
 
+/// `osd new` with input that is not JSON, which ceph-mon ignores and we reject. Later steps need the OSD.
+const IGNORED_INPUT: u64 = 76;
+
 /// What is answered otherwise, by the steps' numbers.
 const DIFFERS: &[(&[u64], &str)] = &[
     (
@@ -68,6 +71,7 @@ const DIFFERS: &[(&[u64], &str)] = &[
         &[850, 933, 958, 969, 970, 1071, 1100, 1217],
         "16 does not let OSDs forget a pool's removed snapshots; 18 touches the pool once more when another is renamed",
     ),
+    (&[715, 716, 717], "`force-remove-snap` would delete the data of snapshots that still exist"),
     (&[1021, 1073, 1076], "16 has three wordings for a missing group"),
     (&[1176, 1194, 1195, 1197], "says in its own words what is wrong, or dangerous"),
 ];
@@ -296,7 +300,14 @@ fn replay_is_answered_as_by_stock_monitors() {
         let (mut world, mut saved) = (world(release), BTreeMap::new());
         let (mut same, mut count, mut behind) = (0, 0, 0);
         for step in unpacked(answers).lines() {
-            let step: Value = serde_json::from_str(step).unwrap();
+            let mut step: Value = serde_json::from_str(step).unwrap();
+            if step["n"] == IGNORED_INPUT {
+                assert_eq!(
+                    world.run_with_input(&step["cmd"], step["inp"].as_str().unwrap().as_bytes()).code,
+                    -22
+                );
+                step["inp"] = json!("");
+            }
             let theirs = ["plain", "json"].iter().filter_map(|format| step[format]["osdmap"].as_i64());
             behind += theirs.sum::<i64>();
             if find(prefix(&step)).is_some() {

@@ -57,7 +57,7 @@ fn boot_elsewhere(world: &mut World, osd: i32) {
     assert!(world.services.state.maps.osd.map.is_up(OsdId(osd)), "osd.{osd}");
 }
 
-fn do_all(world: &mut World, commands: &[Value]) {
+pub(super) fn do_all(world: &mut World, commands: &[Value]) {
     for command in commands {
         let reply = world.run(command);
         assert_eq!(reply.code, 0, "{command}: {}", reply.message);

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::{OsdState, Share};
+use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::caps::Access;
 use mon_types::entity::EntityType;
@@ -12,7 +11,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFull};
 use mon_types::time::UTime;
 
-use super::boot::has_flag;
+use super::down_out;
 use super::pending::{announce, changed_for};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Here, Round, log};
@@ -24,20 +23,24 @@ pub(super) struct Beacon {
     at: Duration,
     /// How long until the next.
     interval: Duration,
-    /// The newest map that it has.
-    pub(super) epoch: MapEpoch,
-    /// How many groups it leads.
-    pub(super) groups: usize,
-    /// Since when these are clean.
-    pub(super) clean_since: MapEpoch,
+    /// The newest map that it has; unknown before its first beacon to this leader.
+    pub(super) epoch: Option<MapEpoch>,
 }
 
-/// The OSD that sends a message, if it runs at the address that it speaks from and may do what it asks for.
-pub(super) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
-    let id = OsdId(requester.entity.id.parse().ok()?);
+/// The OSD that a message comes from, up or not, if it has the caps of one.
+pub(super) fn osd_of(requester: &Requester) -> Option<OsdId> {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::EXECUTE);
-    let is_there = map.is_up(id) && map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs);
-    (is_osd && is_there).then_some(id)
+    requester.entity.id.parse().ok().filter(|_| is_osd).map(OsdId)
+}
+
+/// The OSD that a message comes from, if the map has it up at the sender's address.
+pub(super) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
+    osd_of(requester).filter(|id| map.is_up(*id) && is_at(map, *id, requester))
+}
+
+/// Whether the sender is the process that the OSD last booted with.
+pub(super) fn is_at(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
+    map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs)
 }
 
 /// Answers a message without a [`sender`]. An OSD that was marked down while it lived may have no peer left to tell it so,
@@ -55,11 +58,11 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, message: &MOS
     let beacon = Beacon {
         at: round.now.mono,
         interval: Duration::from_secs(u64::try_from(message.interval_secs).unwrap_or_default()),
-        epoch,
-        groups: message.pgs.len(),
-        clean_since: message.min_last_epoch_clean,
+        epoch: Some(epoch),
     };
     round.live.osd.beacons.insert(id, beacon);
+    let map = round.osdmap();
+    round.live.osd.last_epoch_clean.report(map, &message.pgs, message.min_last_epoch_clean);
     let Some(osd) = round.next_osdmap().osd(id) else { return Prepared::Unchanged(Answer::Nothing) };
     if message.last_purged_snaps_scrub <= osd.xinfo.last_purged_snaps_scrub {
         return Prepared::Unchanged(Answer::Nothing);
@@ -84,8 +87,12 @@ pub(super) fn alive(round: &mut Round<'_>, requester: &Requester, message: &MOSD
     changed_for(round, has.next())
 }
 
+/// A starting OSD sends this while it is still down, and boots only once the map agrees. Only a process that the map has
+/// replaced or marked down is ignored.
 pub(super) fn full(round: &mut Round<'_>, requester: &Requester, message: &MOSDFull) -> Prepared {
-    let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
+    let map = round.osdmap();
+    let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_at(map, *id, requester);
+    let Some(id) = osd_of(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
     let degrees = OsdState::FULL.with(OsdState::BACKFILLFULL).with(OsdState::NEARFULL);
     let said = OsdState(message.state & degrees.0);
     let from = message.map_epoch.next();
@@ -95,13 +102,11 @@ pub(super) fn full(round: &mut Round<'_>, requester: &Requester, message: &MOSDF
     changed_for(round, from)
 }
 
-/// Notes since when OSDs are down that data is still placed on. The time is our own: the map's is that of another clock.
+/// Updates what this monitor remembers of OSDs and PGs to a new map.
 pub(super) fn map_changed(here: &mut Here<'_>) {
     let map = &here.view.maps.osd.map;
-    let now = here.now.mono;
-    let down = map.existing().filter(|(_, osd)| !osd.is_up() && osd.is_in()).map(|(id, _)| id);
-    let since = std::mem::take(&mut here.live.osd.down_since);
-    here.live.osd.down_since = down.map(|id| (id, since.get(&id).copied().unwrap_or(now))).collect();
+    down_out::map_changed(here);
+    here.live.osd.last_epoch_clean.map_changed(map);
     here.live.osd.beacons.retain(|id, _| map.is_up(*id));
     here.live.osd.reports.retain(|id, _| map.is_up(*id));
 }
@@ -109,7 +114,7 @@ pub(super) fn map_changed(here: &mut Here<'_>) {
 /// What the leader does by itself: OSDs that are silent go down, those that stay down go out, clients are let in again.
 pub(super) fn upkeep(round: &mut Round<'_>) {
     mark_silent_down(round);
-    mark_down_out(round);
+    down_out::upkeep(round);
     expire_blocklist(round);
 }
 
@@ -119,13 +124,7 @@ fn mark_silent_down(round: &mut Round<'_>) {
     let mut silent = Vec::new();
     for id in up {
         // Nobody has spoken to a new leader yet.
-        let fresh = Beacon {
-            at: now,
-            interval: Duration::ZERO,
-            epoch: MapEpoch(0),
-            groups: 0,
-            clean_since: MapEpoch(0),
-        };
+        let fresh = Beacon { at: now, interval: Duration::ZERO, epoch: None };
         let beacon = round.live.osd.beacons.entry(id).or_insert(fresh);
         if now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2) {
             silent.push(id);
@@ -141,87 +140,12 @@ fn mark_silent_down(round: &mut Round<'_>) {
     }
 }
 
-/// Data of an OSD that stays down gets new copies elsewhere: unless so many are out already that the rest would fill up, or
-/// a whole rack is down, which comes back as one.
-fn mark_down_out(round: &mut Round<'_>) {
-    let interval = round.seconds("mon_osd_down_out_interval");
-    let destroyed = round.seconds("mon_osd_destroyed_out_interval");
-    let now = round.now.mono;
-    let due: Vec<OsdId> = round
-        .live
-        .osd
-        .down_since
-        .iter()
-        .map(|(id, since)| (*id, now.saturating_sub(*since)))
-        .filter(|(_, away)| *away >= interval.min(destroyed))
-        .filter(|(id, away)| {
-            let Some(osd) = round.osdmap().osd(*id) else { return false };
-            let is_destroyed = osd.state.contains(OsdState::DESTROYED);
-            let patience = if is_destroyed { destroyed } else { interval };
-            !patience.is_zero() && *away >= patience + laggy_grace(round, osd, *away)
-        })
-        .map(|(id, _)| id)
-        .collect();
-    let min_in_ratio = round.fraction("mon_osd_min_in_ratio");
-    for id in due {
-        let Some(osd) = round.next_osdmap().osd(id) else { continue };
-        if osd.is_up()
-            || !osd.is_in()
-            || has_flag(&round.next_osdmap(), id, &osd, MapFlags::NOOUT, OsdState::NOOUT)
-        {
-            continue;
-        }
-        let (all, inside) = round.osdmap().existing().fold((0u32, 0u32), |(all, inside), (id, _)| {
-            let weight = round.next.osd.inc.as_ref().and_then(|inc| inc.new_weight.get(&id).copied());
-            let is_in = weight.unwrap_or_else(|| round.osdmap().weight(id)) != Share::NONE;
-            (all + 1, inside + u32::from(is_in))
-        });
-        if f64::from(inside) / f64::from(all.max(1)) < min_in_ratio {
-            continue;
-        }
-        if whole_subtree_is_down(round, id) {
-            round.live.osd.down_since.insert(id, now);
-            continue;
-        }
-        let away = round.live.osd.down_since.get(&id).map_or(0, |since| now.saturating_sub(*since).as_secs());
-        let text = format!("Marking osd.{id} out (has been down for {away} seconds)");
-        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-        let mut map = round.next_osdmap();
-        map.change_state(id, OsdState::AUTOOUT, OsdState::default());
-        let mut xinfo = osd.xinfo;
-        xinfo.old_weight = osd.weight;
-        map.next.new_weight.insert(id, Share::NONE);
-        map.next.new_xinfo.insert(id, xinfo);
-        round.live.osd.down_since.remove(&id);
-        announce(round);
-    }
-}
-
-/// More patience for an OSD that was often marked down while it lived; the memory of it fades.
-fn laggy_grace(round: &Round<'_>, osd: &mon_osdmap::osd::Osd, away: Duration) -> Duration {
-    if !round.is_on("mon_osd_adjust_down_out_interval") {
-        return Duration::ZERO;
-    }
-    Duration::from_secs_f64(laggy_secs(round, osd, away))
-}
-
 /// How many seconds an OSD is likely to be away though it lives.
 pub(super) fn laggy_secs(round: &Round<'_>, osd: &mon_osdmap::osd::Osd, away: Duration) -> f64 {
     let half_life = round.number("mon_osd_laggy_halflife").max(1) as f64;
     let decay = 0.5f64.powf(away.as_secs_f64() / half_life);
     let probability = f64::from(osd.xinfo.laggy_probability.to_f32());
     decay * f64::from(osd.xinfo.laggy_interval) * probability
-}
-
-fn whole_subtree_is_down(round: &Round<'_>, id: OsdId) -> bool {
-    let map = round.osdmap();
-    let crush = &map.crush;
-    let limit = round.text_option("mon_osd_down_out_subtree_limit");
-    let Some(limit) = crush.type_named(&limit) else { return false };
-    let around = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
-    let is_limit = |item: &i32| crush.bucket(*item).is_some_and(|bucket| i32::from(bucket.type_id) == limit);
-    let Some(top) = around.into_iter().find(is_limit) else { return false };
-    crush.devices_under(top).into_iter().all(|osd| !map.is_up(OsdId(osd)))
 }
 
 /// Entries that are over leave together, a few seconds late, as stock's tick finds them: each time makes a map for everybody.

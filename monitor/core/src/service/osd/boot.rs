@@ -73,6 +73,9 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     {
         return Some(format!("the OSD {} has the number {other}", block.osd));
     }
+    if message.metadata.get("osd_type").is_some_and(|kind| kind == "crimson") && !map.allow_crimson {
+        return Some("it is a crimson-osd, and the OSD map lacks the flag allow_crimson".into());
+    }
     let required = map.require_osd_release;
     let release = Features(message.osd_features).release().map_or(OCTOPUS, ReleaseNumber::from);
     // Nothing tells 17 from 18.
@@ -156,11 +159,16 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
 fn judge(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f32, u32)) {
     let (mut probability, mut interval) = (xinfo.laggy_probability.to_f32(), xinfo.laggy_interval as f32);
     probability *= 1.0 - weight;
-    interval *= 1.0 - weight;
-    if boot_epoch != MapEpoch(0) && xinfo.down_stamp.sec != 0 {
-        let away = now.saturating_sub(xinfo.down_stamp.sec).min(max);
-        interval += weight * away as f32;
+    // A process that has not booted before was really down.
+    if boot_epoch == MapEpoch(0) {
+        interval *= 1.0 - weight;
+    } else {
         probability += weight;
+        if xinfo.down_stamp.sec != 0 {
+            let away = now.saturating_sub(xinfo.down_stamp.sec);
+            let away = if max == 0 { away } else { away.min(max) };
+            interval = interval * (1.0 - weight) + weight * away as f32;
+        }
     }
     xinfo.laggy_probability = LaggyProbability::from_f32(probability);
     xinfo.laggy_interval = interval as u32;

@@ -1,5 +1,7 @@
 //! Exceptions from placement that say nothing any more are taken back with the change that made them pointless.
 
+use mon_osdmap::placement::{Placed, Placement};
+use mon_osdmap::pool::Pool;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
 /// Removes `pg_temp` entries that are over: the pool or group is gone, none of them is up, or it is
@@ -13,11 +15,11 @@ pub(super) fn temps(next: &OsdMap, inc: &mut Incremental) {
         if !inc.may_move(*pg) {
             continue;
         }
-        let is_over = !next.has_pg(*pg) || !osds.iter().any(|osd| next.is_up(*osd)) || {
-            let up = placement.place(*pg).map(|placed| placed.up).unwrap_or_default();
-            let is_same = up.iter().copied().eq(osds.iter().map(|osd| osd.0));
-            is_same || next.pool(pg.pool).is_some_and(|pool| osds.len() > pool.size.into())
-        };
+        let is_over = !next.has_pg(*pg)
+            || !osds.iter().any(|osd| next.is_up(*osd))
+            || next.pool(pg.pool).zip(placement.place(*pg)).is_some_and(|(pool, placed)| {
+                osds.len() > pool.size.into() || is_redundant(pool, &placed, osds)
+            });
         if !is_over {
             continue;
         }
@@ -32,7 +34,14 @@ pub(super) fn temps(next: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-fn is_primary_anyway(placement: &mon_osdmap::placement::Placement<'_>, pg: PgId) -> bool {
+/// Whether a `pg_temp` entry equals the up set. It is still needed where the up primary is a shard that cannot be primary.
+fn is_redundant(pool: &Pool, placed: &Placed, pg_temp: &[OsdId]) -> bool {
+    let up: Vec<OsdId> = placed.up.iter().copied().map(OsdId).collect();
+    let primary_shard = placed.up.iter().position(|osd| Some(*osd) == placed.up_primary);
+    pool.pg_temp_of(&up) == pg_temp && primary_shard.is_some_and(|shard| pool.can_be_primary(shard))
+}
+
+fn is_primary_anyway(placement: &Placement<'_>, pg: PgId) -> bool {
     placement.place(pg).is_none_or(|placed| placed.acting_primary == placed.up_primary)
 }
 

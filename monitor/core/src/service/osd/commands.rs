@@ -5,11 +5,12 @@ pub(super) mod flags;
 pub(super) mod marks;
 pub(super) mod members;
 pub(super) mod requirements;
+mod secrets;
 pub(super) mod temporary;
 pub(super) mod upmap;
 
 use mon_osdmap::{OsdId, PgId};
-use mon_types::release::Release;
+use mon_types::release::{Release, ReleaseNumber};
 
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Round, View};
@@ -33,6 +34,16 @@ pub(super) fn existing_osd(round: &mut Round<'_>, call: &Call, name: &str) -> Re
 
 pub(super) fn no_such_osd(id: OsdId) -> Failure {
     Failure::refused(Errno::ENOENT, format!("osd.{id} does not exist"))
+}
+
+/// Rejects a feature of firefly while older clients are allowed.
+fn needs_firefly(round: &mut Round<'_>, feature: &str) -> Result<(), Failure> {
+    let allowed = round.next_osdmap().require_min_compat_client();
+    if allowed.0 == 0 || allowed >= ReleaseNumber(6) {
+        return Ok(());
+    }
+    let text = format!("require_min_compat_client {allowed} < firefly, which is required for {feature}");
+    Err(Failure::refused(Errno::EPERM, text))
 }
 
 /// The placement group that a command names. It must be there.
@@ -60,10 +71,15 @@ pub(super) enum Named {
     Single(Vec<Result<OsdId, String>>),
 }
 
+/// Whether a list means all OSDs. Only its first word can: `osd out 3 all` is a typo, not a request to empty the cluster.
+pub(in crate::service::osd) fn is_wildcard(words: &[&str]) -> bool {
+    words.first().is_some_and(|word| ["any", "all", "*"].contains(word))
+}
+
 /// Reads lists such as `3 osd.4`, `all`, `any` or `*`.
 pub(super) fn named(round: &mut Round<'_>, call: &Call) -> Named {
     let words = call.arguments.texts("ids");
-    if words.iter().any(|word| ["any", "all", "*"].contains(word)) {
+    if is_wildcard(&words) {
         let map = round.next_osdmap();
         let all = (0..map.max_osd() as i32).map(OsdId);
         return Named::All(all.filter(|id| map.exists(*id)).collect());

@@ -3,21 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use mon_osdmap::OsdId;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{Osd, OsdState};
+use mon_osdmap::{Incremental, OsdId, OsdMap};
 use mon_types::caps::Access;
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::osd::FailureFlags;
 use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 
-use super::beacon::{laggy_secs, sender, tell_if_down};
+use super::beacon::{is_at, laggy_secs, osd_of, sender, tell_if_down};
 use super::boot::has_flag;
 use super::pending::{announce, changed_for};
 use crate::bug::{self, Bug};
 use crate::service::request::{Answer, Prepared, Requester};
-use crate::service::{Round, log};
+use crate::service::{Round, View, log};
 
 /// The peers that say that an OSD does not answer, and since when, by our monotonic clock.
 #[derive(Debug, Default)]
@@ -28,7 +28,10 @@ const REPORT_STALE_AFTER: Duration = Duration::from_secs(600);
 
 pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOSDFailure) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
-    let Some(reporter) = sender(round.osdmap(), requester) else {
+    // An OSD that was marked down itself may still cancel its reports.
+    let is_cancel = !message.flags.contains(FailureFlags::FAILED);
+    let cancels = osd_of(requester).filter(|id| is_cancel && is_at(round.osdmap(), *id, requester));
+    let Some(reporter) = sender(round.osdmap(), requester).or(cancels) else {
         return tell_if_down(round.osdmap(), requester, message.epoch);
     };
     let (target, map) = (message.target, round.osdmap());
@@ -42,7 +45,7 @@ pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOS
         // It has an old map.
         return maps;
     }
-    if !message.flags.contains(FailureFlags::FAILED) {
+    if is_cancel {
         if let Some(reports) = round.live.osd.reports.get_mut(&target)
             && reports.0.remove(&reporter).is_some()
         {
@@ -56,6 +59,9 @@ pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOS
     }
     if message.flags.contains(FailureFlags::IMMEDIATE) {
         let text = format!("osd.{target} reported immediately failed by osd.{reporter}");
+        log::write(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
+        let at = location(map, target);
+        let text = format!("osd.{target} failed ({at}) (connection refused reported by osd.{reporter})");
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         mark_dead(round, target);
         return changed_for(round, message.epoch.next());
@@ -85,7 +91,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
         around.into_iter().find(is_level).unwrap_or(reporter.0)
     };
-    let places: BTreeSet<i32> = reports.0.keys().map(place).collect();
+    let places: BTreeSet<i32> = reports.0.keys().filter(|id| map.exists(**id)).map(place).collect();
     let Some(last) = reports.0.values().max() else { return false };
     let missing = now.saturating_sub(*last);
     let mut grace = round.number("osd_heartbeat_grace").max(0) as f64;
@@ -99,7 +105,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
             .filter_map(|reporter| map.osd(*reporter))
             .map(|reporter| laggy_secs(round, reporter, since_down(reporter)))
             .sum();
-        grace += laggy_secs(round, osd, since_down(osd)) + theirs / reports.0.len() as f64;
+        grace += laggy_secs(round, osd, missing) + theirs / reports.0.len() as f64;
     }
     let wanted = usize::try_from(round.number("mon_osd_min_down_reporters")).unwrap_or(usize::MAX);
     if missing.as_secs_f64() < grace || (places.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
@@ -107,12 +113,42 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     }
     let (count, secs) = (places.len(), missing.as_secs_f64());
     let text = format!(
-        "osd.{target} failed ({count} reporters from different {} after {secs:.6} >= grace {grace:.6})",
+        "osd.{target} failed ({}) ({count} reporters from different {} after {secs:.6} >= grace {grace:.6})",
+        location(map, target),
         round.text_option("mon_osd_reporter_subtree_level")
     );
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     mark_down(round, target);
     true
+}
+
+/// An OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
+fn location(map: &OsdMap, id: OsdId) -> String {
+    let crush = &map.crush;
+    let ancestors = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
+    let shown = |item: i32| {
+        let kind = crush.types.get(&crush.bucket(item)?.type_id.into())?;
+        Some(format!("{kind}={}", crush.names.get(&item)?))
+    };
+    let mut levels: Vec<String> = ancestors.filter_map(shown).collect();
+    levels.reverse();
+    levels.join(",")
+}
+
+/// An OSD that goes down for the first time in 48 half-lives no longer counts as laggy.
+pub(super) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
+    let threshold = view.number("mon_osd_laggy_halflife").saturating_mul(48);
+    for (id, _) in inc.new_state.iter().filter(|(_, change)| change.contains(OsdState::UP)) {
+        let Some(known) = view.maps.osd.map.osd(*id).map(|osd| osd.xinfo) else { continue };
+        let is_laggy = known.laggy_interval != 0 || known.laggy_probability != Default::default();
+        let quiet_for = i64::from(inc.modified.sec) - i64::from(known.down_stamp.sec);
+        if is_laggy && known.down_stamp.sec != 0 && quiet_for > threshold {
+            let xinfo = inc.new_xinfo.entry(*id).or_insert(known);
+            xinfo.down_stamp = inc.modified;
+            xinfo.laggy_probability = Default::default();
+            xinfo.laggy_interval = 0;
+        }
+    }
 }
 
 /// Looks again at what was reported: time alone may be enough now.
@@ -190,7 +226,7 @@ pub(super) fn mark_me_down(
     }
     let map = round.osdmap();
     let is_there = map.addrs(message.target).is_some_and(|addrs| addrs.client == message.target_addrs);
-    if !is_there || !can_go_down(round, message.target) {
+    if osd_of(requester).is_none() || !is_there || !can_go_down(round, message.target) {
         return Prepared::Unchanged(answer());
     }
     let text = format!(
@@ -211,7 +247,7 @@ pub(super) fn mark_me_dead(
     requester: &Requester,
     message: &MOSDMarkMeDead,
 ) -> Prepared {
-    let is_osd = requester.entity.id == message.target.to_string() && requester.may("osd", Access::EXECUTE);
+    let is_osd = osd_of(requester) == Some(message.target);
     let Some(osd) = round.next_osdmap().osd(message.target) else {
         return Prepared::Unchanged(Answer::Nothing);
     };
@@ -221,5 +257,7 @@ pub(super) fn mark_me_dead(
     let mut xinfo = osd.xinfo;
     xinfo.dead_epoch = MapEpoch(message.epoch.0.max(xinfo.dead_epoch.0));
     round.next_osdmap().next.new_xinfo.insert(message.target, xinfo);
+    let text = format!("osd.{} marked itself dead as of e{}", message.target, message.epoch);
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     changed_for(round, message.epoch.next())
 }

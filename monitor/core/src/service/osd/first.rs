@@ -37,9 +37,9 @@ pub(super) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
         require_min_compat_client: LUMINOUS,
         ..OsdMap::default()
     };
-    map.full_ratio = round.fraction("mon_osd_full_ratio") as f32;
-    map.backfillfull_ratio = round.fraction("mon_osd_backfillfull_ratio") as f32;
-    map.nearfull_ratio = round.fraction("mon_osd_nearfull_ratio") as f32;
+    map.full_ratio = super::fullness::configured_ratio(round, "mon_osd_full_ratio");
+    map.backfillfull_ratio = super::fullness::configured_ratio(round, "mon_osd_backfillfull_ratio");
+    map.nearfull_ratio = super::fullness::configured_ratio(round, "mon_osd_nearfull_ratio");
     let profile =
         erasure::initial_profile(&round.view).map(|profile| (Text::from(erasure::DEFAULT), profile));
     map.erasure_code_profiles = Arc::new(profile.into_iter().collect());

@@ -8,7 +8,7 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::pending::announce;
-use crate::service::{Round, log};
+use crate::service::{Round, View, log};
 
 /// Devices by how full they are, worst first, and what that makes of pools.
 const DEGREES: [(OsdState, PoolFlags); 3] = [
@@ -18,10 +18,31 @@ const DEGREES: [(OsdState, PoolFlags); 3] = [
 ];
 const OF_DEVICES: PoolFlags = PoolFlags::FULL.with(PoolFlags::BACKFILLFULL).with(PoolFlags::NEARFULL);
 
-/// Gives pools the state of the fullest device that they may use.
+/// A ratio from the configuration, which may be given in percent.
+pub(super) fn configured_ratio(view: &View<'_>, option: &str) -> f32 {
+    let ratio = view.fraction(option) as f32;
+    if ratio > 1.0 { ratio / 100.0 } else { ratio }
+}
+
+/// A ratio of 0 counts as unset: the next epoch puts the configured one back.
+pub(super) fn restore_ratios(view: &View<'_>, inc: &mut Incremental) {
+    let map = &view.maps.osd.map;
+    for (now, next, option) in [
+        (map.full_ratio, &mut inc.new_full_ratio, "mon_osd_full_ratio"),
+        (map.backfillfull_ratio, &mut inc.new_backfillfull_ratio, "mon_osd_backfillfull_ratio"),
+        (map.nearfull_ratio, &mut inc.new_nearfull_ratio, "mon_osd_nearfull_ratio"),
+    ] {
+        if now <= 0.0 {
+            next.get_or_insert_with(|| configured_ratio(view, option));
+        }
+    }
+}
+
+/// Gives pools the state of the fullest OSD that they may use. OSDs that are down or out take no writes, and do not count.
 pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
     let filling: Vec<(OsdId, OsdState)> = next
         .existing()
+        .filter(|(_, osd)| osd.is_up() && osd.is_in())
         .filter(|(_, osd)| DEGREES.iter().any(|(state, _)| osd.state.contains(*state)))
         .map(|(id, osd)| (id, osd.state))
         .collect();

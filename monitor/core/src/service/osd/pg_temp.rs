@@ -1,11 +1,11 @@
 //! What OSDs ask for on behalf of groups that they lead.
 
-use mon_osdmap::{OsdId, PgId};
+use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use mon_types::caps::Access;
 use mon_types::message::{MOSDPGReadyToMerge, MOSDPGTemp};
 
 use super::beacon::sender;
-use super::pending::{announce, changed_for};
+use super::pending::changed_for;
 use crate::service::Round;
 use crate::service::request::{Answer, Prepared, Requester};
 
@@ -14,14 +14,17 @@ pub(super) fn wish(round: &mut Round<'_>, requester: &Requester, message: &MOSDP
     let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
     let from = message.map_epoch.next();
     let map = round.osdmap();
-    let groups = message.pg_temp.iter().filter(|(pg, _)| map.has_pg(**pg));
-    let wanted: Vec<(PgId, Vec<OsdId>)> = groups
-        .filter(|(pg, osds)| {
-            let has = map.pg_temp.get(pg).map_or(&[][..], |osds| &osds[..]);
-            message.forced || has != osds.as_slice() || map.primary_temp.contains_key(*pg)
-        })
+    let placement = round.view.maps.osd.placement();
+    // The request of a former primary belongs to a past interval, and could undo a newer one.
+    let is_primary = |pg: PgId| placement.place(pg).is_some_and(|placed| placed.acting_primary == Some(id.0));
+    let next = round.next_osdmap();
+    let wanted: Vec<(PgId, Vec<OsdId>)> = message
+        .pg_temp
+        .iter()
+        .filter(|(pg, _)| map.has_pg(**pg) && (message.forced || is_primary(**pg)))
         .filter(|(_, osds)| osds.iter().all(|osd| *osd == OsdId::NONE || map.exists(*osd)))
-        .map(|(pg, osds)| (*pg, osds.clone()))
+        .filter_map(|(pg, osds)| Some((*pg, next.pool(pg.pool)?.pg_temp_of(osds))))
+        .filter(|(pg, osds)| message.forced || next.pg_temp(*pg) != osds || map.primary_temp.contains_key(pg))
         .collect();
     if wanted.is_empty() {
         return Prepared::Unchanged(Answer::OsdMaps(from));
@@ -29,7 +32,7 @@ pub(super) fn wish(round: &mut Round<'_>, requester: &Requester, message: &MOSDP
     let next = round.next_osdmap().next;
     for (pg, osds) in wanted {
         next.new_pg_temp.insert(pg, osds);
-        if map.primary_temp.contains_key(&pg) {
+        if map.primary_temp.contains_key(&pg) || next.new_primary_temp.contains_key(&pg) {
             next.new_primary_temp.insert(pg, OsdId(-1));
         }
     }
@@ -80,6 +83,17 @@ pub(super) fn ready_to_merge(
         pool.pg_num_pending = pool.pg_num;
     }
     pool.last_force_op_resend_prenautilus = epoch;
-    announce(round);
-    Prepared::Changed(Answer::Nothing)
+    changed_for(round, epoch)
+}
+
+/// Reorders the `pg_temp` entries of pools for which this epoch enables `allow_ec_optimizations`: see
+/// [`Pool::pg_temp_of`](mon_osdmap::pool::Pool::pg_temp_of).
+pub(super) fn reorder(base: &OsdMap, inc: &mut Incremental) {
+    for (id, pool) in inc.new_pools.iter().filter(|(_, pool)| pool.nonprimary_shards != 0) {
+        if base.pool(*id).is_some_and(|before| before.nonprimary_shards == 0) {
+            for (pg, osds) in base.pg_temp.iter().filter(|(pg, _)| pg.pool == *id) {
+                inc.new_pg_temp.entry(*pg).or_insert_with(|| pool.pg_temp_of(osds));
+            }
+        }
+    }
 }

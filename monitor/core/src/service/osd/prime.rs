@@ -61,7 +61,8 @@ pub(super) fn temps(base: &OsdMap, next: &OsdMap, creating: &Creating, index: &I
         let is_whole = served.iter().all(|osd| next.is_up(OsdId(*osd)))
             && (usize::from(pool.min_size.max(1))..=usize::from(pool.size)).contains(&served.len());
         if is_whole && served != placed.acting && served != placed.up {
-            inc.new_pg_temp.insert(pg, served.into_iter().map(OsdId).collect());
+            let served: Vec<OsdId> = served.into_iter().map(OsdId).collect();
+            inc.new_pg_temp.insert(pg, pool.pg_temp_of(&served));
         }
     }
 }

@@ -12,7 +12,7 @@ use mon_types::id::Version;
 use mon_types::kv::Transaction;
 
 use super::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
-use super::{Committed, Osd, clean, first, fullness, metadata, prime, snaps};
+use super::{Committed, Osd, clean, failure, first, fullness, metadata, pg_temp, prime, snaps};
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::job::Job;
@@ -42,9 +42,12 @@ pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(),
         return store(value, inc, &map);
     }
     let Some(inc) = round.next.osd.inc.take().filter(|_| round.next.osd.is_due) else { return Ok(()) };
+    let mut inc = Incremental { modified: round.now.wall, ..Arc::unwrap_or_clone(inc) };
+    failure::forget_old_lag(&round.view, &mut inc);
+    fullness::restore_ratios(&round.view, &mut inc);
     let draft = Draft {
         base: base.clone(),
-        inc: Incremental { modified: round.now.wall, ..Arc::unwrap_or_clone(inc) },
+        inc,
         crush: round.next.osd.crush.take(),
         features: round.view.quorum.map_or(round.identity.features, |quorum| quorum.features),
         index: round.is_on(prime::OPTION).then(|| round.live.osd.index.clone()),
@@ -75,6 +78,8 @@ impl Draft {
         // None at all would mean `UP`.
         inc.new_state.retain(|_, change| !change.is_empty());
         note_times(&base.map, &mut inc);
+        snaps::propagate_to_tiers(&base.map, &mut inc);
+        pg_temp::reorder(&base.map, &mut inc);
         let next = apply(&inc)?;
         if let Some(index) = &self.index {
             prime::temps(&base.map, &next, &base.creating, index, &mut inc);

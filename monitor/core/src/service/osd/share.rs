@@ -31,8 +31,9 @@ pub(super) const OSDMAP: Topic = Topic {
 const MAPS_MAX: usize = 40;
 const BYTES_MAX: usize = 10 << 20;
 
-/// What a subscriber needs who has everything before an epoch: the newest map if that is 0, or what leads there.
-fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<Vec<Message>, Halt> {
+/// The newest map for a subscription from 0, else the incrementals from `next` on. A one-time subscription gets one message
+/// of them: an OSD subscribes again after each, and would otherwise receive its whole backlog over and over.
+fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let reader = Features(session.requester.features);
     let last = view.maps.osd.versions.last;
     if next.0 == 0 {
@@ -42,10 +43,15 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
     }
     let mut messages = Vec::new();
     let mut next = next;
+    let is_onetime = session.subscriptions.get(name).is_some_and(|wanted| wanted.onetime);
     while next <= last {
         let (message, reached) = steps(view, reader, next)?;
+        let is_enough = is_onetime && !message.incremental_maps.is_empty();
         next = reached.next();
         messages.push(message.into());
+        if is_enough {
+            break;
+        }
     }
     Ok(messages)
 }

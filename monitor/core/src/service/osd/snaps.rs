@@ -7,15 +7,19 @@
 //! OSDs that missed maps ask for the former before they start.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use mon_osdmap::{Incremental, PoolId, SnapSet};
-use mon_types::encode::{Decode, Encode};
+use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::{Incremental, OsdMap, Pending, PoolId, SnapSet};
+use mon_types::caps::Access;
+use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{StoreError, Transaction};
-use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply};
+use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MRemoveSnaps};
 
 use super::pending::announce;
 use crate::effect::Halt;
+use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View};
 
 const PREFIX: &str = "osd_snap";
@@ -23,6 +27,91 @@ const PREFIX: &str = "osd_snap";
 const BY_EPOCH: &str = "purged_epoch_";
 /// The OSD goes on behind what it was told.
 const EPOCHS_MAX: usize = 1000;
+/// Ids from here on are no snapshots: they name the head and the snapdir of an object (`CEPH_MAXSNAP`).
+const SNAP_ID_END: u64 = u64::MAX - 2;
+
+/// Queues deleted CephFS snapshots for trimming. The MDS assigns their ids, and repeats the request until it is acknowledged.
+pub(super) fn remove(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    asked: &MRemoveSnaps,
+) -> Result<Prepared, Halt> {
+    if !requester.may_run("osd", "osd pool rmsnap", &BTreeMap::new(), Access::READ | Access::WRITE) {
+        return Ok(Prepared::Unchanged(Answer::Nothing));
+    }
+    let mut has_changed = false;
+    for (id, snaps) in &asked.snaps {
+        let id = PoolId((*id).into());
+        for snap in snaps.iter().copied().filter(|snap| *snap < SNAP_ID_END) {
+            if is_removed(round, id, snap)? {
+                continue;
+            }
+            let mut map = round.next_osdmap();
+            let epoch = map.next.epoch;
+            let Some(pool) = map.pool_mut(id) else { break };
+            pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
+            pool.snap_seq = pool.snap_seq.max(snap);
+            pool.snap_epoch = epoch;
+            map.next.new_removed_snaps.entry(id).or_default().insert(snap, 1);
+            has_changed = true;
+        }
+    }
+    let ack = MRemoveSnaps { snaps: asked.snaps.clone(), ..MRemoveSnaps::default() };
+    let ack = Answer::Message(Box::new(ack.into()));
+    if !has_changed {
+        return Ok(Prepared::Unchanged(ack));
+    }
+    announce(round);
+    Ok(Prepared::Changed(ack))
+}
+
+/// Whether a snapshot is queued for trimming, as of this round, or purged already.
+pub(super) fn is_removed(round: &mut Round<'_>, pool: PoolId, snap: u64) -> Result<bool, Halt> {
+    let map = round.next_osdmap();
+    let has = |snaps: Option<&SnapSet>| snaps.is_some_and(|snaps| snaps.contains(snap));
+    if has(map.next.new_removed_snaps.get(&pool)) || has(map.base.removed_snaps_queue.get(&pool)) {
+        return Ok(true);
+    }
+    Ok(purged_run(&round.view, pool, snap)?.is_some_and(|run| run.contains(&snap)))
+}
+
+/// The first run of a pool's purged snapshots that ends after `snap`. A run's key has its last id.
+pub(super) fn purged_run(view: &View<'_>, pool: PoolId, snap: u64) -> Result<Option<Range<u64>>, Halt> {
+    let of_pool = format!("purged_snap_{pool}_");
+    let found = view.store.scan(PREFIX, &format!("{of_pool}{snap:016x}"), 1)?;
+    let Some((key, value)) = found.first().filter(|(key, _)| key.starts_with(&of_pool)) else {
+        return Ok(None);
+    };
+    let undecodable = |error| StoreError::undecodable(PREFIX, key, &error);
+    let (first, end) = <(u64, u64)>::decode(&mut Reader::new(value)).map_err(undecodable)?;
+    Ok(Some(first..end).filter(|run| run.end > snap))
+}
+
+/// Gives tiers the snapshots and applications of each base pool that this epoch changes. A tier serves its base pool's
+/// objects, and would otherwise overwrite them without a clone.
+pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
+    let bases = inc.new_pools.iter().filter(|(_, pool)| !pool.tiers.is_empty());
+    let bases: Vec<_> = bases.map(|(id, pool)| (*id, pool.clone())).collect();
+    let mut next = Pending::new(map, inc);
+    for (id, base) in bases {
+        for tier_id in &base.tiers {
+            let Some(tier) = next.pool_mut(*tier_id) else { continue };
+            tier.snap_seq = base.snap_seq;
+            tier.snap_epoch = base.snap_epoch;
+            tier.snaps.clone_from(&base.snaps);
+            tier.removed_snaps.clone_from(&base.removed_snaps);
+            tier.application_metadata.clone_from(&base.application_metadata);
+            for mode in [PoolFlags::SELFMANAGED_SNAPS, PoolFlags::POOL_SNAPS] {
+                if base.flags.contains(mode) {
+                    tier.flags = tier.flags.with(mode);
+                }
+            }
+            if let Some(removed) = next.next.new_removed_snaps.get(&id).cloned() {
+                next.next.new_removed_snaps.entry(*tier_id).or_default().insert_all(&removed);
+            }
+        }
+    }
+}
 
 pub(super) fn purged(view: &View<'_>, asked: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
     let newest = view.maps.osd.map.epoch;

@@ -1,4 +1,4 @@
-//! Old maps go when nobody needs them: OSDs whose groups are not clean ask for all maps since they were.
+//! Trims old OSD maps. A PG that is not clean needs every map since it last was, and a running OSD every map after its own.
 
 use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
@@ -9,9 +9,6 @@ use crate::effect::Halt;
 use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
 
-/// How many maps go at least at a time, and at most.
-const AT_ONCE: (u64, u64) = (250, 500);
-
 pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     // Not with every value: there may be thousands of OSDs to ask.
     if !round.next.osd.is_due && !round.next.osd.has_upkeep {
@@ -20,14 +17,17 @@ pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Hal
     let versions = round.maps.osd.versions;
     let kept = u64::try_from(round.number("mon_min_osdmap_epochs")).unwrap_or_default();
     let most = versions.last.0.saturating_sub(kept);
-    let least = versions.first.0 + AT_ONCE.0;
-    let oldest = (most >= least).then(|| oldest_needed(&round.view, round.live)).flatten();
-    let until = oldest.map_or(0, |oldest| most.min(oldest.0.into()));
+    let count = |name| u64::try_from(round.number(name)).unwrap_or_default();
+    let least = versions.first.0.saturating_add(count("paxos_service_trim_min").max(1));
+    let until = if most >= least { most.min(trim_floor(round)) } else { 0 };
     if until < least {
         let has_new_map = round.next.osd.is_due;
         return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
     }
-    let until = until.min(versions.first.0 + AT_ONCE.1);
+    let until = match count("paxos_service_trim_max") {
+        0 => until,
+        at_once => until.min(versions.first.0.saturating_add(at_once)),
+    };
     for epoch in versions.first.0..until {
         value.erase(Osd::NAME, epoch.to_string());
         value.erase(Osd::NAME, format!("full_{epoch}"));
@@ -36,30 +36,35 @@ pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Hal
     prune::trimmed(&round.view, until, value)
 }
 
-/// The oldest map that any OSD may still ask for; none while that is not known of all groups.
-fn oldest_needed(view: &View<'_>, live: &Live) -> Option<MapEpoch> {
-    let osdmap = &view.maps.osd;
-    let beacons = &live.osd.beacons;
-    let all: usize = osdmap.map.pools.iter().map(|(_, pool)| pool.pg_num as usize).sum();
-    let told: usize = beacons.values().map(|beacon| beacon.groups).sum();
-    // Those that are out come back as new, or ask for the maps that there are.
-    let is_heard = osdmap
-        .map
-        .existing()
-        .filter(|(_, osd)| osd.is_in())
-        .all(|(id, _)| beacons.get(&id).is_some_and(|beacon| beacon.epoch > MapEpoch(0)));
-    if told < all || !is_heard {
-        return None;
+/// The epoch before which maps may be trimmed.
+fn trim_floor(round: &Round<'_>) -> u64 {
+    if round.is_on("mon_debug_block_osdmap_trim") {
+        return 0;
     }
-    let clean = beacons.values().filter(|beacon| beacon.groups > 0).map(|beacon| beacon.clean_since);
-    let has = beacons.values().map(|beacon| beacon.epoch);
-    clean.chain(has).chain(osdmap.creating.oldest()).chain([osdmap.map.epoch]).min()
+    match u64::try_from(round.number("mon_osd_force_trim_to")) {
+        Ok(forced) if (1..round.maps.osd.versions.last.0).contains(&forced) => forced,
+        Ok(_) | Err(_) => oldest_needed(&round.view, round.live).0.into(),
+    }
 }
 
-/// Why old maps are still there: since when all groups are clean, and how far OSDs are. The leader knows.
+/// The oldest map that a PG or an OSD may still ask for; 0 while any PG is unreported. An OSD that is down holds nothing
+/// back by itself: if it has PGs, they are not clean.
+fn oldest_needed(view: &View<'_>, live: &Live) -> MapEpoch {
+    let osdmap = &view.maps.osd;
+    let pgs = live.osd.last_epoch_clean.floors(&osdmap.map).map(|(_, floor)| floor);
+    let osds = live.osd.beacons.values().filter_map(|beacon| beacon.epoch);
+    pgs.chain(osds).chain(osdmap.creating.oldest()).fold(osdmap.map.epoch, MapEpoch::min)
+}
+
+/// The section `osdmap_clean_epochs` of `ceph report`: which pool or OSD keeps old maps from being trimmed.
 pub(crate) fn clean_epochs(read: &Read<'_>) -> Value {
-    let epochs = read.live.osd.beacons.iter();
-    let epochs: Value = epochs.map(|(id, beacon)| json!({ "id": id.0, "epoch": beacon.epoch.0 })).collect();
-    let oldest = oldest_needed(&read.view, read.live).unwrap_or_default();
-    json!({ "min_last_epoch_clean": oldest.0, "osd_epochs": epochs })
+    let floors = read.live.osd.last_epoch_clean.floors(&read.maps.osd.map);
+    let pools: Value = floors.map(|(id, floor)| json!({ "poolid": id.0, "floor": floor.0 })).collect();
+    let epochs = read.live.osd.beacons.iter().filter_map(|(id, beacon)| Some((id, beacon.epoch?)));
+    let epochs: Value = epochs.map(|(id, epoch)| json!({ "id": id.0, "epoch": epoch.0 })).collect();
+    json!({
+        "min_last_epoch_clean": oldest_needed(&read.view, read.live).0,
+        "last_epoch_clean": { "per_pool": pools },
+        "osd_epochs": epochs,
+    })
 }

@@ -43,10 +43,11 @@ fn whom(call: &Call) -> Result<Whom, Failure> {
         Some("range") => return network(text),
         Some(_) => return Err(refused("Did you mean to specify \"osd blocklist range\"?".into())),
     }
-    let host = text.parse().map(|ip: std::net::IpAddr| (ip, 0).into());
-    let addr = match host {
-        Ok(socket) => EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some(socket) },
-        Err(_) => text.parse().map_err(|_| refused(format!("unable to parse address {text}")))?,
+    // Without `range`, what follows the slash is a nonce and not a prefix length.
+    let (ip, nonce) = text.split_once('/').unwrap_or((text, "0"));
+    let addr = match (ip.parse::<std::net::IpAddr>(), nonce.parse()) {
+        (Ok(ip), Ok(nonce)) => EntityAddr { kind: AddrType::Any, nonce, socket: Some((ip, 0).into()) },
+        _ => text.parse().map_err(|_| refused(format!("unable to parse address {text}")))?,
     };
     Ok(Whom { addr: Blocked::client(addr).0, is_range: false })
 }

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use mon_osdmap::OsdId;
 use mon_osdmap::osd::{Osd, OsdState, Share};
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{Named, existing_osd, named};
+use super::{Named, existing_osd, named, needs_firefly};
+use crate::command::lenient;
 use crate::effect::CommandReply;
-use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::{Round, log};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd in", "place data on OSDs again", mark_in),
@@ -87,6 +89,17 @@ fn mark_out(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let mut xinfo = osd.xinfo;
         xinfo.old_weight = osd.weight;
         map.next.new_xinfo.insert(id, xinfo);
+        let state = match round.live.osd.down_since.get(&id).filter(|_| !osd.is_up()) {
+            Some(timer) => {
+                format!(
+                    "after it was down for {} seconds",
+                    round.now.mono.saturating_sub(timer.since).as_secs()
+                )
+            }
+            None => "while it was still marked up".into(),
+        };
+        let text = format!("Client {} marked osd.{id} out, {state}", call.requester.entity);
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         Outcome::Changed(format!("marked out osd.{id}. "))
     })
 }
@@ -163,8 +176,9 @@ fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn reweight_many(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = call.arguments.text("weights").unwrap_or_default();
     let refused = |errno| Failure::refused(errno, format!("unable to parse 'weights' value '{text}'"));
+    // The manager writes it with single quotes, for `osd reweight-by-utilization` and the balancer.
     let weights: BTreeMap<String, serde_json::Value> =
-        serde_json::from_str(text).map_err(|_| refused(Errno::EINVAL))?;
+        lenient::parse(text.replace('\'', "\"").as_bytes()).map_err(|_| refused(Errno::EINVAL))?;
     let mut all = Vec::new();
     for (id, weight) in &weights {
         let id = id.parse().map(OsdId).map_err(|_| refused(Errno::EINVAL))?;
@@ -182,6 +196,7 @@ fn reweight_many(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 
 fn primary_affinity(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (weight, share) = share(call)?;
+    needs_firefly(round, "primary-affinity")?;
     let id = existing_osd(round, call, "id")?;
     round.next_osdmap().next.new_primary_affinity.insert(id, share);
     // Stock writes the number between two that belong to its format.

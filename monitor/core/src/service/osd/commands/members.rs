@@ -1,15 +1,19 @@
 //! Which OSDs there are: numbers given out and taken back.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use mon_osdmap::crush::EditError;
+use mon_osdmap::map::MAX_OSD_LIMIT;
 use mon_osdmap::osd::{Osd, OsdState, Share};
 use mon_osdmap::{OsdId, Pending};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
-use mon_types::id::{Fsid, MapEpoch};
-use serde_json::{Value, json};
+use mon_types::id::Fsid;
+use serde_json::json;
 
+use super::secrets::Secrets;
 use super::{Named, existing_osd, named, no_such_osd, osd};
 use crate::command::arguments::Format;
 use crate::command::format;
@@ -30,43 +34,6 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd lost", "declare that what an OSD had is gone for good", lost),
     write("osd setmaxosd", "set how many numbers there are for OSDs", set_max_osd),
 ];
-
-/// What comes with `osd new`.
-#[derive(Debug, Default)]
-struct Secrets {
-    key: Option<String>,
-    lockbox: Option<(String, String)>,
-    device_class: Option<String>,
-}
-
-impl Secrets {
-    fn read(input: &Bytes) -> Result<Self, Failure> {
-        // As in stock, what is no JSON counts as nothing.
-        let Ok(given) = serde_json::from_slice::<Value>(input) else { return Ok(Self::default()) };
-        let Value::Object(given) = given else {
-            let kind = match given {
-                Value::Null | Value::Object(_) => 0,
-                Value::Array(_) => 1,
-                Value::String(_) => 2,
-                Value::Bool(_) => 3,
-                Value::Number(_) => 4,
-            };
-            let shown = String::from_utf8_lossy(input).trim().to_owned();
-            let text = format!("{shown} must be a JSON object but is of type {kind} instead");
-            return Err(Failure::refused(Errno::EINVAL, text));
-        };
-        let text = |name: &str| given.get(name).and_then(Value::as_str).map(str::to_owned);
-        let lockbox = match (text("cephx_lockbox_secret"), text("dmcrypt_key")) {
-            (Some(lockbox), Some(key)) => Some((lockbox, key)),
-            (None, None) => None,
-            _ => {
-                let text = "requires both a cephx lockbox secret and a dm-crypt key.";
-                return Err(Failure::refused(Errno::EINVAL, text));
-            }
-        };
-        Ok(Self { key: text("cephx_secret"), lockbox, device_class: text("crush_device_class") })
-    }
-}
 
 fn uuid(call: &Call) -> Result<Option<Fsid>, Failure> {
     let Some(text) = call.arguments.text("uuid") else { return Ok(None) };
@@ -92,7 +59,14 @@ enum Place {
     Free(OsdId),
 }
 
-fn place(map: &Pending<'_>, uuid: Option<Fsid>, wanted: Option<OsdId>) -> Result<Place, Failure> {
+/// `reuses_destroyed`: whether the id of a destroyed OSD may be asked for.
+fn place(
+    round: &mut Round<'_>,
+    uuid: Option<Fsid>,
+    wanted: Option<OsdId>,
+    reuses_destroyed: bool,
+) -> Result<Place, Failure> {
+    let map = round.next_osdmap();
     let all = || (0..map.max_osd() as i32).map(OsdId);
     let is_it = |id: &OsdId| map.osd(*id).is_some_and(|osd| osd.exists() && Some(osd.fsid) == uuid);
     let known = map.base.existing().filter(|(_, osd)| Some(osd.fsid) == uuid).map(|(id, _)| id);
@@ -106,7 +80,13 @@ fn place(map: &Pending<'_>, uuid: Option<Fsid>, wanted: Option<OsdId>) -> Result
     }
     let exists = |id: OsdId| map.exists(id);
     if let (Some(id), Some(uuid)) = (wanted, uuid) {
-        let is_free = map.osd(id).is_none_or(|osd| !osd.exists() || osd.state.contains(OsdState::DESTROYED));
+        // The map has room for every id up to the highest, and each daemon holds it in memory.
+        if id.0 as u32 >= MAX_OSD_LIMIT {
+            let text = format!("cannot create osd.{id}: ids must be below {MAX_OSD_LIMIT}");
+            return Err(Failure::refused(Errno::ERANGE, text));
+        }
+        let is_reusable = |osd: Osd| reuses_destroyed && osd.state.contains(OsdState::DESTROYED);
+        let is_free = map.osd(id).filter(Osd::exists).is_none_or(is_reusable);
         if !is_free {
             let text = format!("id {id} already in use and does not match uuid {uuid}");
             return Err(Failure::refused(Errno::EINVAL, text));
@@ -126,7 +106,8 @@ fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
         map.next.new_max_osd = Some(id.0 as u32 + 1);
     }
     if is_destroyed {
-        map.change_state(id, OsdState::default(), OsdState::DESTROYED);
+        // NEW has the replacement disk marked in when it boots.
+        map.change_state(id, OsdState::NEW, OsdState::DESTROYED);
     } else {
         // The weight makes it exist.
         map.next.new_weight.insert(id, Share::WHOLE);
@@ -149,26 +130,46 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(Failure::refused(Errno::EINVAL, "requires the OSD's UUID to be specified."));
     };
     let wanted = given_id(call)?;
+    let place = place(round, Some(uuid), wanted, true)?;
     let secrets = Secrets::read(&call.input)?;
-    let place = place(&round.next_osdmap(), Some(uuid), wanted)?;
     let id = match place {
         Place::Taken(id) | Place::Free(id) => id,
     };
     let daemons = daemons(id, uuid, &secrets)?;
-    if let Place::Taken(_) = place {
-        if secrets.key.is_some() && !daemons::exists(round, &osd_entity(id)) {
-            return Err(Failure::refused(Errno::EEXIST, format!("osd.{id} exists but secrets do not match")));
-        }
-        daemons::check(round, &daemons)?;
-        return Ok(Prepared::unchanged(CommandReply::output(told(call, id))));
+    daemons::check(round, &daemons)?;
+    let is_taken = matches!(place, Place::Taken(_));
+    let mismatch = |text: String| Err(Failure::refused(Errno::EEXIST, text));
+    if is_taken && !daemons.iter().all(|daemon| daemons::exists(round, &daemon.name)) {
+        return mismatch(format!("osd.{id} exists but secrets do not match"));
     }
-    // Whatever may refuse comes before the first change: the round keeps what a refused command has changed.
+    if let Some((_, key)) = &secrets.lockbox {
+        match kv::value(round, &lockbox_key(uuid))? {
+            Some(stored) if stored != key.as_bytes() => {
+                return mismatch("dm-crypt key already exists and does not match".into());
+            }
+            None if is_taken => return mismatch(format!("osd.{id} exists but dm-crypt key does not match.")),
+            Some(_) | None => {}
+        }
+    }
+    let mut remark = match secrets.ignored.as_slice() {
+        [] => String::new(),
+        names => format!("ignored unknown fields of the input: {}. ", names.join(", ")),
+    };
+    if is_taken {
+        return Ok(Prepared::unchanged(CommandReply::output(told(call, id)).saying(remark)));
+    }
     let mut crush = None;
     if let Some(class) = &secrets.device_class {
-        let edited = crush.insert(round.next_crush().clone());
-        let refused =
-            |error: mon_osdmap::crush::EditError| Failure::refused(Errno::EINVAL, error.to_string());
-        edited.set_device_class(id.0, class).map_err(refused)?;
+        let mut edited = round.next_crush().clone();
+        match edited.set_device_class(id.0, class) {
+            // A replaced disk keeps the CRUSH entry of the old one, so that no data moves.
+            Ok(true) if round.next_osdmap().exists(id) => {
+                remark += "crush_device_class is not applied to a destroyed OSD: use 'ceph osd crush set-device-class'";
+            }
+            Ok(_) => crush = Some(edited),
+            Err(kept @ EditError::HasClass { .. }) => remark += &kept.to_string(),
+            Err(error) => return Err(error.into()),
+        }
     }
     daemons::create(round, daemons)?;
     if let Some((_, key)) = &secrets.lockbox {
@@ -178,23 +179,24 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         set_crush(round, crush);
     }
     add(round, id, Some(uuid));
-    Ok(changed_with(round, "", told(call, id)))
+    Ok(changed_with(round, remark, told(call, id)))
 }
 
 /// The keys that an OSD comes with, and what they may do.
 fn daemons(id: OsdId, uuid: Fsid, secrets: &Secrets) -> Result<Vec<Daemon>, Failure> {
-    let key = |text: &str| {
-        text.parse::<CryptoKey>().map_err(|_| Failure::refused(Errno::EINVAL, "invalid cephx secret."))
+    let key = |text: &str, what: &str| {
+        text.parse::<CryptoKey>().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid {what}.")))
     };
     let mut all = Vec::new();
     if let Some(secret) = &secrets.key {
         let caps = [("mgr", "allow profile osd"), ("mon", "allow profile osd"), ("osd", "allow *")];
         let caps = caps.map(|(service, caps)| (service, caps.to_owned())).to_vec();
-        all.push(Daemon { name: osd_entity(id), key: key(secret)?, caps });
+        all.push(Daemon { name: osd_entity(id), key: key(secret, "cephx secret")?, caps });
     }
     if let Some((secret, _)) = &secrets.lockbox {
         let caps = format!("allow command \"config-key get\" with key=\"{}\"", lockbox_key(uuid));
-        all.push(Daemon { name: lockbox_entity(uuid), key: key(secret)?, caps: vec![("mon", caps)] });
+        let key = key(secret, "cephx lockbox secret")?;
+        all.push(Daemon { name: lockbox_entity(uuid), key, caps: vec![("mon", caps)] });
     }
     Ok(all)
 }
@@ -215,7 +217,11 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let uuid = uuid(call)?;
     // Without an identity a number cannot be asked for.
     let wanted = given_id(call)?.filter(|_| uuid.is_some());
-    let place = place(&round.next_osdmap(), uuid, wanted)?;
+    if wanted.is_some_and(|id| round.osdmap().state(id).contains(OsdState::DESTROYED)) {
+        let text = "ceph osd create has been deprecated. Please use ceph osd new instead.";
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    let place = place(round, uuid, wanted, false)?;
     match place {
         Place::Taken(id) => Ok(Prepared::unchanged(CommandReply::output(told(call, id)))),
         Place::Free(id) => {
@@ -288,12 +294,12 @@ fn confirm(call: &Call) -> Result<(), Failure> {
 /// Removes the keys that came with an OSD.
 fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure> {
     daemons::remove(round, &[osd_entity(id), lockbox_entity(osd.fsid)])?;
-    // The next OSD with this id must not find them.
+    // The next OSD with this id could read what is under daemon-private.
     for prefix in [format!("dm-crypt/osd/{}/", osd.fsid), format!("daemon-private/osd.{id}/")] {
-        let mut keys: Vec<String> = kv::pending(round, &prefix).map(|(key, _)| key.into()).collect();
+        let mut keys: Vec<String> = kv::pending(round, &prefix).map(|(key, _)| key.to_owned()).collect();
         kv::each(round.store, &prefix, "", &mut |key, _| {
-            keys.push(key.into());
-            std::ops::ControlFlow::Continue(())
+            keys.push(key.to_owned());
+            ControlFlow::Continue(())
         })?;
         keys.iter().for_each(|key| kv::set(round, key, None));
     }
@@ -302,8 +308,9 @@ fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure>
 
 fn purge_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let id = osd(call, "id")?;
+    confirm(call)?;
     let known = round.next_osdmap().osd(id).filter(Osd::exists);
-    if known.is_some_and(|osd| !osd.state.contains(OsdState::NEW) && osd.info.up_from != MapEpoch(0)) {
+    if known.is_some_and(|osd| !osd.is_up() && !osd.state.contains(OsdState::NEW)) {
         return Err(Failure::refused(Errno::EPERM, format!("osd.{id} is not new")));
     }
     purge(round, call)
@@ -338,8 +345,7 @@ fn destroy(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Ok(Prepared::unchanged(CommandReply::done(format!("osd.{id} does not exist"))));
     };
     if osd.is_up() {
-        let text = format!("osd.{id} is still up; must be down before destruction.");
-        return Err(Failure::refused(Errno::EBUSY, text));
+        return Err(Failure::refused(Errno::EBUSY, format!("osd.{id} is not `down`.")));
     }
     if osd.state.contains(OsdState::DESTROYED) {
         return Ok(Prepared::unchanged(CommandReply::done(done)));
@@ -360,7 +366,7 @@ fn lost(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let id = existing_osd(round, call, "id")?;
     let Some(osd) = round.next_osdmap().osd(id) else { return Err(no_such_osd(id)) };
     if osd.is_up() {
-        return Err(Failure::refused(Errno::EBUSY, format!("osd.{id} is not down or doesn't exist")));
+        return Err(Failure::refused(Errno::EBUSY, format!("osd.{id} is not down")));
     }
     let epoch = osd.info.down_at;
     round.next_osdmap().next.new_lost.insert(id, epoch);
@@ -371,7 +377,7 @@ fn set_max_osd(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
     let Some(max) = call.arguments.int("newmax") else {
         return Err(Failure::refused(Errno::EINVAL, "'newmax' is missing"));
     };
-    let most = round.number("mon_max_osd");
+    let most = round.number("mon_max_osd").min(MAX_OSD_LIMIT.into());
     if max > most {
         let text = format!("cannot set max_osd to {max} which is > conf.mon_max_osd ({most})");
         return Err(Failure::refused(Errno::ERANGE, text));

@@ -1,10 +1,10 @@
 //! Temporary OSDs of groups, and groups that are lost.
 
-use mon_osdmap::OsdId;
 use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::{OsdId, PgId};
 use mon_types::release::Release;
 
-use super::{existing_osd, group, no_such_osd};
+use super::{existing_osd, group, needs_firefly, no_such_osd};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -25,15 +25,27 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 
 const NOBODY: OsdId = OsdId(-1);
 
-/// The OSDs that a command lists.
-pub(super) fn members(round: &mut Round<'_>, call: &Call) -> Result<Vec<OsdId>, Failure> {
-    let ids = call.arguments.ints("id").into_iter().map(|id| OsdId(i32::try_from(id).unwrap_or(-1)));
-    let ids: Vec<OsdId> = ids.collect();
-    let map = round.next_osdmap();
-    match ids.iter().find(|id| !map.exists(**id)) {
-        Some(id) => Err(no_such_osd(*id)),
-        None => Ok(ids),
-    }
+/// The ids that a command lists.
+pub(super) fn ids(call: &Call) -> Vec<OsdId> {
+    call.arguments.ints("id").into_iter().map(|id| OsdId(i32::try_from(id).unwrap_or(-1))).collect()
+}
+
+/// Rejects an id that no OSD has.
+pub(super) fn check_exists(round: &mut Round<'_>, id: OsdId) -> Result<(), Failure> {
+    if round.next_osdmap().exists(id) { Ok(()) } else { Err(no_such_osd(id)) }
+}
+
+/// Rejects a set of OSDs that is below the pool's `min_size` or above its `size`.
+pub(super) fn check_count(round: &Round<'_>, pg: PgId, count: usize) -> Result<(), Failure> {
+    let Some(pool) = round.osdmap().pool(pg.pool) else { return Ok(()) };
+    let text = if count < pool.min_size.into() {
+        format!("num of osds ({count}) < pool min size ({})", pool.min_size)
+    } else if count > pool.size.into() {
+        format!("num of osds ({count}) > pool size ({})", pool.size)
+    } else {
+        return Ok(());
+    };
+    Err(Failure::refused(Errno::EINVAL, text))
 }
 
 pub(super) fn shown(osds: &[OsdId]) -> String {
@@ -43,11 +55,10 @@ pub(super) fn shown(osds: &[OsdId]) -> String {
 
 fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = group(&round.view, call)?;
-    let osds = members(round, call)?;
-    let size = round.osdmap().pool(pg.pool).map_or(0, |pool| usize::from(pool.size));
-    if osds.len() > size {
-        let text = format!("num of osds ({}) > pool size ({size})", osds.len());
-        return Err(Failure::refused(Errno::EINVAL, text));
+    let osds = ids(call);
+    osds.iter().try_for_each(|id| check_exists(round, *id))?;
+    if !osds.is_empty() {
+        check_count(round, pg, osds.len())?;
     }
     let text = match osds.is_empty() {
         true => format!("done cleaning up pg_temp of {pg}"),
@@ -62,6 +73,7 @@ fn primary_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     // Until 17 this command ended it, too.
     let ends = round.identity.release == Release::Pacific && call.arguments.int("id") == Some(-1);
     let osd = if ends { NOBODY } else { existing_osd(round, call, "id")? };
+    needs_firefly(round, "primary-temp")?;
     round.next_osdmap().next.new_primary_temp.insert(pg, osd);
     Ok(changed(round, format!("set {pg} primary_temp mapping to {osd}")))
 }
@@ -86,23 +98,19 @@ fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     Ok(changed(round, format!("pg {pg} now creating, ok")))
 }
 
-/// A wish that says what holds anyway begins a new interval, and is taken back with the next epoch.
+/// Starts a new interval with a `pg_temp` that differs from the acting set. The primary stays, and asks for its set back.
 fn repeer(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = group(&round.view, call)?;
-    let placed = round.osdmap().placement().place(pg).unwrap_or_default();
-    let Some(primary) = placed.acting_primary else {
+    let placed = round.maps.osd.placement().place(pg).unwrap_or_default();
+    let Some(primary) = placed.acting_primary.map(OsdId) else {
         return Err(Failure::refused(Errno::EAGAIN, "pg currently has no primary"));
     };
-    let next = round.next_osdmap().next;
-    match placed.acting.len() {
-        // Alone it cannot be led by another: serve it by nobody for a moment.
-        1 => {
-            next.new_pg_temp.insert(pg, vec![OsdId(primary)]);
-        }
-        _ => {
-            let other = placed.acting.iter().copied().find(|osd| *osd != primary && *osd != OsdId::NONE.0);
-            next.new_primary_temp.insert(pg, OsdId(other.unwrap_or(primary)));
-        }
+    let mut osds = vec![primary];
+    if placed.acting.len() == 1 {
+        let other = round.osdmap().existing().find(|(id, osd)| *id != primary && osd.is_up());
+        let alone = || Failure::refused(Errno::EAGAIN, "not enough up OSDs in the cluster to force repeer");
+        osds.push(other.ok_or_else(alone)?.0);
     }
+    round.next_osdmap().next.new_pg_temp.insert(pg, osds);
     Ok(changed(round, ""))
 }

@@ -1,9 +1,9 @@
 //! Groups placed by hand, mostly by the balancer.
 
-use mon_osdmap::{OsdId, PgId};
+use mon_osdmap::OsdId;
 use mon_types::release::ReleaseNumber;
 
-use super::temporary::{members, shown};
+use super::temporary::{check_count, check_exists, ids, shown};
 use super::{existing_osd, group};
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -13,6 +13,7 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd pg-upmap", "place a placement group on these OSDs", upmap),
     write("osd rm-pg-upmap", "end osd pg-upmap", |round, call| {
+        needs(round, LUMINOUS, "pg-upmap")?;
         let pg = group(&round.view, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap.remove(&pg);
@@ -21,6 +22,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
     write("osd pg-upmap-items", "replace single OSDs of a placement group, given as pairs: from, to", items),
     write("osd rm-pg-upmap-items", "end osd pg-upmap-items", |round, call| {
+        needs(round, LUMINOUS, "pg-upmap")?;
         let pg = group(&round.view, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap_items.remove(&pg);
@@ -45,7 +47,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
 ];
 
-const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
+pub(in crate::service::osd) const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
 const REEF: ReleaseNumber = ReleaseNumber(18);
 
 /// Refuses what clients that are let in would not understand.
@@ -61,25 +63,17 @@ fn needs(round: &mut Round<'_>, release: ReleaseNumber, what: &str) -> Result<()
     Err(Failure::refused(Errno::EPERM, text))
 }
 
-fn sizes(round: &Round<'_>, pg: PgId) -> (usize, usize) {
-    round.osdmap().pool(pg.pool).map_or((0, 0), |pool| (pool.min_size.into(), pool.size.into()))
-}
-
 fn upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     needs(round, LUMINOUS, "pg-upmap")?;
     let pg = group(&round.view, call)?;
-    let (min, max) = sizes(round, pg);
-    let count = call.arguments.ints("id").len();
-    let refused = |text| Err(Failure::refused(Errno::EINVAL, text));
-    if count < min {
-        return refused(format!("num of osds ({count}) < pool min size ({min})"));
-    }
-    if count > max {
-        return refused(format!("num of osds ({count}) > pool size ({max})"));
-    }
+    let wanted = ids(call);
+    check_count(round, pg, wanted.len())?;
     let (mut osds, mut text) = (Vec::new(), String::new());
-    for osd in members(round, call)? {
-        match osds.contains(&osd) && osd != OsdId::NONE {
+    for osd in wanted {
+        if osd != OsdId::NONE {
+            check_exists(round, osd)?;
+        }
+        match osds.contains(&osd) {
             true => text += &format!("osd.{osd} already exists, "),
             false => osds.push(osd),
         }
@@ -94,7 +88,7 @@ fn upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     needs(round, LUMINOUS, "pg-upmap")?;
     let pg = group(&round.view, call)?;
-    let (_, max) = sizes(round, pg);
+    let max = round.osdmap().pool(pg.pool).map_or(0, |pool| usize::from(pool.size));
     let refused = |text| Err(Failure::refused(Errno::EINVAL, text));
     let count = call.arguments.ints("id").len();
     if !count.is_multiple_of(2) {
@@ -103,13 +97,19 @@ fn items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if count / 2 > max {
         return refused(format!("num of osd pairs ({}) > pool size ({max})", count / 2));
     }
-    let osds = members(round, call)?;
+    let osds = ids(call);
     let (mut pairs, mut text) = (Vec::new(), String::new());
     for pair in osds.chunks_exact(2) {
         let (from, to) = (pair[0], pair[1]);
         if from == to {
             text += &format!("from osd.{from} == to osd.{to}, ");
-        } else if pairs.contains(&(from, to)) {
+            continue;
+        }
+        check_exists(round, from)?;
+        if to != OsdId::NONE {
+            check_exists(round, to)?;
+        }
+        if pairs.contains(&(from, to)) {
             text += &format!("osd.{from} -> osd.{to} already exists, ");
         } else {
             pairs.push((from, to));

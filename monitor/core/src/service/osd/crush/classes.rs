@@ -1,5 +1,7 @@
 //! Classes of devices: `ssd`, `hdd` and whatever people call theirs.
 
+use std::collections::BTreeSet;
+
 use mon_osdmap::OsdId;
 use mon_osdmap::crush::EditError;
 use serde_json::{Value, json};
@@ -8,7 +10,7 @@ use super::edit;
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::commands::osd_number;
+use crate::service::osd::commands::{is_wildcard, osd_number};
 use crate::service::osd::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
@@ -34,7 +36,7 @@ fn class(call: &Call) -> &str {
 /// The devices that a command lists, with what is wrong with the other words.
 fn devices(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, bool) {
     let words = call.arguments.texts("ids");
-    if words.iter().any(|word| ["any", "all", "*"].contains(word)) {
+    if is_wildcard(&words) {
         return (round.osdmap().existing().map(|(id, _)| id).collect(), false);
     }
     let (mut found, mut has_bad) = (Vec::new(), false);
@@ -140,6 +142,19 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let class = class(call);
     let Some(id) = round.next_crush().class_named(class) else { return unchanged(String::new()) };
     edit(round, |crush| crush.remove_class(class))?;
+    let map = round.next_osdmap();
+    let names = map.base.erasure_code_profiles.keys().chain(map.next.new_erasure_code_profiles.keys());
+    let uses_class = |name: &String| {
+        let wanted =
+            map.erasure_code_profile(name).and_then(|profile| profile.get(&b"crush-device-class"[..]));
+        wanted.is_some_and(|wanted| *wanted == *class)
+    };
+    let users: BTreeSet<String> = names.map(ToString::to_string).filter(uses_class).collect();
+    if !users.is_empty() {
+        let users = Vec::from_iter(users).join(",");
+        let text = format!("class '{class}' is still referenced by erasure-code-profile(s): {users}");
+        return Err(Failure::refused(Errno::EBUSY, text));
+    }
     Ok(changed(round, format!("removed class {class} with id {id} from crush map")))
 }
 

@@ -1,7 +1,7 @@
 //! Where devices and buckets are, and what they weigh.
 
 use mon_osdmap::OsdId;
-use mon_osdmap::crush::{CrushMap, EditError, Location, fixed_weight};
+use mon_osdmap::crush::{Bucket, CrushMap, EditError, Location, fixed_weight};
 use mon_osdmap::osd::OsdState;
 
 use super::edit;
@@ -82,7 +82,10 @@ fn place(round: &mut Round<'_>, call: &Call, adds: bool) -> Result<Prepared, Fai
         return Err(Failure::refused(Errno::ENOENT, format!("unable to set {what}: does not exist")));
     }
     let mut crush = round.next_crush().clone();
-    if !crush.set_item(id.0, fixed, &name, &location)? {
+    let adds = adds && crush.weight_at(id.0, &location).is_none();
+    if adds {
+        crush.add_item(id.0, fixed, &name, &location)?;
+    } else if !crush.set_item(id.0, fixed, &name, &location)? {
         return unchanged(format!("set {what}: no change"));
     }
     super::set_crush(round, crush);
@@ -230,6 +233,16 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next_crush().parent(first).is_some() && !call.arguments.switch("yes_i_really_mean_it") {
         let text = format!(
             "source item {source} is not an orphan bucket; pass --yes-i-really-mean-it to proceed anyway"
+        );
+        return Err(Failure::refused(Errno::EPERM, text));
+    }
+    let alg = |id| round.next_crush().bucket(id).map(Bucket::alg);
+    if let Some((from, to)) = alg(first).zip(alg(second)).filter(|(from, to)| from != to)
+        && !call.arguments.switch("yes_i_really_mean_it")
+    {
+        let (from, to) = (from.name(), to.name());
+        let text = format!(
+            "source bucket alg {from} != dest bucket alg {to}; pass --yes-i-really-mean-it to proceed anyway"
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }

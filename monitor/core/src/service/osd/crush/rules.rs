@@ -119,6 +119,11 @@ fn create_erasure(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
 fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (from, to) = (text("srcname"), text("dstname"));
+    if from == to {
+        return Ok(Prepared::unchanged(CommandReply::done(
+            "destination rule name is equal to source rule name",
+        )));
+    }
     let has = |name: &str| round.next_crush().rule_named(name).is_some();
     if !has(from) && has(to) {
         return Ok(Prepared::unchanged(CommandReply::done(format!("already renamed to '{to}'"))));

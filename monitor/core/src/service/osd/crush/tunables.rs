@@ -23,10 +23,10 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         "osd crush set-all-straw-buckets-to-straw2",
         "let old buckets move less data when weights change",
         |round, _| {
-            edit(round, |crush| {
-                crush.convert_straw_buckets();
-                Ok(())
-            })?;
+            let mut crush = round.next_crush().clone();
+            crush.convert_straw_buckets();
+            check_clients(round, &crush)?;
+            set_crush(round, crush);
             Ok(changed(round, ""))
         },
     ),

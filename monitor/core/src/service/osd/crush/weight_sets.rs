@@ -1,13 +1,14 @@
 //! Weight-sets: other weights than the devices' own, for single pools or for all; the balancer makes them.
 
 use mon_osdmap::PoolId;
-use mon_osdmap::crush::DEFAULT_CHOOSE_ARGS;
+use mon_osdmap::crush::{Alg, DEFAULT_CHOOSE_ARGS};
 use serde_json::json;
 
-use super::{check_clients, edit};
+use super::edit;
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
+use crate::service::osd::commands::upmap::LUMINOUS;
 use crate::service::osd::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
@@ -22,7 +23,10 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write(
         "osd crush weight-set create-compat",
         "make weights for all pools that have none of their own",
-        |round, _| add(round, DEFAULT_CHOOSE_ARGS, 1, "compat weight-set already created".into()),
+        |round, _| {
+            check_straw2(round)?;
+            add(round, DEFAULT_CHOOSE_ARGS, 1, "compat weight-set already created".into())
+        },
     ),
     write("osd crush weight-set rm", "take a pool's own weights away", |round, call| {
         let pool = pool(round, call)?.0;
@@ -66,12 +70,28 @@ fn add(round: &mut Round<'_>, pool: i64, positions: usize, exists: String) -> Re
     if !crush.create_weight_set(pool, positions) {
         return Ok(Prepared::unchanged(CommandReply::done(exists)));
     }
-    check_clients(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, ""))
 }
 
+/// Only straw2 buckets heed weight-sets.
+fn check_straw2(round: &Round<'_>) -> Result<(), Failure> {
+    if round.next_crush().all_buckets().all(|bucket| bucket.alg() == Alg::Straw2) {
+        return Ok(());
+    }
+    Err(Failure::refused(Errno::EPERM, "crush map contains one or more bucket(s) that are not straw2"))
+}
+
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    check_straw2(round)?;
+    let allowed = round.next_osdmap().require_min_compat_client();
+    if allowed.0 != 0 && allowed < LUMINOUS {
+        let text = format!(
+            "require_min_compat_client {allowed} < luminous, which is required for per-pool weight-sets. Try 'ceph osd \
+             set-require-min-compat-client luminous' before using the new interface"
+        );
+        return Err(Failure::refused(Errno::EPERM, text));
+    }
     let id = pool(round, call)?;
     let name = call.arguments.text("pool").unwrap_or_default();
     let positions = match call.arguments.text("mode") {

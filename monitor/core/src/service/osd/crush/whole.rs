@@ -1,6 +1,7 @@
 //! The whole map, out and in.
 
-use mon_osdmap::crush::CrushMap;
+use mon_osdmap::crush::{CrushMap, RuleType};
+use mon_osdmap::pool::PoolType;
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::release::Release;
@@ -54,6 +55,10 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
         };
         Failure::refused(Errno::EINVAL, format!("Failed to parse crushmap: {why}"))
     })?;
+    // `prior_version` is compared with the committed map, which an edit earlier in this round is about to replace.
+    if round.next.osd.crush.is_some() {
+        return Ok(Prepared::NextRound);
+    }
     let version = round.osdmap().crush_version;
     if let Some(prior) = call.arguments.int("prior_version") {
         if prior == i64::from(version) - 1 && *round.next_crush() == crush {
@@ -65,17 +70,7 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
             return Err(Failure::refused(Errno::EPERM, text));
         }
     }
-    let missing = {
-        let map = round.next_osdmap();
-        let mut pools = map.pools();
-        pools
-            .find(|(_, pool)| crush.rule(pool.crush_rule.into()).is_none())
-            .map(|(id, pool)| (id, pool.crush_rule))
-    };
-    if let Some((pool, rule)) = missing {
-        let text = format!("pool {pool} references crush_rule {rule} but it is not present");
-        return Err(Failure::refused(Errno::EINVAL, text));
-    }
+    check_pools(round, &crush)?;
     if crush.tries_max() > TRIES_MAX {
         let text = format!(
             "a rule of this map would look for a device {} times before it gives up, and keep monitors and OSDs from everything \
@@ -87,4 +82,29 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     check_clients(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, (version + 1).to_string()))
+}
+
+/// Rejects a map in which a pool's rule is missing or does not suit the pool.
+fn check_pools(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
+    let heeds_sizes = round.identity.release == Release::Pacific;
+    for (id, pool) in round.next_osdmap().pools() {
+        let number = pool.crush_rule;
+        let suitable = match pool.kind {
+            PoolType::Replicated => [RuleType::REPLICATED, RuleType::MSR_FIRSTN],
+            PoolType::Erasure => [RuleType::ERASURE, RuleType::MSR_INDEP],
+        };
+        let text = match crush.rule(number.into()) {
+            None => format!("pool {id} references crush_rule {number} but it is not present"),
+            Some(rule) if !suitable.contains(&rule.rule_type) => {
+                format!("pool {id} type does not match rule {number}")
+            }
+            Some(rule) if heeds_sizes && !(rule.min_size..=rule.max_size).contains(&pool.size) => format!(
+                "pool {id} size {} does not fall within rule {number} min_size {} and max_size {}",
+                pool.size, rule.min_size, rule.max_size
+            ),
+            Some(_) => continue,
+        };
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    Ok(())
 }

@@ -18,7 +18,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
             let all = [OsdState::FULL, OsdState::BACKFILLFULL, OsdState::NEARFULL];
             all.into_iter().find(|state| osd.state.contains(*state))
         };
-        let found = map.existing().filter(|(_, osd)| osd.is_in() && worst(osd) == Some(state));
+        let found = map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in() && worst(osd) == Some(state));
         let lines = found.map(|(id, _)| format!("osd.{id} is {word}")).collect();
         add(checks, code, severity, lines, |count| format!("{count} {word} osd(s)"));
     }

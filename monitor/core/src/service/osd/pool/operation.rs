@@ -1,11 +1,12 @@
 //! What clients ask for by a message of its own: pools, and snapshots that they manage themselves (RBD does).
 
 use bytes::Bytes;
+use mon_osdmap::PoolId;
 use mon_osdmap::pool::{Pool, PoolFlags, PoolType};
-use mon_osdmap::{PoolId, SnapSet};
 use mon_types::caps::Access;
 use mon_types::encode::Encode;
 use mon_types::message::{MPoolOp, MPoolOpReply};
+use mon_types::release::Release;
 
 use super::create::{Wanted, add, make};
 use super::permission::may_snapshot;
@@ -13,12 +14,14 @@ use super::remove::{check, take_out as remove_pool};
 use super::snapshots::{find, removed, take_out};
 use super::{snapshots, store};
 use crate::effect::Halt;
-use crate::service::Round;
 use crate::service::osd::pending::announce;
+use crate::service::osd::snaps::is_removed;
 use crate::service::request::{Answer, Errno, Failure, Prepared, Requester};
+use crate::service::{Round, fs};
 
 const CREATE: u32 = 0x01;
 const DELETE: u32 = 0x02;
+const AUID_CHANGE: u32 = 0x03;
 const CREATE_SNAP: u32 = 0x11;
 const DELETE_SNAP: u32 = 0x12;
 const CREATE_UNMANAGED_SNAP: u32 = 0x21;
@@ -41,10 +44,8 @@ pub(in crate::service::osd) fn operation(
         let reply = MPoolOpReply { fsid: asked.fsid, code, epoch, response, ..Default::default() };
         Answer::Message(Box::new(reply.into()))
     };
-    if asked.fsid != round.identity.fsid {
-        return Ok(Prepared::Unchanged(Answer::Nothing));
-    }
-    let now = round.osdmap().epoch.0;
+    // The client waits for this epoch. An earlier operation of the round may be what made this one redundant.
+    let now = if round.next.osd.is_due { epoch(round) } else { round.osdmap().epoch.0 };
     Ok(match run(round, requester, asked) {
         Ok(Done::Changed(response)) => {
             announce(round);
@@ -70,9 +71,13 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
     if !may {
         return Err(refused(Errno::EPERM));
     }
+    if asked.fsid != round.identity.fsid {
+        return Err(refused(Errno::EINVAL));
+    }
+    // librados checks names against its own map, and resends after a lost connection: what is done already is a success.
     if asked.op == CREATE {
         if round.next_osdmap().pool_named(&asked.name).is_some() {
-            return Err(refused(Errno::EEXIST));
+            return Ok(Done::Already);
         }
         let rule = round.next_crush().rule_names.get(&asked.crush_rule.into()).cloned();
         let wanted = Wanted {
@@ -105,27 +110,38 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
         CREATE_SNAP | DELETE_SNAP if pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) => {
             return Err(refused(Errno::EINVAL));
         }
-        CREATE_SNAP => {
-            if find(&pool, &asked.name).is_some() {
-                return Err(refused(Errno::EEXIST));
-            }
-            snapshots::add(&mut pool, &asked.name, round.now.wall, epoch);
-        }
-        DELETE_SNAP => {
-            let snap = find(&pool, &asked.name).ok_or_else(|| refused(Errno::ENOENT))?;
-            take_out(round, id, &mut pool, snap);
-        }
         CREATE_UNMANAGED_SNAP | DELETE_UNMANAGED_SNAP if pool.flags.contains(PoolFlags::POOL_SNAPS) => {
             return Err(refused(Errno::EINVAL));
         }
+        CREATE_SNAP if pool.tier_of.0 >= 0 => return Err(refused(Errno::EINVAL)),
+        CREATE_SNAP if find(&pool, &asked.name).is_some() => return Ok(Done::Already),
+        // The MDS assigns snapshot ids in these pools. Deleting one snapshot would trim another with the same id.
+        CREATE_SNAP | CREATE_UNMANAGED_SNAP if fs::uses_pool(round, id).is_some() => {
+            return Err(refused(Errno::EOPNOTSUPP));
+        }
+        CREATE_SNAP => snapshots::add(&mut pool, &asked.name, round.now.wall, epoch),
+        DELETE_SNAP => {
+            let Some(snap) = find(&pool, &asked.name) else { return Ok(Done::Already) };
+            take_out(round, id, &mut pool, snap);
+        }
         CREATE_UNMANAGED_SNAP => response = Some(new_unmanaged(&mut pool, epoch)),
         DELETE_UNMANAGED_SNAP => {
-            if asked.snapid > pool.snap_seq || is_removed(round, id, asked.snapid) {
+            if is_removed(round, id, asked.snapid)? {
                 return Ok(Done::Already);
+            }
+            if !pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
+                return Err(refused(Errno::EOPNOTSUPP));
+            }
+            if asked.snapid > pool.snap_seq {
+                return Err(refused(Errno::ENOENT));
+            }
+            if round.identity.release <= Release::Quincy {
+                pool.snap_seq += 1;
             }
             pool.snap_epoch = epoch;
             removed(round, id, asked.snapid, 1);
         }
+        AUID_CHANGE => return Err(refused(Errno::EOPNOTSUPP)),
         _ => return Err(refused(Errno::EINVAL)),
     }
     store(round, id, pool);
@@ -141,10 +157,4 @@ fn new_unmanaged(pool: &mut Pool, epoch: mon_types::id::MapEpoch) -> Bytes {
     pool.snap_seq += 1;
     pool.snap_epoch = epoch;
     pool.snap_seq.to_bytes()
-}
-
-fn is_removed(round: &mut Round<'_>, id: PoolId, snap: u64) -> bool {
-    let map = round.next_osdmap();
-    let has = |snaps: Option<&SnapSet>| snaps.is_some_and(|snaps| snaps.contains(snap));
-    has(map.next.new_removed_snaps.get(&id)) || has(map.base.removed_snaps_queue.get(&id))
 }

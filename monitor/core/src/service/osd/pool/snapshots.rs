@@ -9,6 +9,7 @@ use mon_types::time::UTime;
 use super::{named, refused, stored};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
+use crate::service::osd::snaps::purged_run;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, fs};
 
@@ -68,6 +69,9 @@ fn make(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             "pool {name} snap {snap} already exists"
         ))));
     }
+    if pool.tier_of.0 >= 0 {
+        return Err(refused(Errno::EINVAL, format!("pool {name} is a cache tier")));
+    }
     // Snapshots of directories and of whole pools cannot be told apart.
     if fs::uses_pool(round, id).is_some() {
         return Err(refused(Errno::EOPNOTSUPP, "(95) Operation not supported"));
@@ -94,6 +98,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (id, mut pool) = named(round, call, "pool")?;
+    if !pool.flags.intersects(PoolFlags::POOL_SNAPS.with(PoolFlags::SELFMANAGED_SNAPS)) {
+        return Err(refused(Errno::EINVAL, format!("pool {} invalid snaps mode", text(call, "pool"))));
+    }
     let bound = |name: &str, default: u64| {
         call.arguments.int(name).map_or(default, |bound| u64::try_from(bound).unwrap_or_default())
     };
@@ -106,17 +113,38 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     if low > high {
         return Err(refused(Errno::ENOENT, "error, lower bound can't be higher than higher bound"));
     }
-    let ids: Vec<String> = (low..high).take(SHOWN_MAX).map(|id| id.to_string()).collect();
-    let text = format!(
-        "force removing snap ids in the range of [{low},{high}) from pool {id}. removed snapids: {}",
-        ids.join(",")
-    );
+    // ceph-mon goes ahead, and OSDs delete the data of a snapshot that is still listed, or that is yet to be taken.
+    if let Some((live, snap)) = pool.snaps.range(low..high).next() {
+        let text = format!("snapshot {live} ('{}') still exists: choose bounds that leave it out", snap.name);
+        return Err(refused(Errno::EBUSY, text));
+    }
+    if low < high && high - 1 > pool.snap_seq {
+        let text =
+            format!("snapshot ids above {} are not assigned yet: lower the upper bound", pool.snap_seq);
+        return Err(refused(Errno::ERANGE, text));
+    }
+    let mut text = format!("force removing snap ids in the range of [{low},{high}) from pool {id}. ");
+    let mut leaked = SnapSet::default();
+    leaked.insert(low, high - low);
+    let mut from = low;
+    while let Some(run) = purged_run(&round.view, id, from)?.filter(|run| run.start < high) {
+        leaked.remove(run.start, run.end - run.start);
+        from = run.end;
+    }
+    for purged in (low..high).take(SHOWN_MAX).filter(|snap| !leaked.contains(*snap)) {
+        text += &format!("snapids: {purged} was already marked as purged. ");
+    }
+    let ids = leaked.iter().flat_map(|(first, count)| first..first + count);
+    text += &match ids.take(SHOWN_MAX).map(|id| id.to_string()).collect::<Vec<_>>() {
+        none if none.is_empty() => "no snapshots were removed".to_owned(),
+        ids => format!("removed snapids: {}", ids.join(",")),
+    };
     if call.arguments.switch("dry_run") {
         return Ok(Prepared::unchanged(CommandReply::done(format!("Dry run: {text}"))));
     }
     let epoch = round.next_osdmap().next.epoch;
     pool.snap_epoch = epoch;
-    removed(round, id, low, high - low);
+    leaked.iter().for_each(|(first, count)| removed(round, id, first, count));
     stored(round, id, pool, text)
 }
 

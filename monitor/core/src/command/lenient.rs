@@ -1,0 +1,72 @@
+//! JSON as Ceph's parser accepts it: with comments, and with a comma after the last member of an object or array.
+
+use serde::de::DeserializeOwned;
+
+/// Parses such JSON.
+pub(crate) fn parse<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_slice(&strict(text))
+}
+
+/// Replaces comments and trailing commas by spaces, so that positions in errors stay right.
+fn strict(text: &[u8]) -> Vec<u8> {
+    let mut out = text.to_vec();
+    let (mut at, mut comma) = (0, None);
+    while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
+        let (length, is_comment) = match rest {
+            [b'"', ..] => (string_length(rest), false),
+            [b'/', b'/', ..] => (rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len()), true),
+            [b'/', b'*', inside @ ..] => {
+                inside.windows(2).position(|pair| pair == b"*/").map_or((1, false), |end| (end + 4, true))
+            }
+            _ => (1, false),
+        };
+        if is_comment {
+            out[at..at + length].fill(b' ');
+        } else if !rest[0].is_ascii_whitespace() {
+            if let (Some(comma), b'}' | b']') = (comma, rest[0]) {
+                out[comma] = b' ';
+            }
+            comma = (rest[0] == b',').then_some(at);
+        }
+        if rest.starts_with(b"/*") && !is_comment {
+            // Unterminated: the parser reports it, and searching again from every later one would take quadratic time.
+            break;
+        }
+        at += length;
+    }
+    out
+}
+
+/// The length of the string that the text starts with, quotes included.
+fn string_length(text: &[u8]) -> usize {
+    let mut at = 1;
+    while let Some(byte) = text.get(at) {
+        match byte {
+            b'"' => return at + 1,
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
+    }
+    text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn trailing_commas_and_comments_are_accepted() {
+        let text = br#"{"a": [1, 2, ], /* b */ "c": "x,}//\"", // last
+        }"#;
+        assert_eq!(parse::<Value>(text).unwrap(), json!({"a": [1, 2], "c": "x,}//\""}));
+    }
+
+    #[test]
+    fn anything_else_is_an_error() {
+        for text in [r#"{"a": 1,,}"#, r#"{"a": "1"#, "{} /* open", r#"{"a" 1}"#, "\"\\", ""] {
+            assert!(parse::<Value>(text.as_bytes()).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Pool snapshots, self-managed snapshots and those of CephFS.
+
+use mon_osdmap::PoolId;
+use mon_osdmap::pool::{Pool, PoolFlags};
+use mon_types::encode::Encode;
+use mon_types::kv::Transaction;
+use mon_types::message::{MPoolOp, MRemoveSnaps, Message};
+use serde_json::json;
+
+use super::harness::{World, fsid};
+use super::stretch::do_all;
+
+const CREATE_SNAP: u32 = 0x11;
+const DELETE_SNAP: u32 = 0x12;
+const CREATE_UNMANAGED_SNAP: u32 = 0x21;
+const DELETE_UNMANAGED_SNAP: u32 = 0x22;
+
+/// Pool 1 is plain, 2 has the cache tier 3, and 4 and 5 belong to a file system.
+fn with_pools() -> World {
+    let mut world = World::new();
+    let pools = ["plain", "base", "cache", "meta", "data"];
+    do_all(&mut world, &pools.map(|pool| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1})));
+    do_all(
+        &mut world,
+        &[
+            json!({"prefix": "osd tier add", "pool": "base", "tierpool": "cache"}),
+            json!({"prefix": "fs new", "fs_name": "fs", "metadata": "meta", "data": "data"}),
+        ],
+    );
+    world
+}
+
+fn pool(world: &World, id: i64) -> &Pool {
+    world.services.osdmap().pool(PoolId(id)).unwrap()
+}
+
+fn queued(world: &World, id: i64) -> Vec<(u64, u64)> {
+    let queue = world.services.osdmap().removed_snaps_queue.get(&PoolId(id));
+    queue.into_iter().flat_map(|snaps| snaps.iter()).collect()
+}
+
+fn pool_op(world: &mut World, pool: u32, op: u32, snapid: u64) -> i32 {
+    let session = world.open_session(1, "client.admin", "allow *");
+    world.say(session, 1, MPoolOp { fsid: fsid(), pool, op, snapid, name: "s".into(), ..Default::default() });
+    match world.heard(session).pop().map(|envelope| envelope.message) {
+        Some(Message::PoolOpReply(reply)) => reply.code,
+        other => panic!("no reply: {other:?}"),
+    }
+}
+
+/// Whether the request was acknowledged.
+fn remove_snaps(world: &mut World, caps: &str, snaps: &[(i32, &[u64])]) -> bool {
+    let session = world.open_session(2, "mds.a", caps);
+    let snaps = snaps.iter().map(|(pool, ids)| (*pool, ids.to_vec())).collect();
+    let asked = MRemoveSnaps { snaps, ..Default::default() };
+    world.say(session, 0, asked.clone());
+    world.heard(session).iter().any(|envelope| envelope.message == asked.clone().into())
+}
+
+#[test]
+fn deleted_cephfs_snapshots_are_queued_for_trimming_once() {
+    let mut world = with_pools();
+    let asked: &[(i32, &[u64])] = &[(5, &[2, 3, 7, u64::MAX]), (99, &[2])];
+    assert!(!remove_snaps(&mut world, "allow r", asked));
+    assert_eq!(queued(&world, 5), []);
+    assert!(remove_snaps(&mut world, "allow profile mds", asked));
+    assert_eq!((queued(&world, 5), pool(&world, 5).snap_seq), (vec![(2, 2), (7, 1)], 7));
+    assert!(pool(&world, 5).flags.contains(PoolFlags::SELFMANAGED_SNAPS));
+
+    let epoch = world.services.osdmap().epoch;
+    assert!(remove_snaps(&mut world, "allow profile mds", asked));
+    assert_eq!(world.services.osdmap().epoch, epoch);
+}
+
+#[test]
+fn a_purged_snapshot_is_not_queued_again() {
+    let mut world = with_pools();
+    let mut purged = Transaction::new();
+    purged.put("osd_snap", "purged_snap_5_0000000000000004", ((3_u64, 5_u64), 1_u32).to_bytes());
+    mon_store::KvStore::apply(&world.store, &[purged], true).unwrap();
+    assert!(remove_snaps(&mut world, "allow profile mds", &[(4, &[3]), (5, &[2, 3, 4, 5])]));
+    assert_eq!((queued(&world, 4), queued(&world, 5)), (vec![(3, 1)], vec![(2, 1), (5, 1)]));
+}
+
+#[test]
+fn a_cache_tier_follows_its_base_pool() {
+    let mut world = with_pools();
+    do_all(&mut world, &[json!({"prefix": "osd pool application enable", "pool": "base", "app": "rbd"})]);
+    assert_eq!(pool_op(&mut world, 2, CREATE_SNAP, 0), 0);
+    let (base, cache) = (pool(&world, 2), pool(&world, 3));
+    assert_eq!((cache.snap_seq, &cache.snaps), (1, &base.snaps));
+    assert!(cache.flags.contains(PoolFlags::POOL_SNAPS));
+    assert_eq!(cache.application_metadata.len(), 1);
+    assert_eq!(pool_op(&mut world, 2, DELETE_SNAP, 0), 0);
+    assert_eq!((queued(&world, 3), pool(&world, 3).snaps.len()), (vec![(1, 1)], 0));
+
+    assert_eq!(pool_op(&mut world, 3, CREATE_SNAP, 0), -22);
+    assert_eq!(world.run(&json!({"prefix": "osd pool mksnap", "pool": "cache", "snap": "s"})).code, -22);
+}
+
+#[test]
+fn only_the_mds_creates_snapshots_in_cephfs_pools() {
+    let mut world = with_pools();
+    for (pool, op) in [(4, CREATE_SNAP), (5, CREATE_SNAP), (5, CREATE_UNMANAGED_SNAP)] {
+        assert_eq!(pool_op(&mut world, pool, op, 0), -95);
+    }
+}
+
+#[test]
+fn a_resent_operation_succeeds_and_an_unknown_snapshot_does_not() {
+    let mut world = with_pools();
+    for op in [CREATE_SNAP, CREATE_SNAP, DELETE_SNAP, DELETE_SNAP] {
+        assert_eq!(pool_op(&mut world, 1, op, 0), 0);
+    }
+    assert_eq!(pool_op(&mut world, 2, DELETE_UNMANAGED_SNAP, 2), -95);
+    assert_eq!(pool_op(&mut world, 2, CREATE_UNMANAGED_SNAP, 0), 0);
+    assert_eq!([9, 2, 2].map(|snap| pool_op(&mut world, 2, DELETE_UNMANAGED_SNAP, snap)), [-2, 0, 0]);
+}
+
+#[test]
+fn force_remove_snap_spares_snapshots_that_exist_or_are_to_come() {
+    let mut world = with_pools();
+    let force = |world: &mut World, upper: u64| {
+        let command =
+            json!({"prefix": "osd pool force-remove-snap", "pool": "plain", "upper_snapid_bound": upper});
+        world.run(&command).code
+    };
+    assert_eq!(force(&mut world, 2), -22);
+    assert_eq!(pool_op(&mut world, 1, CREATE_SNAP, 0), 0);
+    assert_eq!((force(&mut world, 2), queued(&world, 1)), (-16, vec![]));
+    assert_eq!(pool_op(&mut world, 1, DELETE_SNAP, 0), 0);
+    assert_eq!([force(&mut world, 100), force(&mut world, 2)], [-34, 0]);
+}

@@ -1,0 +1,103 @@
+//! Marks OSDs out that stay down for `mon_osd_down_out_interval`, so that their PGs recover elsewhere.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use mon_osdmap::map::MapFlags;
+use mon_osdmap::osd::{OsdState, Share};
+use mon_osdmap::{OsdId, OsdMap};
+use mon_types::id::MapEpoch;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
+
+use super::beacon::laggy_secs;
+use super::boot::has_flag;
+use super::pending::announce;
+use crate::service::{Here, Round, log};
+
+/// Since when an OSD is down and in.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Timer {
+    /// The epoch that marked it down. A monitor that skips epochs sees by this that the OSD was up in between.
+    down_at: MapEpoch,
+    /// Our monotonic time: the map's stamps come from another clock.
+    pub(super) since: Duration,
+}
+
+/// Starts a timer for each OSD that is down and in, and stops the others.
+pub(super) fn map_changed(here: &mut Here<'_>) {
+    let timers = std::mem::take(&mut here.live.osd.down_since);
+    let down = here.view.maps.osd.map.existing().filter(|(_, osd)| !osd.is_up() && osd.is_in());
+    let timers = down.map(|(id, osd)| {
+        let running = timers.get(&id).filter(|timer| timer.down_at == osd.info.down_at);
+        (id, running.copied().unwrap_or(Timer { down_at: osd.info.down_at, since: here.view.now.mono }))
+    });
+    here.live.osd.down_since = timers.collect();
+}
+
+/// Marks out the OSDs whose time is up, unless `noout` or `mon_osd_min_in_ratio` forbids it.
+pub(super) fn upkeep(round: &mut Round<'_>) {
+    if round.live.osd.down_since.is_empty() {
+        return;
+    }
+    let (map, now) = (round.osdmap(), round.now.mono);
+    // A rack or site comes back as a whole. OSDs that do not return with it get the full interval from then on.
+    for id in in_down_subtrees(map, &round.text_option("mon_osd_down_out_subtree_limit")) {
+        round.live.osd.down_since.entry(id).and_modify(|timer| timer.since = now);
+    }
+    let down = round.live.osd.down_since.iter().map(|(id, timer)| (*id, now.saturating_sub(timer.since)));
+    let due: Vec<_> = down.filter(|(id, down_for)| is_due(round, *id, *down_for)).collect();
+    if due.is_empty() {
+        return;
+    }
+    let min_in = round.fraction("mon_osd_min_in_ratio") * map.existing().count() as f64;
+    let next = round.next_osdmap();
+    let mut count_in = map.existing().filter(|(id, _)| next.is_in(*id)).count();
+    for (id, down_for) in due {
+        if (count_in as f64) < min_in {
+            return;
+        }
+        let mut next = round.next_osdmap();
+        let Some(osd) = next.osd(id).filter(|osd| !osd.is_up() && osd.is_in()) else { continue };
+        if has_flag(&next, id, &osd, MapFlags::NOOUT, OsdState::NOOUT) {
+            continue;
+        }
+        next.change_state(id, OsdState::AUTOOUT, OsdState::default());
+        let mut xinfo = osd.xinfo;
+        xinfo.old_weight = osd.weight;
+        next.next.new_weight.insert(id, Share::NONE);
+        next.next.new_xinfo.insert(id, xinfo);
+        count_in -= 1;
+        let text = format!("Marking osd.{id} out (has been down for {} seconds)", down_for.as_secs());
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+        announce(round);
+    }
+}
+
+/// An OSD with a history of being laggy gets longer, unless it is destroyed. An interval of 0 means never.
+fn is_due(round: &Round<'_>, id: OsdId, down_for: Duration) -> bool {
+    let Some(osd) = round.osdmap().osd(id) else { return false };
+    let (interval, may_be_laggy) = match osd.state.contains(OsdState::DESTROYED) {
+        true => (round.seconds("mon_osd_destroyed_out_interval"), false),
+        false => {
+            (round.seconds("mon_osd_down_out_interval"), round.is_on("mon_osd_adjust_down_out_interval"))
+        }
+    };
+    let extra = if may_be_laggy { laggy_secs(round, osd, down_for) } else { 0.0 };
+    !interval.is_zero() && down_for.as_secs_f64() >= interval.as_secs_f64() + extra
+}
+
+/// The OSDs in buckets that are entirely down and of the limit's type or a higher one.
+fn in_down_subtrees(map: &OsdMap, limit: &str) -> BTreeSet<OsdId> {
+    let crush = &map.crush;
+    let Some(limit) = crush.type_named(limit).filter(|limit| *limit > 0) else { return BTreeSet::new() };
+    let large = crush.all_buckets().filter(|bucket| i32::from(bucket.type_id) >= limit);
+    let down = large.filter(|bucket| !crush.is_shadow(bucket.id) && is_down(map, bucket.id));
+    down.flat_map(|bucket| crush.devices_under(bucket.id)).map(OsdId).collect()
+}
+
+fn is_down(map: &OsdMap, item: i32) -> bool {
+    match map.crush.bucket(item) {
+        Some(bucket) => bucket.items.iter().all(|child| is_down(map, *child)),
+        None => !map.is_up(OsdId(item)),
+    }
+}
