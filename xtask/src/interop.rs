@@ -1,13 +1,14 @@
 //! Runs the tests against stock Ceph (tests/interop).
 
+use std::ffi::OsStr;
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
-use crate::gate::{Build, cargo};
+use crate::gate::{Build, build_now, cargo};
 use crate::report::Report;
 use crate::rotation::Rotation;
-use crate::{place, stock};
+use crate::{native, place, stock};
 
 /// Provides the stock roots, builds the daemon and the runner, runs the tests whose name contains the filter: beside all
 /// releases, or beside those whose turn it is.
@@ -38,5 +39,22 @@ pub(crate) fn run(
     }
     let again = |test: &str| Some(format!("cargo xtask interop {test}"));
     report.tests("interop", &again, runner.arg(filter));
+    Ok(())
+}
+
+/// Runs the differential tester with these options.
+pub(crate) fn differ(arguments: &[impl AsRef<OsStr>], report: &mut Report) -> Result<()> {
+    ensure!(native::setup(report), "the monitor cannot be built without the packages above");
+    stock::provide(&stock::RELEASES, report)?;
+    if build_now(&["mon", "mon-interop"], report) {
+        let mut tester = Command::new(place::target().join("mon-interop"));
+        tester
+            .arg("differ")
+            .arg("--mon")
+            .arg(place::target().join("mon"))
+            .arg("--stock")
+            .arg(stock::folder());
+        report.step("differential tester", tester.args(arguments));
+    }
     Ok(())
 }

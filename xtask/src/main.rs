@@ -88,6 +88,19 @@ enum Command {
         /// Run only tests whose name contains this.
         filter: Option<String>,
     },
+    /// The differential tester: the same seeded steps on ceph-mon and on our monitor.
+    #[command(
+        disable_help_flag = true,
+        after_help = "Examples:\n  \
+            cargo xtask differ --help             its options\n  \
+            cargo xtask differ --release 18 --seed 7\n  \
+            cargo xtask differ --live --steps 50"
+    )]
+    Differ {
+        /// The tester's options.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// The Helm chart: its generated parts, lint, golden files, alert rules.
     #[command(after_help = "Examples:\n  \
         cargo xtask chart\n  \
@@ -206,6 +219,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Interop { filter } => {
             interop::run(&filter.unwrap_or_default(), None, &gate::build_now, report)?;
         }
+        Command::Differ { arguments } => interop::differ(&arguments, report)?,
         Command::Chart { bless } => chart::chart(bless, report)?,
         Command::Crds { check } => crds::crds(check, report)?,
         Command::Image { profile, out } => {

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{interop, k8s, native, nemesis, room};
+use crate::{interop, k8s, native, nemesis, room, stock};
 
 /// How often faults strike real monitors.
 const ROUNDS: &str = "200";
@@ -19,6 +19,10 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
     ensure!(native::all(report), "the monitor cannot be built without the packages above");
     gate::unit_tests(true, &MORE, report);
     interop::run("", None, &build_now, report)?;
+    for release in stock::RELEASES.map(|release| release.to_string()) {
+        interop::differ(&["--release", &release, "--seeds", "100"], report)?;
+        interop::differ(&["--release", &release, "--live", "--steps", "200"], report)?;
+    }
     nemesis::run(&["--rounds", ROUNDS].map(str::to_owned), &build_now, report)?;
     k8s::soak(report)?;
     sim::check(Effort::Soak, report)

@@ -26,6 +26,7 @@ use anyhow::Result;
 use serde_json::Value;
 
 use crate::cluster::{Answer, Cluster, Kind, Plan};
+use crate::differ;
 use crate::runner::{Case, World};
 use crate::stock::Stock;
 
@@ -54,6 +55,9 @@ pub(crate) const ALL: &[Case] = &[
     case("osds::on_bluestore", EACH, osds::on_bluestore),
     case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),
     case("maps::pruned_and_trimmed", EACH, maps::pruned_and_trimmed),
+    case("differ::live_regressions", EACH, differ::live_regressions),
+    case("differ::sample", EACH, differ::sample),
+    case("differ::regressions", EACH, differ::regressions),
     case("peon::survives_the_leader", EACH, peon::survives_the_leader),
     case("peon::catches_up", EACH, peon::catches_up),
     case("peon::votes_and_forwards", EACH, peon::votes_and_forwards),

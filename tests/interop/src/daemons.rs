@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use moncluster_wait as wait;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
@@ -103,6 +104,31 @@ impl Daemons {
         mkfs.arg("--keyring").arg(folder.join("keyring"));
         Said::run(&mut mkfs, "")?.ok()?;
         self.start(cluster, "ceph-osd", &name)
+    }
+
+    /// Whether a daemon was started and not stopped since.
+    pub(crate) fn runs(&self, name: &str) -> bool {
+        self.running.iter().any(|(running, _)| running == name)
+    }
+
+    /// The name of a daemon that has exited without being told to.
+    pub(crate) fn exited(&mut self) -> Result<Option<&str>> {
+        for (name, daemon) in &mut self.running {
+            if daemon.try_wait()?.is_some() {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Shuts a daemon down cleanly. Only then does an OSD on memstore keep its data.
+    pub(crate) fn stop(&mut self, name: &str) -> Result<()> {
+        let daemon = self.running.iter_mut().find(|(running, _)| running == name);
+        let (_, daemon) = daemon.with_context(|| format!("{name} does not run"))?;
+        kill_process(Pid::from_child(daemon), Signal::TERM)?;
+        wait::until(&format!("{name} to exit"), PATIENCE, || Ok(daemon.try_wait()?))?;
+        self.running.retain(|(running, _)| running != name);
+        Ok(())
     }
 
     /// Ends a daemon without a word.

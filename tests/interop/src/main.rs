@@ -4,6 +4,7 @@ mod case;
 mod cluster;
 mod daemons;
 mod demo;
+mod differ;
 mod mount;
 mod port;
 mod runner;
@@ -49,6 +50,13 @@ enum Command {
         #[arg(default_value = "")]
         filter: String,
     },
+    /// Send the same seeded steps to ceph-mon and to our monitor, and report what differs.
+    Differ {
+        #[command(flatten)]
+        places: Places,
+        #[command(flatten)]
+        options: differ::Options,
+    },
     /// Show what the monitor does.
     Demo {
         #[command(flatten)]
@@ -71,6 +79,13 @@ fn main() -> ExitCode {
             };
             runner::run(case::ALL, &run)
         }
+        Command::Differ { places, options } => match differ::run(&places.mon, &places.stock, &options) {
+            Ok(is_same) => is_same,
+            Err(error) => {
+                eprintln!("differ: {error:#}");
+                false
+            }
+        },
         Command::Demo { places, release } => match demo::demo(&places.mon, &places.stock, release) {
             Ok(()) => true,
             Err(error) => {

@@ -1,0 +1,154 @@
+//! The differential tester: two clusters, one on ceph-mon and one on our monitor, get the same seeded steps. After each step
+//! the return codes, the outputs and the clusters' maps must be equal. docs/testing.md says how to run it.
+
+mod arguments;
+mod client;
+mod coverage;
+mod explained;
+mod generator;
+mod live;
+mod pair;
+mod shrink;
+mod side;
+mod state;
+mod step;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, anyhow, bail};
+
+use self::coverage::Coverage;
+use self::generator::Generator;
+use self::pair::{Difference, Outcome, Pair, Setup};
+use self::step::Step;
+use crate::runner::{World, note};
+use crate::stock::Stock;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// The Ceph release to compare with: 16, 18 or 20.
+    #[arg(long, default_value_t = 18)]
+    release: u8,
+    /// The first seed. Default: a random one.
+    #[arg(long)]
+    seed: Option<u32>,
+    /// How many consecutive seeds to run, each on new clusters.
+    #[arg(long, default_value_t = 1)]
+    seeds: u32,
+    /// Steps per seed.
+    #[arg(long, default_value_t = 1000)]
+    steps: usize,
+    /// Run three OSDs, a manager and an MDS in each cluster, and add I/O and daemon failures to the steps.
+    #[arg(long)]
+    live: bool,
+    /// Generate only commands that start with one of these prefixes.
+    #[arg(long, value_name = "PREFIX")]
+    only: Vec<String>,
+    /// How many reruns may be spent on shrinking each new difference.
+    #[arg(long, default_value_t = 40, value_name = "RUNS")]
+    shrink: usize,
+    /// Run the steps in this file, one JSON object per line, instead of generated ones.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "steps", "only"])]
+    replay: Option<PathBuf>,
+}
+
+/// Runs what the options ask for and prints the differences. Returns whether there were none.
+pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
+    let stock = Stock::find(roots, options.release).map_err(|why| anyhow!(why))?;
+    let setup = Setup { binary, stock: &stock, is_live: options.live };
+    if let Some(file) = &options.replay {
+        let text =
+            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let found = Pair::replay(setup, &step::parse(&text)?)?;
+        println!("{}", found.as_ref().map_or_else(|| "no difference".to_owned(), Difference::to_string));
+        return Ok(found.is_none());
+    }
+    let first = options.seed.unwrap_or_else(rand::random);
+    let (mut coverage, mut kinds) = (Coverage::default(), BTreeSet::new());
+    for seed in (0..options.seeds).map(|number| first.wrapping_add(number)) {
+        let run = explore(setup, seed, options.steps, &options.only, &mut coverage)?;
+        println!("seed {seed}: {} steps{}", run.steps.len(), run.remark);
+        for (at, difference) in run.differences {
+            if kinds.insert(difference.kind()) {
+                println!("{difference}");
+                if options.shrink > 0 {
+                    let steps = shrink::shrink(setup, &run.steps[..=at], &difference, options.shrink)?;
+                    println!("  steps for --replay:\n{}", step::print(&steps));
+                }
+            }
+        }
+    }
+    println!("{coverage}{} kinds of differences", kinds.len());
+    Ok(kinds.is_empty())
+}
+
+/// What one seed did.
+struct Run {
+    steps: Vec<Step>,
+    /// With the index of the step that showed each.
+    differences: Vec<(usize, Difference)>,
+    /// Why it ended early without a difference.
+    remark: String,
+}
+
+/// Runs a seed until it has had its steps, or the clusters' states have diverged.
+fn explore(
+    setup: Setup<'_>,
+    seed: u32,
+    steps: usize,
+    only: &[String],
+    coverage: &mut Coverage,
+) -> Result<Run> {
+    let mut pair = Pair::start(setup)?;
+    let mut generator = Generator::new(seed, &pair.command_descriptions()?, only, setup.is_live)?;
+    coverage.expect(generator.prefixes());
+    let mut run = Run { steps: Vec::new(), differences: Vec::new(), remark: String::new() };
+    for at in 0..steps {
+        let step = generator.next(&mut pair)?;
+        let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
+        coverage.count(&step, &outcome);
+        run.steps.push(step);
+        match outcome {
+            Outcome::Same { .. } | Outcome::Explained => {}
+            Outcome::RepliesDiffer(difference) => run.differences.push((at, difference)),
+            Outcome::Diverged(difference) => {
+                run.differences.push((at, difference));
+                break;
+            }
+            Outcome::StockCrashed => {
+                run.remark = format!(", then ceph-mon crashed on {}", run.steps[at]);
+                break;
+            }
+        }
+    }
+    Ok(run)
+}
+
+/// The gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
+pub(crate) fn sample(world: &World) -> Result<()> {
+    let setup = Setup { binary: &world.binary, stock: &world.stock, is_live: false };
+    let mut coverage = Coverage::default();
+    for seed in 1..=2 {
+        if let Some((_, difference)) = explore(setup, seed, 500, &[], &mut coverage)?.differences.first() {
+            bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.stock.release);
+        }
+    }
+    note(format!("{} steps", coverage.steps()));
+    Ok(())
+}
+
+/// Steps that once showed a difference between monitors alone.
+pub(crate) fn regressions(world: &World) -> Result<()> {
+    replay(world, include_str!("differ/regressions.jsonl"), false)
+}
+
+/// Steps that once showed a difference with OSDs, a manager and an MDS running.
+pub(crate) fn live_regressions(world: &World) -> Result<()> {
+    replay(world, include_str!("differ/live-regressions.jsonl"), true)
+}
+
+fn replay(world: &World, steps: &str, is_live: bool) -> Result<()> {
+    let setup = Setup { binary: &world.binary, stock: &world.stock, is_live };
+    Pair::replay(setup, &step::parse(steps)?)?.map_or(Ok(()), |difference| bail!("{difference}"))
+}

@@ -1,0 +1,292 @@
+//! Arguments for generated commands: mostly names that exist in the cluster, sometimes ones that nearly do.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+
+use super::state::State;
+
+/// Two valid cephx keys.
+const KEYS: [&str; 2] =
+    ["AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==", "AQAAAAAAAAAAABAAAQEBAQEBAQEBAQEBAQEBAQ=="];
+
+/// Options of each type, and some that change what the monitor accepts.
+const OPTIONS: &str = "osd_pool_default_size osd_pool_default_min_size osd_pool_default_pg_num mon_max_pg_per_osd \
+    osd_pool_default_flag_nodelete osd_memory_target osd_max_backfills osd_scrub_sleep osd_op_queue debug_osd \
+    rbd_cache rgw_dns_name mds_cache_memory_limit no_such_option";
+
+const CAPS: [&[&str]; 6] = [
+    &["mon", "allow r"],
+    &["mon", "profile rbd", "osd", "profile rbd pool=p0"],
+    &["mon", "allow r", "osd", "allow rw tag cephfs data=f0", "mds", "allow rw path=/a"],
+    &["mon", "allow nonsense"],
+    &["osd", "allow rwx pool p1 namespace x"],
+    &["mon"],
+];
+
+const PROFILES: [&str; 12] = [
+    "k=2 m=1",
+    "k=3 m=2 crush-failure-domain=osd",
+    "k=2 m=2 crush-device-class=ssd",
+    "k=2 m=1 plugin=jerasure technique=cauchy_good",
+    "k=2 m=2 plugin=jerasure technique=liberation",
+    "k=2 m=1 plugin=isa",
+    "plugin=clay",
+    "plugin=shec",
+    "plugin=lrc k=4 m=2 l=3",
+    "k=1 m=1",
+    "k=2 m=1 crush-root=nowhere",
+    "k=2 m=1 stripe_unit=8K",
+];
+
+/// The UUID of the OSD with this number.
+pub(super) fn uuid(number: usize) -> String {
+    format!("{number:08}-0000-4000-8000-000000000001")
+}
+
+pub(super) struct Arguments<'a> {
+    rng: &'a mut ChaCha8Rng,
+    state: &'a State,
+    prefix: &'a str,
+    /// The command so far: later arguments depend on earlier ones.
+    command: Value,
+}
+
+impl<'a> Arguments<'a> {
+    pub(super) fn new(rng: &'a mut ChaCha8Rng, state: &'a State, prefix: &'a str) -> Self {
+        Self { rng, state, prefix, command: json!({"prefix": prefix, "format": "json"}) }
+    }
+
+    /// The command, with values that the `ceph` command's parser would let through.
+    pub(super) fn command(&mut self, parameters: &[Value]) -> Value {
+        for parameter in parameters {
+            let text = |key: &str| parameter[key].as_str().unwrap_or_default();
+            let (name, is_optional) =
+                (text("name"), parameter["req"] == "false" || parameter["req"] == false);
+            let likelihood = match name {
+                // The two clusters number their epochs differently.
+                "epoch" | "prior_version" => 0.0,
+                "pool2" | "profile" | "caps" => 0.85,
+                _ if name.starts_with("yes_i_") => 0.7,
+                _ if self.prefix == "osd pool create" => 0.15,
+                _ => 0.5,
+            };
+            if !is_optional || self.rng.random_bool(likelihood) {
+                self.command[name] = match text("n") {
+                    "N" => self.list(name, parameter),
+                    _ => self.value(name, parameter),
+                };
+            }
+        }
+        self.command.clone()
+    }
+
+    /// A librados call on pools and snapshots.
+    pub(super) fn call(&mut self) -> (&'static str, Vec<Value>) {
+        let pool = json!(self.pool());
+        match self.rng.random_range(0..12) {
+            0 => ("create_pool", vec![json!(self.fresh("p"))]),
+            1 => ("delete_pool", vec![pool]),
+            2 | 3 => ("create_snap", vec![pool, json!(self.word("s0 s1"))]),
+            4 | 5 => ("remove_snap", vec![pool, json!(self.word("s0 s1"))]),
+            6..9 => ("create_self_managed_snap", vec![pool]),
+            _ => ("remove_self_managed_snap", vec![pool, json!(self.rng.random_range(1..5))]),
+        }
+    }
+
+    /// The input of `osd new`.
+    pub(super) fn secrets(&mut self) -> String {
+        let key = self.word(&KEYS.join(" "));
+        let lockbox =
+            format!(r#""cephx_lockbox_secret": "{key}", "dmcrypt_key": "{}""#, self.word("one two"));
+        match self.rng.random_range(0..8) {
+            0 => format!(r#"{{"cephx_secret": "{key}"}}"#),
+            1 => format!(r#"{{"cephx_secret": "{key}", {lockbox}}}"#),
+            2 => format!(r#"{{"cephx_secret": "{key}", {lockbox},}}"#),
+            3 => format!("{{{lockbox}}}"),
+            4 => format!(r#"{{"crush_device_class": "{}"}}"#, self.class()),
+            _ => String::new(),
+        }
+    }
+
+    fn list(&mut self, name: &str, parameter: &Value) -> Value {
+        match (name, self.prefix) {
+            ("args", _) => self.location().into(),
+            ("profile", _) => {
+                PROFILES.choose(self.rng).into_iter().flat_map(|words| words.split(' ')).collect()
+            }
+            ("caps", "fs authorize") => json!([self.word("/ /a"), self.word("r rw rwp rws x")]),
+            ("caps", _) => json!(CAPS.choose(self.rng)),
+            _ => {
+                let most = if name == "id" { 4 } else { 2 };
+                (0..self.rng.random_range(1..=most)).map(|_| self.value(name, parameter)).collect()
+            }
+        }
+    }
+
+    fn value(&mut self, name: &str, parameter: &Value) -> Value {
+        let text = |key: &str| parameter[key].as_str().unwrap_or_default();
+        let mut range = text("range").split('|').map(|bound| bound.parse::<f64>().ok());
+        let (low, high) =
+            (range.next().flatten().unwrap_or(f64::MIN), range.next().flatten().unwrap_or(f64::MAX));
+        match text("type") {
+            "CephBool" => json!(true),
+            "CephChoices" => json!(self.word(&text("strings").replace('|', " "))),
+            "CephInt" => json!(self.number("-1 0 1 1 2 2 3 4 8 12 16 100").clamp(low, high) as i64),
+            "CephFloat" if name == "expire" => json!(10_000.0),
+            "CephFloat" => json!(self.number("0 0.25 0.5 0.9 1 1 2.5").clamp(low, high)),
+            "CephOsdName" => json!(self.osd()),
+            "CephUUID" => json!(uuid(self.rng.random_range(0..10))),
+            "CephPgid" => json!(format!("{}.{}", self.rng.random_range(1..6), self.rng.random_range(0..5))),
+            "CephEntityAddr" | "CephIPAddr" => {
+                json!(self.word("192.0.2.1:0/0 192.0.2.1:6800/7 192.0.2.2 192.0.2.0/24 [2001:db8::1]:0/3"))
+            }
+            _ => json!(self.text(name)),
+        }
+    }
+
+    fn text(&mut self, name: &str) -> String {
+        let prefix = self.prefix;
+        let is = |start: &str| prefix.starts_with(start);
+        match name {
+            "pool" if is("osd pool create") => self.fresh("p"),
+            "destpool" => self.fresh("p"),
+            "pool2" => self.command["pool"].as_str().unwrap_or_default().to_owned(),
+            "pool" | "srcpool" | "tierpool" | "overlaypool" | "metadata" | "data" => self.pool(),
+            "fs_name" if is("fs new") => self.fresh("f"),
+            "new_fs_name" => self.fresh("f"),
+            "fs_name" | "filesystem" | "fs1_name" | "fs2_name" => self.file_system(),
+            "role" | "role_or_gid" => format!("{}:0", self.file_system()),
+            "entity" => self.word("client.t0 client.t1 client.t2 osd.1 mds.a nonsense"),
+            "class" => self.class(),
+            "srcname" if is("osd crush class") => self.class(),
+            "dstname" if is("osd crush class") => self.word("hdd ssd nvme"),
+            "name" if is("osd crush rule create") => self.fresh("r"),
+            "dstname" if is("osd crush rule") => self.fresh("r"),
+            "name" | "srcname" if is("osd crush rule") => self.rule(),
+            "rule" | "crush_rule" => self.rule(),
+            "name" if is("osd erasure-code-profile") => self.word("e0 e1 default"),
+            "profile" | "erasure_code_profile" => self.word("e0 e1 default"),
+            "name" | "key" if is("config ") => self.word(OPTIONS),
+            "who" if is("config ") => {
+                self.word("global mon osd osd.1 osd/host:h0 osd/class:ssd client.t0 mds bad.")
+            }
+            "value" if is("config ") => self.word("1 2 3 8 true false 4G 0.5 wpq 5/5 -1 text"),
+            "name" if is("osd crush add-bucket") => self.fresh("h"),
+            "dstname" => self.fresh("h"),
+            "root" | "bucket" | "source" | "dest" | "ancestor" | "srcname" => self.bucket(),
+            "name" | "item" | "node" if self.rng.random_bool(0.4) => format!("osd.{}", self.osd()),
+            "name" | "item" | "node" => self.bucket(),
+            "type" => self.word("host host rack root osd nonsense"),
+            "who" if self.rng.random_bool(0.3) => self.bucket(),
+            "who" if self.rng.random_bool(0.2) => self.class(),
+            "ids" | "who" if self.rng.random_bool(0.1) => self.word("all any nonsense osd.1 -1"),
+            "ids" | "who" => self.osd().to_string(),
+            "flags" => self.word("noout noup noin,nodown nonsense"),
+            "version" => self.word("hammer jewel luminous luminous mimic reef nonsense"),
+            "weights" => format!("{{'{}': '{}'}}", self.osd(), self.word("0 32768 65536 x")),
+            "snap" => self.word("s0 s1"),
+            "app" => self.word("rbd cephfs rgw"),
+            "code" => self.word("OSDMAP_FLAGS OSD_DOWN OSD_FLAGS NO_SUCH_CHECK"),
+            "ttl" => self.word("1h 2d nonsense"),
+            "range" => self.word("range"),
+            "uuid" => uuid(self.rng.random_range(0..2)),
+            "remote_cluster_spec" => self.word("client.mirror@site client.mirror nonsense"),
+            "val" => self.setting(),
+            _ => self.word("a b a/b"),
+        }
+    }
+
+    /// A value for the variable that `osd pool set`, `fs set` or the like names.
+    fn setting(&mut self) -> String {
+        let var = self.command["var"].as_str().unwrap_or_default().to_owned();
+        if self.rng.random_bool(0.15) {
+            return self.word("-1 0 1 0.5 1.5 1K 1000000 true nonsense unset");
+        }
+        let has = |parts: &str| parts.split(' ').any(|part| var.contains(part));
+        match () {
+            () if var == "crush_rule" => self.rule(),
+            () if has("autoscale_mode") => self.word("on off warn"),
+            () if has("hit_set_type") => self.word("bloom explicit_hash none"),
+            () if has("compression_mode") => self.word("none passive aggressive force"),
+            () if has("algorithm") => self.word("snappy zstd fastcdc"),
+            () if has("csum_type") => self.word("crc32c xxhash32 none"),
+            () if has("ratio fpp bias") => self.word("0 0.2 0.8 1"),
+            () if has("_num") => self.word("1 2 4 8 12 16"),
+            () if has("size max_ min_ count period interval priority timeout autoclose rate")
+                && !has("nosize") =>
+            {
+                self.word("1 2 3 4 60 65536")
+            }
+            () if self.prefix == "fs required_client_features" => self.word("reply_encoding 9 10 nonsense"),
+            () if self.prefix == "osd pool set-quota" => self.word("0 10 1K 5G"),
+            () => self.word("true false 1 0 yes no"),
+        }
+    }
+
+    fn location(&mut self) -> Vec<String> {
+        let mut words = Vec::new();
+        for (kind, names, likelihood) in [
+            ("host", "h0 h1 h2 h3 h4", 0.6),
+            ("rack", "rack0 rack1", 0.4),
+            ("root", "default default other", 0.7),
+        ] {
+            if self.rng.random_bool(likelihood) {
+                words.push(format!("{kind}={}", self.word(names)));
+            }
+        }
+        if words.is_empty() {
+            words.push(self.word("root=default root=h0 nonsense=x host"));
+        }
+        words
+    }
+
+    fn pool(&mut self) -> String {
+        self.existing("osd dump", "pools", "/pool_name", "p")
+    }
+
+    fn file_system(&mut self) -> String {
+        self.existing("fs dump", "filesystems", "/mdsmap/fs_name", "f")
+    }
+
+    fn rule(&mut self) -> String {
+        self.existing("osd crush dump", "rules", "/rule_name", "r")
+    }
+
+    fn bucket(&mut self) -> String {
+        self.existing("osd crush dump", "buckets", "/name", "h")
+    }
+
+    fn class(&mut self) -> String {
+        self.word("hdd hdd ssd ssd nvme")
+    }
+
+    fn osd(&mut self) -> i64 {
+        let osds = self.state.of("osd dump")["osds"].as_array().map_or(&[][..], Vec::as_slice);
+        let existing = osds.choose(self.rng).and_then(|osd| osd["osd"].as_i64());
+        existing.filter(|_| self.rng.random_bool(0.85)).unwrap_or_else(|| self.rng.random_range(0..10))
+    }
+
+    /// The name of an entry of a list in the state; now and then one that may not exist.
+    fn existing(&mut self, command: &str, list: &str, name: &str, stem: &str) -> String {
+        let entries = self.state.of(command)[list].as_array().into_iter().flatten();
+        // The `ceph` command rejects the `~` in the names of shadow buckets.
+        let names =
+            entries.filter_map(|entry| entry.pointer(name)?.as_str()).filter(|name| !name.contains('~'));
+        let name = names.collect::<Vec<_>>().choose(self.rng).map(|name| (*name).to_owned());
+        name.filter(|_| self.rng.random_bool(0.92)).unwrap_or_else(|| self.fresh(stem))
+    }
+
+    fn fresh(&mut self, stem: &str) -> String {
+        format!("{stem}{}", self.rng.random_range(0..8))
+    }
+
+    fn number(&mut self, words: &str) -> f64 {
+        self.word(words).parse().unwrap_or_default()
+    }
+
+    fn word(&mut self, words: &str) -> String {
+        words.split_whitespace().collect::<Vec<_>>().choose(self.rng).copied().unwrap_or_default().to_owned()
+    }
+}

@@ -1,0 +1,107 @@
+"""The differential tester's client: runs each step on standard input through librados or libcephfs, and prints its reply.
+
+Bytes travel as Latin-1 text. The steps are those of step.rs.
+"""
+import json
+import os
+import sys
+import time
+
+import cephfs
+import rados
+
+CONF = sys.argv[1]
+TIMEOUT = 120  # seconds
+POLL_INTERVAL = 0.2
+clients = {}
+mounts = []
+
+
+def connect(user):
+    if user not in clients:
+        conf = {}
+        if user != "admin":
+            key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
+            conf = {"key": key.strip(), "keyring": ""}
+        clients[user] = rados.Rados(conffile=CONF, name=f"client.{user}", conf=conf)
+        clients[user].connect(timeout=TIMEOUT)
+    return clients[user]
+
+
+def command(user, words, data=""):
+    code, output, message = connect(user).mon_command(json.dumps(words), data.encode("latin-1"))
+    return {"code": code, "message": message, "output": output.decode("latin-1")}
+
+
+def in_pool(function):
+    def call(cluster, pool, *args):
+        with cluster.open_ioctx(pool) as ioctx:
+            return function(ioctx, *args)
+
+    return call
+
+
+def mount():
+    if not mounts:
+        mounts.append(cephfs.LibCephFS(conffile=CONF, auth_id="admin"))
+        mounts[0].mount()
+    return mounts[0]
+
+
+def write_file(_, path, text):
+    file = mount().open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o644)
+    mount().write(file, text.encode(), 0)
+    mount().fsync(file, 0)
+    mount().close(file)
+
+
+def read(ioctx, name, snap=None):
+    if snap:
+        ioctx.set_read(ioctx.lookup_snap(snap).snap_id)
+    return ioctx.read(name).decode()
+
+
+def fill_osd(cluster, osd, state):
+    """Has an OSD report itself as nearfull, backfillfull or full. Returns whether the map then says so."""
+    cluster.osd_command(osd, json.dumps({"prefix": "injectfull", "type": state}), b"")
+    deadline = time.monotonic() + TIMEOUT / 2
+    while time.monotonic() < deadline:
+        if state in json.loads(command("admin", {"prefix": "osd info", "id": osd, "format": "json"})["output"])["state"]:
+            return True
+        time.sleep(POLL_INTERVAL)
+    return False
+
+
+CALLS = {
+    "create_pool": lambda cluster, pool: cluster.create_pool(pool),
+    "delete_pool": lambda cluster, pool: cluster.delete_pool(pool),
+    "create_snap": in_pool(lambda ioctx, name: ioctx.create_snap(name)),
+    "remove_snap": in_pool(lambda ioctx, name: ioctx.remove_snap(name)),
+    "create_self_managed_snap": in_pool(lambda ioctx: ioctx.create_self_managed_snap()),
+    "remove_self_managed_snap": in_pool(lambda ioctx, snap: ioctx.remove_self_managed_snap(snap)),
+    "write": in_pool(lambda ioctx, name, text: ioctx.write_full(name, text.encode())),
+    "read": in_pool(read),
+    "fill_osd": fill_osd,
+    "mkdir": lambda _, path: mount().mkdir(path, 0o755),
+    "rmdir": lambda _, path: mount().rmdir(path),
+    "write_file": write_file,
+}
+
+
+def call(user, name, args):
+    cluster = connect(user)
+    try:
+        cluster.wait_for_latest_osdmap()
+        return {"code": 0, "message": "", "output": json.dumps(CALLS[name](cluster, *args))}
+    except (rados.Error, cephfs.Error) as error:
+        return {"code": -abs(getattr(error, "errno", None) or 1), "message": str(error), "output": ""}
+
+
+for line in sys.stdin:
+    step = json.loads(line)
+    user = step.get("user", "admin")
+    if "command" in step:
+        reply = command(user, step["command"], step.get("input", ""))
+    else:
+        reply = call(user, step["call"], step["args"])
+    print(json.dumps(reply), flush=True)

@@ -1,0 +1,64 @@
+//! A stock librados client that stays connected and runs steps: `client.py`.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdin, Stdio};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use serde::Deserialize;
+
+use super::step::Step;
+use crate::cluster::Cluster;
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Reply {
+    /// 0 or a negative errno.
+    pub(super) code: i32,
+    pub(super) message: String,
+    pub(super) output: String,
+}
+
+pub(super) struct Client {
+    process: Child,
+    steps: ChildStdin,
+    replies: Receiver<String>,
+}
+
+impl Client {
+    pub(super) fn start(cluster: &Cluster) -> Result<Self> {
+        std::fs::write(cluster.path("client.py"), include_str!("client.py"))?;
+        let mut python = cluster.stock.daemon("python3");
+        python.arg(cluster.inside("client.py")).arg(cluster.inside("ceph.conf"));
+        python.stderr(std::fs::File::create(cluster.path("client.out"))?);
+        let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let steps = process.stdin.take().context("the client has no input")?;
+        let lines = BufReader::new(process.stdout.take().context("the client has no output")?).lines();
+        let (sender, replies) = channel();
+        std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        Ok(Self { process, steps, replies })
+    }
+
+    pub(super) fn send(&mut self, step: &Step) -> Result<()> {
+        self.steps.write_all(format!("{step}\n").as_bytes()).context("the client has exited")
+    }
+
+    /// The reply to the oldest step without one, if it comes within the timeout.
+    pub(super) fn receive(&self, timeout: Duration) -> Result<Option<Reply>> {
+        match self.replies.recv_timeout(timeout) {
+            Ok(line) => {
+                Ok(Some(serde_json::from_str(&line).with_context(|| format!("not a reply: {line}"))?))
+            }
+            Err(RecvTimeoutError::Timeout) => Ok(None),
+            Err(RecvTimeoutError::Disconnected) => bail!("the client has exited"),
+        }
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        // It may have exited by itself.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}

@@ -1,0 +1,79 @@
+//! What the tester leaves out, and why. docs/differences.md lists the deliberate differences for users.
+
+use super::client::Reply;
+use super::step::Step;
+
+/// Commands that are not generated, by the start of their prefix.
+const NOT_GENERATED: &[(&[&str], &str)] = &[
+    (
+        &[
+            "mon add",
+            "mon rm",
+            "mon remove",
+            "mon set",
+            "mon enable",
+            "mon disable",
+            "mon feature set",
+            "mon scrub",
+        ],
+        "they change or need a quorum of several monitors, which the cases `leader` and `cli` cover",
+    ),
+    (&["osd force_healthy_stretch_mode", "osd force_recovery_stretch_mode"], "they need stretch mode"),
+    (&["mgr "], "they depend on the modules that a manager reports"),
+    (&["nvme-gw "], "NVMe-oF gateways are not served"),
+    (&["tell", "auth import", "config assimilate-conf", "config reset"], "their input is not generated yet"),
+];
+
+/// Commands whose output is not compared, by the start of their prefix.
+const OWN_OUTPUT: &[(&[&str], &str)] = &[
+    (
+        &[
+            "mon ",
+            "fsid",
+            "quorum_status",
+            "status",
+            "report",
+            "features",
+            "versions",
+            "node ls",
+            "time-sync-status",
+        ],
+        "it describes the monitor's process, host or address",
+    ),
+    (&["config generate-minimal-conf", "osd metadata", "mds metadata", "osd find"], "it has addresses"),
+    (&["log last", "config log", "config-key ls", "config-key list"], "it has a history with times"),
+    (&["osd getmap"], "it is binary, with times"),
+    (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
+    (&["config help"], "help texts are our own"),
+    (&["df", "osd last-stat-seq"], "it has statistics that change over time"),
+];
+
+/// Steps that our monitor rejects and ceph-mon accepts: the start of the prefix, and a part of our message.
+const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
+    ("osd new", "the input is not valid JSON"),
+    ("osd new", "ids must be below"),
+    ("osd pool force-remove-snap", "still exists"),
+    ("osd pool force-remove-snap", "are not assigned yet"),
+    // ceph-mon takes the caps of `osd info` for it, so that `allow r` is enough.
+    ("osd in", "access denied"),
+    ("mds set_state", "does not exist"),
+    ("osd create", "ids must be below"),
+];
+
+fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
+    table.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
+}
+
+pub(super) fn is_generated(prefix: &str) -> bool {
+    !is_listed(NOT_GENERATED, prefix)
+}
+
+pub(super) fn has_own_output(prefix: &str) -> bool {
+    is_listed(OWN_OUTPUT, prefix)
+}
+
+pub(super) fn is_rejected_on_purpose(step: &Step, ours: &Reply) -> bool {
+    let name = step.name();
+    let applies = |(start, message): &(&str, &str)| name.starts_with(start) && ours.message.contains(message);
+    ours.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
+}

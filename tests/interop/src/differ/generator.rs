@@ -1,0 +1,149 @@
+//! Generates steps from a seed, ceph-mon's command table and the clusters' current state.
+
+use std::collections::VecDeque;
+
+use anyhow::{Context, Result, ensure};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Map, Value, json};
+
+use super::arguments::{Arguments, uuid};
+use super::pair::Pair;
+use super::step::{ADMIN, Event, Step, USERS};
+use super::{explained, live};
+
+/// Flags of commands that are obsolete, that the manager serves, and that go to `ceph tell`.
+const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
+
+/// A command of the table.
+#[derive(Debug)]
+struct Signature {
+    prefix: String,
+    parameters: Vec<Value>,
+    /// How often it is chosen, relative to the others.
+    weight: u32,
+}
+
+pub(super) struct Generator {
+    rng: ChaCha8Rng,
+    signatures: Vec<Signature>,
+    /// Steps that come before any random one.
+    queue: VecDeque<Step>,
+    /// Earlier CRUSH maps, for `osd setcrushmap`.
+    crush_maps: Vec<String>,
+    has_calls: bool,
+    is_live: bool,
+}
+
+impl Generator {
+    pub(super) fn new(seed: u32, descriptions: &Value, only: &[String], is_live: bool) -> Result<Self> {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed.into());
+        let described = descriptions.as_object().context("the command table is not an object")?.values();
+        let is_wanted = |prefix: &str| only.is_empty() || only.iter().any(|start| prefix.starts_with(start));
+        let mut signatures: Vec<Signature> =
+            described.filter_map(signature).filter(|command| is_wanted(&command.prefix)).collect();
+        ensure!(!signatures.is_empty(), "no command starts with any of {only:?}");
+        // Each seed favours some commands, so that sequences of related ones occur.
+        for command in &mut signatures {
+            command.weight *= if rng.random_bool(0.2) { 5 } else { 1 };
+        }
+        let queue = if is_live { VecDeque::new() } else { prelude(&mut rng).into() };
+        Ok(Self { rng, signatures, queue, crush_maps: Vec::new(), has_calls: only.is_empty(), is_live })
+    }
+
+    /// The commands that may be generated from the table.
+    pub(super) fn prefixes(&self) -> impl Iterator<Item = &str> {
+        self.signatures.iter().filter(|_| !self.is_live).map(|command| &*command.prefix)
+    }
+
+    pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
+        if self.is_live && self.queue.is_empty() {
+            self.queue = live::episode(&mut self.rng, pair).into();
+        }
+        if let Some(step) = self.queue.pop_front() {
+            return Ok(step);
+        }
+        if let Some(step) = clear_new(pair).filter(|_| self.rng.random_bool(0.8)) {
+            return Ok(step);
+        }
+        if self.crush_maps.is_empty() || self.rng.random_bool(0.02) {
+            self.crush_maps.push(pair.crush_map()?);
+        }
+        let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
+        let user = user.filter(|_| self.rng.random_bool(0.15)).unwrap_or(ADMIN).to_owned();
+        if self.rng.random_bool(0.001) {
+            return Ok(Step::Event { event: Event::Restart, daemon: "mon.a".into() });
+        }
+        if self.has_calls && self.rng.random_bool(0.06) {
+            let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
+            // Without `osd r` librados waits for a map for ever.
+            let user = if user == "bootstrap" { ADMIN.to_owned() } else { user };
+            return Ok(Step::Call { call: call.into(), args, user });
+        }
+        let Signature { prefix, parameters, .. } =
+            self.signatures.choose_weighted(&mut self.rng, |command| command.weight)?;
+        let mut arguments = Arguments::new(&mut self.rng, pair.state(), prefix);
+        let command = arguments.command(parameters);
+        let input = match prefix.as_str() {
+            "osd new" => arguments.secrets(),
+            "osd setcrushmap" | "osd crush set" if command["id"].is_null() => {
+                self.crush_maps.choose(&mut self.rng).cloned().unwrap_or_default()
+            }
+            _ => String::new(),
+        };
+        Ok(Step::Command { command, user, input })
+    }
+}
+
+/// Reweights all OSDs that have the state `new`, which clears it. ceph-mon fails an assertion in its health checks when
+/// a host that is entirely down has OSDs with and without that state, and that would end most runs early.
+fn clear_new(pair: &Pair) -> Option<Step> {
+    let osds = pair.state().of("osd dump")["osds"].as_array()?.iter();
+    let new = osds.filter(|osd| osd["state"].as_array().is_some_and(|states| states.contains(&json!("new"))));
+    let weights: Map<String, Value> = new.map(|osd| (osd["osd"].to_string(), json!("65536"))).collect();
+    let command = json!({"prefix": "osd reweightn", "weights": json!(weights).to_string()});
+    (!weights.is_empty()).then(|| Step::command(command))
+}
+
+fn signature(description: &Value) -> Option<Signature> {
+    let (words, parameters): (Vec<&Value>, Vec<&Value>) =
+        description["sig"].as_array()?.iter().partition(|part| part.is_string());
+    let prefix = words.iter().filter_map(|word| word.as_str()).collect::<Vec<_>>().join(" ");
+    let flags = description["flags"].as_u64()?;
+    if NOT_FOR_THE_QUORUM.iter().any(|mask| flags & mask == *mask) || !explained::is_generated(&prefix) {
+        return None;
+    }
+    let weight = match prefix.as_str() {
+        "osd pool set" => 60,
+        "osd pool create" | "fs set" | "config set" => 20,
+        "osd new" | "osd crush add" | "osd erasure-code-profile set" | "fs new" | "osd tier add" => 10,
+        _ if description["perm"].as_str()?.contains('w') => 3,
+        _ => 1,
+    };
+    Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight })
+}
+
+/// A small cluster to start from: six OSDs on three hosts, and pools; in some runs a file system and a weight-set.
+fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
+    let mut commands = Vec::new();
+    for id in 0..6 {
+        let (host, class) = (format!("host=h{}", id / 2), ["hdd", "ssd"][id % 2]);
+        commands.extend([
+            json!({"prefix": "osd new", "uuid": uuid(id), "id": id}),
+            json!({"prefix": "osd crush add", "id": id, "weight": 1.0, "args": [host, "root=default"]}),
+            json!({"prefix": "osd crush set-device-class", "class": class, "ids": [id.to_string()]}),
+        ]);
+    }
+    commands.extend(
+        (0..4).map(|pool| json!({"prefix": "osd pool create", "pool": format!("p{pool}"), "pg_num": 4})),
+    );
+    let optional = [
+        json!({"prefix": "osd pool create", "pool": "p4", "pg_num": 4, "pool_type": "erasure"}),
+        json!({"prefix": "osd set-require-min-compat-client", "version": "luminous"}),
+        json!({"prefix": "osd crush weight-set create-compat"}),
+        json!({"prefix": "fs new", "fs_name": "f0", "metadata": "p2", "data": "p3"}),
+    ];
+    commands.extend(optional.into_iter().filter(|_| rng.random_bool(0.6)));
+    commands.into_iter().map(Step::command).collect()
+}

@@ -1,0 +1,158 @@
+//! Live mode: each cluster has stock OSDs, a manager and an MDS.
+//!
+//! Random commands would soon leave PGs inactive and clients blocked on both sides, after which nothing more is learned. So
+//! live steps come in episodes, each of which leaves the cluster able to serve I/O.
+
+use anyhow::Result;
+use moncluster_wait as wait;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+
+use super::pair::Pair;
+use super::side::Side;
+use super::step::{Event, Step};
+use crate::daemons::{self, PATIENCE, active_ranks};
+
+const OSDS: usize = 3;
+
+/// Daemons report often, and the manager changes nothing by itself but `pg_num` and `pgp_num`.
+pub(super) fn settings() -> String {
+    let own = "osd pool default size = 2\nosd heartbeat interval = 1\nosd mon report interval = 1\n\
+        osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
+        osd heartbeat grace = 60\nmgr stats period = 1\nmgr tick period = 1\nmon tick interval = 1\nmds tick interval = 1\n\
+        mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n";
+    format!("{}{own}", daemons::SETTINGS)
+}
+
+/// Starts the daemons of both clusters, and creates the pool `p0` and a file system.
+pub(super) fn deploy(mut sides: [&mut Side; 2]) -> Result<()> {
+    for side in &mut sides {
+        for (name, value) in
+            [("mgr/balancer/active", "false"), ("mgr/devicehealth/enable_monitoring", "false")]
+        {
+            side.ask(
+                json!({"prefix": "config set", "who": "mgr", "name": name, "value": value, "force": true}),
+            )?;
+        }
+        for pool in ["p0", "meta", "data"] {
+            side.ask(json!({"prefix": "osd pool create", "pool": pool}))?;
+        }
+        side.ask(json!({"prefix": "fs new", "fs_name": "f0", "metadata": "meta", "data": "data"}))?;
+        side.daemons.new_manager(&side.cluster, "x")?;
+        // One at a time, so that both CRUSH maps list them in the same order.
+        for id in 0..OSDS {
+            side.daemons.new_osd(&side.cluster, id)?;
+            wait::until("an OSD to boot", PATIENCE, || {
+                Ok(daemons::up(id as u64 + 1)(&status(side)?).then_some(()))
+            })?;
+        }
+        side.daemons.new_metadata_server(&side.cluster, "m")?;
+    }
+    for side in sides {
+        // The manager creates a pool of its own once there are enough OSDs.
+        wait::until("the manager's pool", PATIENCE, || {
+            Ok((status(side)?["pgmap"]["num_pools"] == 4).then_some(()))
+        })?;
+    }
+    Ok(())
+}
+
+fn status(side: &mut Side) -> Result<Value> {
+    Ok(serde_json::from_str(&side.ask(json!({"prefix": "status", "format": "json"}))?)?)
+}
+
+/// What a cluster is still busy with, as of its last observation; none if it is at rest.
+pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
+    let status = status(side)?;
+    let map = side.state.of("osd dump");
+    let list = |name: &str| map[name].as_array().into_iter().flatten();
+    if let Some(osd) =
+        list("osds").find(|osd| (osd["up"] == 1) != side.daemons.runs(&format!("osd.{}", osd["osd"])))
+    {
+        return Ok(Some(format!("osd.{} has up = {}", osd["osd"], osd["up"])));
+    }
+    let is_resizing = |pool: &&Value| {
+        pool["pg_num"] != pool["pg_num_target"] || pool["pg_placement_num"] != pool["pg_placement_num_target"]
+    };
+    if let Some(pool) = list("pools").find(is_resizing) {
+        return Ok(Some(format!("pool {} has not reached its pg_num", pool["pool_name"])));
+    }
+    let states = &status["pgmap"]["pgs_by_state"];
+    let is_quiet = |state: &&Value| {
+        let name = state["state_name"].as_str().unwrap_or_default();
+        name.starts_with("active")
+            && !["recover", "backfill", "snaptrim"].iter().any(|busy| name.contains(busy))
+    };
+    let quiet: u64 =
+        states.as_array().into_iter().flatten().filter(is_quiet).filter_map(|s| s["count"].as_u64()).sum();
+    Ok(if quiet != list("pools").filter_map(|pool| pool["pg_num"].as_u64()).sum::<u64>() {
+        Some(format!("PGs: {states}"))
+    } else if active_ranks(&status).is_empty() {
+        Some("no MDS is active".into())
+    } else {
+        None
+    })
+}
+
+/// The next few steps.
+pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair) -> Vec<Step> {
+    let (id, tag) = (rng.random_range(0..OSDS), rng.random_range(0..1_000_000));
+    let (osd, ids, name) = (format!("osd.{id}"), json!([id.to_string()]), format!("n{tag}"));
+    let command = Step::command;
+    let event = |event| Step::Event { event, daemon: osd.clone() };
+    let write = |pool: &str, text: &str| Step::call("write", vec![json!(pool), json!("object"), json!(text)]);
+    let fill = |kind: &str| Step::call("fill_osd", vec![json!(id), json!(kind)]);
+    let delete = |pool: &str| Step::call("delete_pool", vec![json!(pool)]);
+    let pgs = pair.state().of("osd dump")["pools"][0]["pg_num"].as_u64().unwrap_or(1);
+    match rng.random_range(0..10) {
+        0 => vec![event(Event::Stop), write("p0", &name), event(Event::Start)],
+        1 => vec![
+            command(json!({"prefix": "osd out", "ids": ids})),
+            command(json!({"prefix": "osd in", "ids": ids})),
+        ],
+        2 => {
+            let kind = ["nearfull", "backfillfull", "full"].choose(rng).copied().unwrap_or_default();
+            vec![fill(kind), event(Event::Stop), event(Event::Start)]
+        }
+        3 => {
+            vec![command(json!({"prefix": "pg repeer", "pgid": format!("1.{:x}", rng.random_range(0..pgs))}))]
+        }
+        4 => {
+            let pg_num = rng.random_range(3..=6).to_string();
+            vec![command(json!({"prefix": "osd pool set", "pool": "p0", "var": "pg_num", "val": pg_num}))]
+        }
+        5 => vec![
+            write("p0", "before"),
+            Step::call("create_snap", vec![json!("p0"), json!(name)]),
+            write("p0", "after"),
+            Step::call("read", vec![json!("p0"), json!("object"), json!(name)]),
+            Step::call("remove_snap", vec![json!("p0"), json!(name)]),
+        ],
+        6 => vec![
+            Step::call("mkdir", vec![json!(format!("/.snap/{name}"))]),
+            Step::call("write_file", vec![json!("/file"), json!(name)]),
+            Step::call("rmdir", vec![json!(format!("/.snap/{name}"))]),
+        ],
+        7 => {
+            let codes = ["technique=reed_sol_van", "technique=cauchy_good", "technique=cauchy_orig"];
+            let profile =
+                json!(["plugin=jerasure", "k=2", "m=1", "crush-failure-domain=osd", codes.choose(rng)]);
+            vec![
+                command(json!({"prefix": "osd erasure-code-profile set", "name": name, "profile": profile})),
+                command(
+                    json!({"prefix": "osd pool create", "pool": name, "pool_type": "erasure", "erasure_code_profile": name}),
+                ),
+                write(&name, "data"),
+                Step::call("read", vec![json!(name), json!("object")]),
+                delete(&name),
+            ]
+        }
+        8 => vec![Step::Event { event: Event::Restart, daemon: "mon.a".into() }],
+        _ => {
+            let weight = [0.0, 0.5, 1.0].choose(rng);
+            vec![command(json!({"prefix": "osd primary-affinity", "id": id, "weight": weight}))]
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! One of the two clusters, with its client and, in live mode, its daemons.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::client::{Client, Reply};
+use super::live;
+use super::pair::Setup;
+use super::state::State;
+use super::step::{Event, Step, USERS};
+use crate::case::plan;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::{Daemons, PATIENCE};
+
+/// ceph-mon commits at once instead of once a second, and pools can be deleted.
+const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
+    mon allow pool size one = true\nmon client hunt interval = 0.2\nosd pool default pg num = 4\n";
+
+/// How often a wait for a reply checks that the daemons still run.
+const LIVENESS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// An error of this type says that the cluster failed, not the tester.
+#[derive(Debug)]
+pub(super) struct Failed(String);
+
+impl fmt::Display for Failed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Failed {}
+
+pub(super) struct Side {
+    // Dropped in this order: client and daemons use the cluster's folder.
+    client: Client,
+    pub(super) daemons: Daemons,
+    pub(super) cluster: Cluster,
+    /// As of the last [`Self::observe`].
+    pub(super) state: State,
+}
+
+impl Side {
+    pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
+        let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { String::new() });
+        let mons = [("a", kind)];
+        let plan = Plan { settings: &settings, ..plan(&mons, setup.stock) };
+        let cluster = Cluster::begin(setup.binary, setup.stock, std::env::var_os("KEEP").is_some(), plan)?;
+        let client = Client::start(&cluster)?;
+        let mut side = Self { client, daemons: Daemons::default(), cluster, state: State::default() };
+        for (user, mon, osd) in USERS {
+            let entity = format!("client.{user}");
+            side.ask(
+                json!({"prefix": "auth get-or-create", "entity": entity, "caps": ["mon", mon, "osd", osd]}),
+            )?;
+        }
+        Ok(side)
+    }
+
+    pub(super) fn run(&mut self, step: &Step) -> Result<Reply> {
+        if let Step::Event { event, daemon } = step {
+            return self.happen(*event, daemon).map(|()| Reply::default());
+        }
+        self.client.send(step)?;
+        self.receive()
+    }
+
+    /// The output of a command that must succeed.
+    pub(super) fn ask(&mut self, command: Value) -> Result<String> {
+        let step = Step::command(command);
+        let reply = self.run(&step)?;
+        ensure!(reply.code == 0, "{step}: {} {}", reply.code, reply.message);
+        Ok(reply.output)
+    }
+
+    /// Reads the cluster's maps into [`Self::state`].
+    pub(super) fn observe(&mut self) -> Result<()> {
+        self.check_alive()?;
+        for prefix in State::COMMANDS {
+            let output = self.ask(json!({"prefix": prefix, "format": "json"}))?;
+            self.state.update(prefix, output)?;
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<Reply> {
+        let start = Instant::now();
+        while start.elapsed() < PATIENCE {
+            let output = || std::fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
+            if let Some(reply) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
+                return Ok(reply);
+            }
+            self.check_alive()?;
+        }
+        Err(Failed(format!("no reply within {PATIENCE:?}")).into())
+    }
+
+    fn check_alive(&mut self) -> Result<()> {
+        if !self.cluster.runs("a")? {
+            return Err(Failed(format!("mon.a has exited\n{}", self.cluster.tails())).into());
+        }
+        self.daemons.exited()?.map_or(Ok(()), |name| Err(Failed(format!("{name} has exited")).into()))
+    }
+
+    fn happen(&mut self, event: Event, daemon: &str) -> Result<()> {
+        let (kind, id) = daemon.split_once('.').with_context(|| format!("not a daemon's name: {daemon}"))?;
+        if kind == "mon" {
+            ensure!(event == Event::Restart, "the only monitor can only be restarted");
+            self.cluster.stop(id, Signal::KILL)?;
+            return self.cluster.start(id);
+        }
+        // Shrinking may have dropped the step that stopped or started it.
+        match (event, self.daemons.runs(daemon)) {
+            (Event::Stop, true) => return self.daemons.stop(daemon),
+            (Event::Stop, false) | (Event::Start, true) => return Ok(()),
+            (Event::Restart, true) => self.daemons.kill(daemon)?,
+            (Event::Start | Event::Restart, false) => {}
+        }
+        self.daemons.start(&self.cluster, &format!("ceph-{kind}"), daemon)
+    }
+}

@@ -1,0 +1,203 @@
+//! What is compared of two clusters: their maps as JSON, without what differs between any two clusters.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result};
+use serde_json::{Map, Value, json};
+
+/// Fields with times, epochs, addresses, ids of processes and secrets.
+const VARYING: &[&str] = &[
+    "addr",
+    "addrs",
+    "btime",
+    "cluster_addr",
+    "cluster_addrs",
+    "create_time",
+    "created",
+    "crush_version",
+    "down_at",
+    "epoch",
+    "fsid",
+    "gid",
+    "heartbeat_back_addr",
+    "heartbeat_back_addrs",
+    "heartbeat_front_addr",
+    "heartbeat_front_addrs",
+    "incarnation",
+    "key",
+    "laggy_interval",
+    "laggy_probability",
+    "lost_at",
+    "modified",
+    "new_purged_snaps",
+    "new_removed_snaps",
+    "osd_in_since",
+    "osd_up_since",
+    "pending_key",
+    "public_addr",
+    "public_addrs",
+    "stamp",
+    "state_seq",
+    "timestamp",
+    "ttl",
+    "until",
+    "up_from",
+    "up_thru",
+];
+
+/// Health checks that depend on the host, or that ceph-mon raises only at a later tick.
+const HEALTH_OF_HOST: &[&str] = &["AUTH_", "MGR_", "MON_", "OSD_NO_DOWN_OUT_INTERVAL"];
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// By command: its output, and that normalised.
+    parts: BTreeMap<&'static str, (String, Value)>,
+}
+
+impl State {
+    /// The commands whose outputs are the state.
+    pub(super) const COMMANDS: [&str; 7] =
+        ["osd dump", "osd crush dump", "fs dump", "auth ls", "config dump", "config-key dump", "health"];
+
+    pub(super) fn update(&mut self, command: &'static str, output: String) -> Result<()> {
+        if self.parts.get(command).is_none_or(|(known, _)| *known != output) {
+            let json = parse(&output).with_context(|| format!("{command} printed invalid JSON: {output}"))?;
+            self.parts.insert(command, (output, normalise(command, json)));
+        }
+        Ok(())
+    }
+
+    /// The normalised output of one of [`Self::COMMANDS`].
+    pub(super) fn of(&self, command: &str) -> &Value {
+        self.parts.get(command).map_or(&Value::Null, |(_, json)| json)
+    }
+
+    /// The first field that differs from ceph-mon's state.
+    pub(super) fn mismatch(&self, stock: &Self) -> Option<Mismatch> {
+        Self::COMMANDS.into_iter().find_map(|command| mismatch(command, self.of(command), stock.of(command)))
+    }
+}
+
+/// JSON, or a list of it where a command prints several values in a row.
+pub(super) fn parse(output: &str) -> Option<Value> {
+    let values = serde_json::Deserializer::from_str(output).into_iter();
+    let mut values = values.collect::<Result<Vec<Value>, _>>().ok()?;
+    if values.len() == 1 { values.pop() } else { Some(values.into()) }
+}
+
+pub(super) fn normalise(command: &str, mut json: Value) -> Value {
+    match command {
+        "health" => {
+            let checks = json["checks"].as_object().into_iter().flatten();
+            let checks =
+                checks.filter(|(code, _)| !HEALTH_OF_HOST.iter().any(|start| code.starts_with(start)));
+            return checks.map(|(code, check)| (code.clone(), check["severity"].clone())).collect();
+        }
+        // The config database's history has times, and managers keep their own data here.
+        "config-key dump" => {
+            retain(&mut json, |key| !key.starts_with("config-history/") && !key.starts_with("mgr/"))
+        }
+        "osd dump" => {
+            for list in ["blocklist", "range_blocklist"] {
+                // Daemons that were replaced are on loopback, with ports and nonces of their own.
+                let entries = json[list].as_object().into_iter().flatten().map(|(addr, _)| addr.clone());
+                let mut entries: Vec<String> = entries.filter(|addr| !addr.starts_with("127.")).collect();
+                entries.sort();
+                json[list] = entries.into();
+            }
+        }
+        _ => {}
+    }
+    strip(json)
+}
+
+fn retain(json: &mut Value, keeps: impl Fn(&str) -> bool) {
+    if let Some(members) = json.as_object_mut() {
+        members.retain(|key, _| keeps(key));
+    }
+}
+
+fn strip(json: Value) -> Value {
+    match json {
+        Value::Object(members) => {
+            let varies = |key: &str| {
+                VARYING.contains(&key)
+                    || key.starts_with("last_")
+                    || key.ends_with("_epoch")
+                    || key.ends_with("_stamp")
+            };
+            let kept = members.into_iter().filter(|(key, _)| !varies(key));
+            // An MDS is listed under its global id.
+            let named = |(key, value): (String, Value)| match key.starts_with("gid_") {
+                true => (format!("mds.{}", value["name"].as_str().unwrap_or_default()), strip(value)),
+                false if key.starts_with("mds_") && value.is_u64() => (key, json!("gid")),
+                false => (key, strip(value)),
+            };
+            kept.map(named).collect::<Map<_, _>>().into()
+        }
+        Value::Array(items) => items.into_iter().map(strip).collect(),
+        // The two print floats with different numbers of digits.
+        Value::Number(number) => match number.as_f64().filter(|float| number.is_f64() && float.abs() < 1e9) {
+            Some(float) if float.fract() == 0.0 => json!(float as i64),
+            Some(float) => json!((float * 1e5).round() / 1e5),
+            None => number.into(),
+        },
+        Value::Null | Value::Bool(_) | Value::String(_) => json,
+    }
+}
+
+/// A field whose values differ.
+#[derive(Debug, Clone)]
+pub(super) struct Mismatch {
+    pub(super) path: String,
+    pub(super) ours: String,
+    pub(super) stock: String,
+}
+
+pub(super) fn mismatch(path: &str, ours: &Value, stock: &Value) -> Option<Mismatch> {
+    if ours == stock {
+        return None;
+    }
+    let inner = match (ours, stock) {
+        (Value::Object(left), Value::Object(right)) => {
+            let mut keys = left.keys().chain(right.keys());
+            keys.find_map(|key| mismatch(&format!("{path}.{key}"), &ours[key], &stock[key]))
+        }
+        (Value::Array(left), Value::Array(right)) if left.len() == right.len() => {
+            let mut pairs = left.iter().zip(right).enumerate();
+            pairs.find_map(|(at, (left, right))| mismatch(&format!("{path}[{at}]"), left, right))
+        }
+        (Value::Array(left), Value::Array(right)) => {
+            let only = |these: &[Value], others: &[Value]| -> Value {
+                these.iter().filter(|item| !others.contains(item)).cloned().collect()
+            };
+            let (ours, stock) = (only(left, right).to_string(), only(right, left).to_string());
+            Some(Mismatch { path: format!("{path}, entries on one side only"), ours, stock })
+        }
+        _ => None,
+    };
+    inner.or_else(|| {
+        Some(Mismatch { path: path.to_owned(), ours: ours.to_string(), stock: stock.to_string() })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state(osd_dump: &Value) -> State {
+        let mut state = State::default();
+        state.update("osd dump", osd_dump.to_string()).unwrap();
+        state
+    }
+
+    #[test]
+    fn epochs_and_digits_do_not_count_but_settings_do() {
+        let dump =
+            |epoch, ratio, size| json!({"epoch": epoch, "full_ratio": ratio, "pools": [{"size": size}]});
+        let stock = state(&dump(7, 0.949_999_988, 3));
+        assert!(state(&dump(9, 0.95, 3)).mismatch(&stock).is_none());
+        let found = state(&dump(7, 0.95, 2)).mismatch(&stock).unwrap();
+        assert_eq!((&*found.path, &*found.ours, &*found.stock), ("osd dump.pools[0].size", "2", "3"));
+    }
+}

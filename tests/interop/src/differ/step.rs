@@ -1,0 +1,97 @@
+//! One step of a run, and its form in a file: a JSON object per line.
+
+use std::fmt;
+
+use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The user with all caps. The others are in [`USERS`].
+pub(super) const ADMIN: &str = "admin";
+
+/// Client ids with their `mon` and `osd` caps.
+pub(super) const USERS: [(&str, &str, &str); 5] = [
+    ("reader", "allow r", "allow r"),
+    ("writer", "allow rw", "allow rwx"),
+    ("rbd", "profile rbd", "profile rbd pool=p0"),
+    ("tenant", "allow r", "allow rw namespace=x, allow rwx pool p1"),
+    ("bootstrap", "allow profile bootstrap-osd", "allow r"),
+];
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+pub(super) enum Step {
+    /// `rados_mon_command`.
+    Command {
+        command: Value,
+        #[serde(default = "admin", skip_serializing_if = "is_admin")]
+        user: String,
+        /// What `-i` would read. Characters stand for bytes (Latin-1).
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        input: String,
+    },
+    /// A librados or libcephfs call: a function of `client.py`.
+    Call {
+        call: String,
+        args: Vec<Value>,
+        #[serde(default = "admin", skip_serializing_if = "is_admin")]
+        user: String,
+    },
+    /// Something that happens to a daemon, such as `osd.1` or `mon.a`.
+    Event { event: Event, daemon: String },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Event {
+    /// SIGTERM.
+    Stop,
+    Start,
+    /// SIGKILL, then a start.
+    Restart,
+}
+
+fn admin() -> String {
+    ADMIN.to_owned()
+}
+
+fn is_admin(user: &str) -> bool {
+    user == ADMIN
+}
+
+impl Step {
+    /// A command of the administrator.
+    pub(super) fn command(command: Value) -> Self {
+        Self::Command { command, user: admin(), input: String::new() }
+    }
+
+    /// A call of the administrator.
+    pub(super) fn call(call: &str, args: Vec<Value>) -> Self {
+        Self::Call { call: call.to_owned(), args, user: admin() }
+    }
+
+    /// The command's prefix, or the name of the call or event.
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::Command { command, .. } => command["prefix"].as_str().unwrap_or_default().to_owned(),
+            Self::Call { call, .. } => format!("{call}()"),
+            Self::Event { event, .. } => format!("{event:?}"),
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
+    }
+}
+
+/// Reads steps. Empty lines and those that start with `#` are skipped.
+pub(super) fn parse(text: &str) -> Result<Vec<Step>> {
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    lines.map(|line| serde_json::from_str(line).with_context(|| format!("not a step: {line}"))).collect()
+}
+
+pub(super) fn print(steps: &[Step]) -> String {
+    steps.iter().map(|step| format!("{step}\n")).collect()
+}
