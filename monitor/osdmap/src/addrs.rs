@@ -1,27 +1,15 @@
 //! Addresses for readers of any age.
 
-use mon_types::addr::{AddrType, AddrVec, EntityAddr};
+use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::time::UTime;
 
 use crate::blocklist::Blocked;
-use crate::features::SERVER_NAUTILUS;
 
-/// Before Nautilus there was one address, the legacy one, and no type for "whichever".
-pub(crate) fn encode_addrs(addrs: &AddrVec, features: Features, out: &mut Vec<u8>) {
-    if features.contains(SERVER_NAUTILUS) {
-        addrs.encode(out);
-    } else {
-        let legacy = addrs.0.iter().find(|addr| addr.kind == AddrType::Legacy);
-        legacy.copied().unwrap_or_default().encode(out);
-    }
-}
-
-/// An address in a blocklist.
-pub(crate) fn encode_blocked(addr: &EntityAddr, features: Features, out: &mut Vec<u8>) {
-    let is_unknown = addr.kind == AddrType::Any && !features.contains(SERVER_NAUTILUS);
-    EntityAddr { kind: if is_unknown { AddrType::Legacy } else { addr.kind }, ..*addr }.encode(out);
+/// Appends an OSD's addresses. Parts of a map with a version from before Nautilus have no vectors, only the msgr1 address.
+pub(crate) fn encode_addrs(addrs: &AddrVec, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
+    if has_vectors { addrs.encode_for(features, out) } else { addrs.encode_single_for(features, out) }
 }
 
 /// A blocklist, in the order that its entries have.
@@ -33,7 +21,7 @@ pub(crate) fn encode_blocklist<'a>(
 ) {
     (len as u32).encode(out);
     for (addr, until) in entries {
-        encode_blocked(&addr.0, features, out);
+        addr.0.encode_for(features, out);
         until.encode(out);
     }
 }

@@ -13,6 +13,8 @@ use std::sync::Arc;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
+mod legacy;
+
 /// Which messenger protocol an address speaks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AddrType {
@@ -21,7 +23,7 @@ pub enum AddrType {
     None,
     /// msgr1.
     Legacy,
-    /// msgr2, the only one that we speak.
+    /// msgr2.
     Msgr2,
     /// Whichever; what clients show for themselves.
     Any,

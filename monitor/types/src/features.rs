@@ -25,12 +25,26 @@ pub struct MonFeatures(pub u64);
 impl Features {
     /// What every client must have: CRUSH tunables and the second form of addresses.
     pub const REQUIRED_OF_CLIENTS: Self = Self(0x0c01_0200_0204_0000);
+    /// What a msgr1 client must have: the CRUSH tunables, and the map encodings of Luminous (Linux 4.13), which are the oldest
+    /// that are implemented (bits 9, 11, 13, 21, 29, 39, 43, 56, 57).
+    pub const REQUIRED_OF_MSGR1_CLIENTS: Self =
+        Self(Self::REQUIRED_OF_CLIENTS.0 & !Self::MSG_ADDR2.0 | 0x0300_0880_2020_2a00);
     /// What every monitor must have to connect at all: bits 21 and 59.
     pub const REQUIRED_OF_MONS: Self = Self(1 << 21 | 1 << 59);
     /// What a quorum of Pacific monitors requires of a member (bits 2, 14, 16, 20, 21, 28, 39, 57, 61).
     const REQUIRED_PACIFIC: Self = Self(0x2200_0080_1031_4004);
     /// Subscriptions need no renewal and no acknowledgement.
     pub const MON_STATEFUL_SUB: Self = Self(1 << 57 | 1 << 39);
+    /// The monmap has names.
+    pub const MONNAMES: Self = Self(1 << 5);
+    /// The monmap has a versioned encoding.
+    pub const MONENC: Self = Self(1 << 15);
+    /// msgr1 footers have a signature field.
+    pub const MSG_AUTH: Self = Self(1 << 23);
+    /// Addresses have a type and a variable length.
+    pub const MSG_ADDR2: Self = Self(1 << 59);
+    /// cephx with the fixes for CVE-2018-1128 and CVE-2018-1129.
+    pub const CEPHX_V2: Self = Self(1 << 61);
     /// 14.
     pub const SERVER_NAUTILUS: Self = Self(INCARNATION_3 | 1 << 2);
     /// 17. The oldest bit that tells a peer of 18 from one of 16: 16 already shows Reef's bit 31.
@@ -79,6 +93,12 @@ impl Features {
             .take_while(|(_, bits)| self.contains(*bits))
             .last()
             .map_or_else(Default::default, |(first, _)| *first)
+    }
+
+    /// Whether these are the features of Linux, which lacks bit 0 (`UID`). Every librados has it.
+    #[must_use]
+    pub fn is_kernel(self) -> bool {
+        self.0 & 1 == 0
     }
 
     /// The release of the peer that shows these, as far as the bits tell.

@@ -20,6 +20,8 @@ use crate::id::MapEpoch;
 use crate::tail::Tail;
 use crate::time::UTime;
 
+mod legacy;
+
 /// The map. Its newest fields are there from the release on that brought them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MgrMap {

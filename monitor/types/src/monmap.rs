@@ -24,6 +24,7 @@ use crate::tail::Tail;
 use crate::time::UTime;
 
 mod ciphers;
+mod legacy;
 mod place;
 mod strategy;
 

@@ -14,7 +14,7 @@ use mon_types::features::Features;
 use mon_types::release::ReleaseNumber;
 
 use super::Incremental;
-use crate::addrs::{encode_addrs, encode_blocked, encode_blocklist};
+use crate::addrs::{encode_addrs, encode_blocklist};
 use crate::crush::CrushMap;
 use crate::features::{SERVER_MIMIC, SERVER_NAUTILUS, SERVER_REEF, encode_map};
 use crate::map::{MapFlags, OsdMap, StretchMode, checksum_of};
@@ -41,12 +41,28 @@ impl Incremental {
         if !inc.crush.is_empty() {
             inc.crush = CrushMap::from_bytes(&inc.crush)?.to_bytes(features).into();
         }
-        Ok(inc.to_bytes().into())
+        let mut out = Vec::new();
+        inc.encode_with(features, &mut out);
+        Ok(out)
+    }
+
+    fn encode_with(&self, features: Features, out: &mut Vec<u8>) {
+        let start = out.len();
+        envelope(out, 8, 7, |out| {
+            self.encode_client_part(features, out);
+            self.encode_osd_part(features, out);
+            0u32.encode(out);
+            self.full_crc.encode(out);
+        });
+        let place = out.len() - 8;
+        let crc = checksum_of(&[&out[start..place], &out[place + 4..]]);
+        out[place..place + 4].copy_from_slice(&crc.to_le_bytes());
     }
 
     fn encode_client_part(&self, features: Features, out: &mut Vec<u8>) {
         let version = match () {
-            () if features.contains(SERVER_REEF) => 9,
+            // Mimic shows the bit of Reef in its earlier meaning.
+            () if features.contains(SERVER_REEF | SERVER_NAUTILUS) => 9,
             () if features.contains(SERVER_NAUTILUS) => 8,
             () if features.contains(SERVER_MIMIC) => 6,
             () => 5,
@@ -65,7 +81,7 @@ impl Incremental {
             });
             self.new_pool_names.encode(out);
             self.old_pools.encode(out);
-            addrs(&self.new_up_client, features, out);
+            addrs(&self.new_up_client, version >= 7, features, out);
             self.new_state.encode(out);
             self.new_weight.encode(out);
             self.new_pg_temp.encode(out);
@@ -102,20 +118,20 @@ impl Incremental {
             () => 6,
         };
         envelope(out, version, 1, |out| {
-            addrs(&self.new_hb_back_up, features, out);
+            addrs(&self.new_hb_back_up, version >= 7, features, out);
             self.new_up_thru.encode(out);
             self.new_last_clean_interval.encode(out);
             self.new_lost.encode(out);
             encode_blocklist(self.new_blocklist.len(), self.new_blocklist.iter(), features, out);
             (self.old_blocklist.len() as u32).encode(out);
-            self.old_blocklist.iter().for_each(|addr| encode_blocked(addr, features, out));
-            addrs(&self.new_up_cluster, features, out);
+            self.old_blocklist.iter().for_each(|addr| addr.encode_for(features, out));
+            addrs(&self.new_up_cluster, version >= 7, features, out);
             self.cluster_snapshot.encode(out);
             self.new_uuid.encode(out);
             encode_map(out, self.new_xinfo.len(), self.new_xinfo.iter(), |info, out| {
                 info.encode(features, out);
             });
-            addrs(&self.new_hb_front_up, features, out);
+            addrs(&self.new_hb_front_up, version >= 7, features, out);
             self.encode_features.encode(out);
             self.new_nearfull_ratio.unwrap_or(-1.0).encode(out);
             self.new_full_ratio.unwrap_or(-1.0).encode(out);
@@ -136,8 +152,14 @@ impl Incremental {
                 stretch.enabled.encode(out);
             }
             if version >= 11 {
-                self.new_range_blocklist.encode(out);
-                self.old_range_blocklist.encode(out);
+                encode_blocklist(
+                    self.new_range_blocklist.len(),
+                    self.new_range_blocklist.iter(),
+                    features,
+                    out,
+                );
+                (self.old_range_blocklist.len() as u32).encode(out);
+                self.old_range_blocklist.iter().for_each(|addr| addr.encode_for(features, out));
             }
             if version >= 12 {
                 out.push(match self.new_allow_crimson {
@@ -150,23 +172,17 @@ impl Incremental {
     }
 }
 
-fn addrs(by_osd: &BTreeMap<OsdId, AddrVec>, features: Features, out: &mut Vec<u8>) {
-    encode_map(out, by_osd.len(), by_osd.iter(), |addrs, out| encode_addrs(addrs, features, out));
+fn addrs(by_osd: &BTreeMap<OsdId, AddrVec>, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
+    encode_map(out, by_osd.len(), by_osd.iter(), |addrs, out| {
+        encode_addrs(addrs, has_vectors, features, out)
+    });
 }
 
 impl Encode for Incremental {
-    /// The form that monitors store, written with the incremental's own features.
+    /// The form that monitors store, written with the incremental's own features. Only clients get addresses without
+    /// `MSG_ADDR2`, which the decoder does not accept.
     fn encode(&self, out: &mut Vec<u8>) {
-        let start = out.len();
-        envelope(out, 8, 7, |out| {
-            self.encode_client_part(self.encode_features, out);
-            self.encode_osd_part(self.encode_features, out);
-            0u32.encode(out);
-            self.full_crc.encode(out);
-        });
-        let place = out.len() - 8;
-        let crc = checksum_of(&[&out[start..place], &out[place + 4..]]);
-        out[place..place + 4].copy_from_slice(&crc.to_le_bytes());
+        self.encode_with(self.encode_features | Features::MSG_ADDR2, out);
     }
 }
 

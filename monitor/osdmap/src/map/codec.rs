@@ -56,7 +56,8 @@ impl OsdMap {
 
     fn encode_client_part(&self, features: Features, out: &mut Vec<u8>) {
         let version = match () {
-            () if features.contains(SERVER_REEF) => 10,
+            // Mimic shows the bit of Reef in its earlier meaning.
+            () if features.contains(SERVER_REEF | SERVER_NAUTILUS) => 10,
             () if features.contains(SERVER_NAUTILUS) => 9,
             () if features.contains(SERVER_MIMIC) => 7,
             () => 6,
@@ -73,7 +74,7 @@ impl OsdMap {
             (self.osds.len() as u32).encode(out);
             each(&self.osds, out, |osd, out| osd.state.encode(out));
             each(&self.osds, out, |osd, out| osd.weight.encode(out));
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.client, features, out));
+            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.client, version >= 8, features, out));
             shared(&self.pg_temp, out);
             shared(&self.primary_temp, out);
             if self.has_primary_affinity {
@@ -110,15 +111,19 @@ impl OsdMap {
             () => 5,
         };
         envelope(out, version, 1, |out| {
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.heartbeat_back, features, out));
+            each(&self.osds, out, |osd, out| {
+                encode_addrs(&osd.addrs.heartbeat_back, version >= 7, features, out)
+            });
             each(&self.osds, out, |osd, out| osd.info.encode(out));
             encode_blocklist(self.blocklist.len(), self.blocklist.iter(), features, out);
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.cluster, features, out));
+            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.cluster, version >= 7, features, out));
             self.cluster_snapshot_epoch.encode(out);
             self.cluster_snapshot.encode(out);
             each(&self.osds, out, |osd, out| osd.fsid.encode(out));
             each(&self.osds, out, |osd, out| osd.xinfo.encode(features, out));
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.heartbeat_front, features, out));
+            each(&self.osds, out, |osd, out| {
+                encode_addrs(&osd.addrs.heartbeat_front, version >= 7, features, out)
+            });
             self.nearfull_ratio.encode(out);
             self.full_ratio.encode(out);
             self.backfillfull_ratio.encode(out);
@@ -135,7 +140,7 @@ impl OsdMap {
                 self.stretch.encode(out);
             }
             if version >= 11 {
-                shared(&self.range_blocklist, out);
+                encode_blocklist(self.range_blocklist.len(), self.range_blocklist.iter(), features, out);
             }
             if version >= 12 {
                 self.allow_crimson.encode(out);

@@ -90,3 +90,18 @@ fn older_readers_get_the_incrementals_that_stock_sends_them() {
         assert_eq!(Incremental::from_bytes(&bytes).map(|read| read.epoch), Ok(inc.epoch), "{features:?}");
     }
 }
+
+/// Linux 4.19 has no `MSG_ADDR2`, and a range blocklist gives even old readers the version with address vectors.
+#[test]
+fn kernels_get_the_maps_and_incrementals_that_stock_sends_them() {
+    let mut newest = None;
+    for (epoch, features, bytes) in by_reader("kernels-maps.z") {
+        let map = newest.get_or_insert_with(|| OsdMap::from_bytes(&bytes).unwrap());
+        assert!(map.to_bytes_for(features) == bytes, "{epoch} for {features:?}");
+    }
+    let mut newest = BTreeMap::new();
+    for (epoch, features, bytes) in by_reader("kernels-incrementals.z") {
+        let inc = newest.entry(epoch).or_insert_with(|| Incremental::from_bytes(&bytes).unwrap());
+        assert!(inc.to_bytes_for(features).unwrap() == bytes, "{epoch} for {features:?}");
+    }
+}

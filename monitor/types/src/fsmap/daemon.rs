@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::FsId;
-use crate::addr::{AddrType, AddrVec, EntityAddr};
+use crate::addr::AddrVec;
 use crate::compat_set::CompatSet;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::features::Features;
@@ -168,7 +168,7 @@ impl MdsInfo {
     fn write(&self, out: &mut Vec<u8>, form: Form) {
         let version = match form {
             Form::Whole => VERSION,
-            Form::OneAddress => 7,
+            Form::OneAddress(_) => 7,
         };
         envelope(out, version, 4, |out| {
             self.gid.encode(out);
@@ -179,10 +179,7 @@ impl MdsInfo {
             self.state_seq.encode(out);
             match form {
                 Form::Whole => self.addrs.encode(out),
-                Form::OneAddress => {
-                    let legacy = self.addrs.0.iter().find(|addr| addr.kind == AddrType::Legacy);
-                    legacy.copied().unwrap_or_else(EntityAddr::default).encode(out);
-                }
+                Form::OneAddress(reader) => self.addrs.encode_single_for(reader, out),
             }
             self.laggy_since.encode(out);
             // The daemon that it stood by for, before file systems could be joined by name.
@@ -205,13 +202,17 @@ impl MdsInfo {
 pub(super) enum Form {
     /// All of it.
     Whole,
-    /// Daemons have one address, and neither flags nor features: Linux before 5.
-    OneAddress,
+    /// Daemons have one address, and neither flags nor features: Linux before 5.11. The features choose the address's encoding.
+    OneAddress(Features),
 }
 
 impl Form {
     pub(super) fn of(reader: Features) -> Self {
-        if reader.contains(Features::SERVER_NAUTILUS) { Self::Whole } else { Self::OneAddress }
+        if reader.contains(Features::SERVER_NAUTILUS | Features::MSG_ADDR2) {
+            Self::Whole
+        } else {
+            Self::OneAddress(reader)
+        }
     }
 }
 
