@@ -42,6 +42,8 @@ pub struct Status {
     pub health: Health,
     /// Open client sessions.
     pub sessions: u64,
+    /// Open client sessions over msgr1.
+    pub sessions_msgr1: u64,
     pub disk: DiskUse,
     /// Counts since the process started, by metric name (`election_call`, `election_win`, `commit`, ...).
     pub counters: BTreeMap<&'static str, u64>,

@@ -58,7 +58,7 @@ impl SocketCommand {
 
     fn signature(&self, form: Form) -> Value {
         let optional = match form {
-            Form::Text => json!("false"),
+            Form::Choices | Form::Text => json!("false"),
             Form::Bool => json!(false),
         };
         let words = self.words.split(' ').map(Value::from);

@@ -11,12 +11,13 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use mon_types::command_desc::CommandDesc as ToldCommand;
 use mon_types::encode::{Decode, DecodeError, Encode, Reader, envelope};
+use mon_types::features::Features;
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use crate::command::arguments::{Arguments, CommandError};
 use crate::command::sent::Sent;
-use crate::command::signature::Signature;
+use crate::command::signature::{Kind, Signature};
 
 /// A command that is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -298,10 +299,26 @@ impl Table {
 /// of 17, and otherwise booleans, together with a field for parameters that are not positional.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
+    /// As text, and a `CephBool` is a choice of one switch: clients before Nautilus do not know that type.
+    Choices,
     /// As the signature has it.
     Text,
     /// `true` or `false`.
     Bool,
+}
+
+impl Form {
+    /// The form in which a monitor of this release describes commands to a client with these features.
+    #[must_use]
+    pub fn of(release: Release, client: Features) -> Self {
+        if !client.contains(Features::SERVER_NAUTILUS) {
+            Self::Choices
+        } else if client.contains(Features::SERVER_QUINCY) && release >= Release::Quincy {
+            Self::Bool
+        } else {
+            Self::Text
+        }
+    }
 }
 
 impl CommandDesc {
@@ -310,14 +327,20 @@ impl CommandDesc {
         let params = self.signature.params.iter().map(|param| {
             let mut attributes: BTreeMap<&str, Value> =
                 param.attributes.iter().map(|(key, value)| (key.as_str(), json!(value))).collect();
+            // Managers from 17 on report this attribute, and the CLI of 16 crashes on it.
+            let positional = attributes.remove("positional").map(|value| value == "true" || value == "True");
             match form {
-                Form::Text => {}
+                Form::Choices if param.kind == Kind::Bool => {
+                    attributes.insert("type", "CephChoices".into());
+                    attributes.insert("strings", format!("--{}", param.name.replace('_', "-")).into());
+                }
+                Form::Choices | Form::Text => {}
                 Form::Bool => {
                     if let Some(required) = attributes.get_mut("req") {
                         *required = param.required.into();
                     }
-                    if !param.positional {
-                        attributes.insert("positional", false.into());
+                    if let Some(positional) = if param.positional { positional } else { Some(false) } {
+                        attributes.insert("positional", positional.into());
                     }
                 }
             }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use mon_types::encode::Encode;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::Features;
 use mon_types::message::{Envelope, MMonMap, MPing, Message};
@@ -15,6 +14,7 @@ use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, SessionId};
 use crate::service::cluster::features::session_opened;
+use crate::service::request::Requester;
 use crate::service::{auth, config, osd, takes};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
@@ -33,8 +33,17 @@ impl Operations {
             auth::used_pending_key(&mut self.state.here(cx), client.entity.clone(), key);
         }
         let (kind, features) = (client.entity.kind, Features(client.features));
-        self.state.sessions.open(session, client.into(), cx.now.mono);
+        let requester = Requester::from(client);
+        if requester.uses_msgr1() {
+            // librados does not ask for the monmap after a msgr1 login, because ceph-mon sends it.
+            cx.out.reply(session, self.monmap_for(&requester), None);
+        }
+        self.state.sessions.open(session, requester, cx.now.mono);
         session_opened(&mut self.state.here(cx), kind, features);
+    }
+
+    fn monmap_for(&self, requester: &Requester) -> MMonMap {
+        MMonMap { monmap: self.monmap().to_bytes_for(requester.reader()) }
     }
 
     pub fn client_alive(&mut self, cx: &mut Cx<'_>, session: SessionId) {
@@ -94,7 +103,7 @@ impl Operations {
         let Envelope { tid, message } = envelope;
         let answer: Message = match message {
             Message::Ping(_) => MPing { report: Some(self.ping_report(cx)) }.into(),
-            Message::MonGetMap(_) => MMonMap { monmap: self.monmap().to_bytes() }.into(),
+            Message::MonGetMap(_) => self.monmap_for(&requester).into(),
             Message::Subscribe(subscribe) => {
                 let Some(rest) = self.subscribe_without_quorum(cx, session, subscribe)? else {
                     return Ok(());

@@ -110,6 +110,7 @@ impl Operations {
         status.health.severities =
             checks.0.iter().map(|(code, check)| (code.clone(), check.severity.as_str())).collect();
         status.sessions = self.state.sessions.count() as u64;
+        status.sessions_msgr1 = self.state.sessions.count_msgr1() as u64;
         status.disk = self.state.live.health.disk;
     }
 }

@@ -24,6 +24,7 @@ mod manager_replay;
 mod membership;
 mod metadata_servers;
 mod moving_groups;
+mod old_clients;
 mod old_maps;
 mod one_value;
 mod osd_failures;

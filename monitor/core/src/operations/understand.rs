@@ -8,7 +8,6 @@ use mon_types::features::Features;
 use mon_types::id::Fsid;
 use mon_types::message::Message;
 use mon_types::mgrmap::MgrMap;
-use mon_types::release::Release;
 
 use super::operation::Operation;
 use super::{Operations, audit};
@@ -36,7 +35,7 @@ impl Operations {
         let Message::MonCommand(command) = &operation.message else { return Ok(Ok(())) };
         let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
         if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
-            return Ok(Err(Answer::Command(self.descriptions(Features(requester.features)))));
+            return Ok(Err(Answer::Command(self.descriptions(requester.reader()))));
         }
         let (call, sent) = match self.read_command(requester, command.fsid, parsed, command.input.clone()) {
             Ok(call) => call,
@@ -105,9 +104,7 @@ impl Operations {
 
     /// The list of commands from which the CLI learns how to parse its command line.
     pub(super) fn descriptions(&self, features: Features) -> CommandReply {
-        let release = self.state.identity.release;
-        let newer = features.contains(Features::SERVER_QUINCY) && release >= Release::Quincy;
-        let form = if newer { Form::Bool } else { Form::Text };
+        let form = Form::of(self.state.identity.release, features);
         // Stock lists all commands to every client, also hidden ones: `ceph version` is one of them.
         let managers = &self.state.maps.mgr.commands().0;
         CommandReply::output(self.table.all_descriptions_json(form, help, managers))

@@ -91,7 +91,10 @@ const TOPIC: Topic = Topic {
     versions: |maps| Some(maps.mgr.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
     only_news: false,
-    update: |view, _, _, _| Ok(vec![MMgrMap { map: Rest(view.maps.mgr.encoded.clone()) }.into()]),
+    update: |view, session, _, _| {
+        let legacy = view.maps.mgr.map.to_legacy_bytes_for(session.requester.reader());
+        Ok(vec![MMgrMap { map: Rest(legacy.unwrap_or_else(|| view.maps.mgr.encoded.clone())) }.into()])
+    },
 };
 
 impl Committed {

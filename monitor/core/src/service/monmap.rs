@@ -86,7 +86,10 @@ const TOPIC: Topic = Topic {
     },
     is_always_sent: true,
     only_news: false,
-    update: |view, _, _, _| Ok(vec![MMonMap { monmap: view.monmap().to_bytes() }.into()]),
+    update: |view, session, _, _| {
+        let monmap = view.monmap().to_bytes_for(session.requester.reader());
+        Ok(vec![MMonMap { monmap }.into()])
+    },
 };
 
 impl Service for Monmap {

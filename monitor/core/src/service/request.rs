@@ -7,9 +7,11 @@ use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::caps::{Access, MonCap, Request};
 use mon_types::entity::{EntityInstanceName, EntityName, EntityType};
+use mon_types::features::Features;
 use mon_types::id::{GlobalId, MapEpoch};
 use mon_types::kv::StoreError;
 use mon_types::message::Message;
+use mon_types::release::Release;
 
 use super::command::{Command, Xml};
 use crate::command::arguments::Arguments;
@@ -223,6 +225,16 @@ impl Requester {
             features: 0,
             release: 0,
         }
+    }
+
+    /// The features that choose encodings. This process has no connection, and decodes what a client of 16 does.
+    pub(crate) fn reader(&self) -> Features {
+        if self.features == 0 { Features::all(Release::Pacific) } else { Features(self.features) }
+    }
+
+    /// Whether the client is connected by msgr1. Its banner has one v1 address, while msgr2 clients show a v2 or an untyped one.
+    pub(crate) fn uses_msgr1(&self) -> bool {
+        self.addrs.0.len() == 1 && self.addrs.legacy().is_some()
     }
 
     /// The address that network clauses of caps are checked against.

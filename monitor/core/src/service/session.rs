@@ -42,10 +42,15 @@ pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
     /// For each service, the sessions that have ever subscribed to it: a commit must not look at thousands of others.
     subscribers: BTreeMap<&'static str, BTreeSet<SessionId>>,
+    /// The sessions over msgr1.
+    msgr1: BTreeSet<SessionId>,
 }
 
 impl Sessions {
     pub(crate) fn open(&mut self, id: SessionId, requester: Requester, now: Duration) {
+        if requester.uses_msgr1() {
+            self.msgr1.insert(id);
+        }
         let session = Session {
             requester: Arc::new(requester),
             subscriptions: BTreeMap::new(),
@@ -60,6 +65,7 @@ impl Sessions {
 
     pub(crate) fn close(&mut self, id: SessionId) -> Option<Session> {
         self.subscribers.values_mut().for_each(|sessions| _ = sessions.remove(&id));
+        self.msgr1.remove(&id);
         self.by_id.remove(&id)
     }
 
@@ -103,6 +109,10 @@ impl Sessions {
 
     pub(crate) fn count(&self) -> usize {
         self.by_id.len()
+    }
+
+    pub(crate) fn count_msgr1(&self) -> usize {
+        self.msgr1.len()
     }
 
     /// Sessions that were silent for longer than `timeout`.

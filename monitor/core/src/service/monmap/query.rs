@@ -1,6 +1,5 @@
 //! Commands that print the monmap.
 
-use mon_types::encode::Encode;
 use mon_types::monmap::MonMap;
 use serde_json::json;
 
@@ -45,7 +44,8 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn getmap(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = map_of(read, call)?;
-    Ok(CommandReply::output(map.to_bytes()).saying(format!("got monmap epoch {}", map.epoch)))
+    Ok(CommandReply::output(map.to_bytes_for(call.requester.reader()))
+        .saying(format!("got monmap epoch {}", map.epoch)))
 }
 
 fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

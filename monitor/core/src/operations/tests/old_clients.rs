@@ -1,0 +1,78 @@
+//! Clients over msgr1, and clients with the features of older releases.
+
+use mon_cephx::server::IdOrigin;
+use mon_types::command_desc::CommandDesc;
+use mon_types::features::Features;
+use mon_types::id::{GlobalId, Version};
+use mon_types::message::{MMonGetMap, MMonSubscribe, Message, SubscribeItem};
+use mon_types::release::Release;
+use serde_json::{Value, json};
+
+use super::harness::World;
+use crate::command::table::{Form, Table};
+use crate::event::{ClientInfo, SessionId};
+
+const LINUX_5_10: Features = Features(0x2f01_8fb8_6aa4_2ada);
+
+fn open(world: &mut World, id: u64, addr: &str, features: Features) -> SessionId {
+    let client = ClientInfo {
+        entity: "client.admin".parse().unwrap(),
+        global_id: GlobalId(4100 + id),
+        id_origin: IdOrigin::New,
+        caps: "allow *".parse().unwrap(),
+        addrs: addr.parse().unwrap(),
+        socket: Some(([10, 0, 0, 9], 4000).into()),
+        features: features.0,
+        used_pending_key: None,
+        release: 0,
+    };
+    world.with(|services, cx| services.client_opened(cx, SessionId(id), client));
+    SessionId(id)
+}
+
+/// The encoding versions of the monmaps that a session has received.
+fn monmap_versions(world: &mut World, session: SessionId) -> Vec<u8> {
+    let version = |message| match message {
+        Message::MonMap(sent) => sent.monmap[0],
+        other => panic!("{other:?}"),
+    };
+    world.heard(session).into_iter().map(|envelope| version(envelope.message)).collect()
+}
+
+#[test]
+fn a_msgr1_client_gets_the_monmap_at_login_and_always_in_its_encoding() {
+    let mut world = World::of_release(Release::Reef);
+    let old = open(&mut world, 1, "v1:10.0.0.9:0/77", LINUX_5_10);
+    let new = open(&mut world, 2, "any:10.0.0.9:0/78", Features::all(Release::Reef));
+    assert_eq!([old, new].map(|session| monmap_versions(&mut world, session)), [vec![1], vec![]]);
+    for (session, version) in [(old, 1), (new, 9)] {
+        let what = [("monmap".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
+        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
+        world.say(session, 0, MMonGetMap {});
+        assert_eq!(monmap_versions(&mut world, session), [version; 2]);
+        assert_eq!(world.ask(session, &json!({"prefix": "mon getmap"})).output[0], version);
+    }
+    assert_eq!(world.run(&json!({"prefix": "mon getmap"})).output[0], 9);
+    assert_eq!(world.services.state.sessions.count_msgr1(), 1);
+    world.services.client_closed(old);
+    assert_eq!(world.services.state.sessions.count_msgr1(), 0);
+}
+
+#[test]
+fn commands_are_described_in_the_form_of_the_client() {
+    let signature = "orch ps name=dry_run,type=CephBool,req=false,positional=false".into();
+    let managers = [CommandDesc { signature, ..CommandDesc::default() }];
+    let luminous = Features(0x3ffd_dff8_eea4_fffb);
+    for (client, expected) in [
+        (luminous, json!({"name": "dry_run", "req": "false", "strings": "--dry-run", "type": "CephChoices"})),
+        (Features::all(Release::Pacific), json!({"name": "dry_run", "req": "false", "type": "CephBool"})),
+        (
+            Features::all(Release::Reef),
+            json!({"name": "dry_run", "positional": false, "req": false, "type": "CephBool"}),
+        ),
+    ] {
+        let form = Form::of(Release::Reef, client);
+        let all = Table::for_release(Release::Reef).all_descriptions_json(form, |_| String::new(), &managers);
+        assert_eq!(serde_json::from_str::<Value>(&all).unwrap()["cmd000"]["sig"][2], expected, "{form:?}");
+    }
+}
