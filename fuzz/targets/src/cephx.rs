@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use mon_cephx::authorizer::Authorizer;
 use mon_cephx::client::{ClientHandshake, rotating_secrets};
+use mon_cephx::msgr1::Hello;
 use mon_cephx::rotating::{SERVICES, rotate};
 use mon_cephx::server::{AuthView, Context, ServerHandshake, Step, TicketTtl};
 use mon_cephx::session::{Principal, answer};
 use mon_types::auth::{EntityAuth, RotatingSecrets};
 use mon_types::crypto_key::{CryptoKey, CryptoKind};
+use mon_types::encode::Decode;
 use mon_types::entity::{EntityName, EntityType};
+use mon_types::features::Features;
 use mon_types::id::GlobalId;
 use mon_types::time::UTime;
 use rand::SeedableRng;
@@ -39,6 +42,12 @@ pub(crate) fn cephx(input: &[u8]) {
 fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let view = view(kind);
     let mut context = Context { view: &view, wall: NOW, secure, monitors_unproven: !secure, rng };
+    if let Ok(hello) = Hello::from_bytes(first)
+        && let Ok(method) = hello.method(&view, Features(u64::MAX))
+    {
+        let step = ServerHandshake::new().hello(&mut context, method, &hello);
+        assert!(!matches!(step, Step::Done(_)), "a msgr1 client is authenticated without a challenge");
+    }
     let mut handshake = ServerHandshake::new();
     if let Step::Done(_) = handshake.request(&mut context, 2, first) {
         panic!("nobody is let in before a challenge");

@@ -17,6 +17,7 @@ mod config;
 #[cfg(not(test))]
 mod exit;
 mod message;
+mod msgr1;
 mod osdmap;
 mod session;
 mod text;
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "signature", run: command::signature, cost: 1 },
     Target { name: "cephx", run: cephx::cephx, cost: 4 },
     Target { name: "handshake", run: wire::handshake, cost: 1 },
+    Target { name: "msgr1", run: msgr1::msgr1, cost: 1 },
     Target { name: "session", run: session::session, cost: 20 },
 ];
 

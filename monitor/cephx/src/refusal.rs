@@ -17,6 +17,9 @@ pub enum Refusal {
     /// A method that is unknown or not allowed.
     #[error("authentication method {0} is not supported")]
     Method(u32),
+    /// A msgr1 client without `CEPHX_V2`, which ceph-mon rejects by default (`cephx_service_require_version`).
+    #[error("the client lacks cephx version 2; upgrade it to Linux 4.19 or Ceph 14, or later")]
+    CephxV1,
     /// A payload of neither a client nor a monitor.
     #[error("the request starts in an unknown mode")]
     UnknownMode,
@@ -75,7 +78,7 @@ impl Refusal {
         -match self {
             Self::NotReady => EBUSY,
             Self::NoGlobalId => EAGAIN,
-            Self::Method(_) => EOPNOTSUPP,
+            Self::Method(_) | Self::CephxV1 => EOPNOTSUPP,
             Self::UnknownMode | Self::UnknownRequest(_) | Self::SuperfluousTicket => EINVAL,
             Self::NoServiceSecret => EIO,
             Self::OutOfTurn

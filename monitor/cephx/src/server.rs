@@ -115,6 +115,8 @@ impl IdOrigin {
 pub struct ServerHandshake {
     state: State,
     claimant: Option<EntityName>,
+    /// msgr1 has no connection secret, not even an empty one.
+    pub(crate) is_msgr1: bool,
 }
 
 /// `CEPH_AUTH_NONE`.
@@ -160,6 +162,7 @@ struct Proven {
     key: CryptoKey,
     used_pending_key: bool,
     other_keys: u32,
+    is_msgr1: bool,
     origin: IdOrigin,
     /// Set when it showed its old AUTH ticket: the new one is sealed under its session key.
     old_session_key: Option<CryptoKey>,
@@ -285,6 +288,7 @@ impl ServerHandshake {
             key: key.clone(),
             used_pending_key,
             other_keys: request.other_keys,
+            is_msgr1: self.is_msgr1,
             origin: if request.is_legacy { IdOrigin::NewToLegacy } else { IdOrigin::New },
             old_session_key: None,
         };
@@ -366,7 +370,7 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
     let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Refusal::NoCaps)?;
     let connection_secret = connection_secret(*secure, *rng);
 
-    let Proven { entity, key, used_pending_key, other_keys, origin, old_session_key } = proven;
+    let Proven { entity, key, used_pending_key, other_keys, is_msgr1, origin, old_session_key } = proven;
     let used_pending_key = used_pending_key.then(|| key.clone());
     let mut payload = Vec::new();
     let owner = Owner { entity: &entity, global_id: id, wall: *wall };
@@ -374,13 +378,10 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
     // Clients before Nautilus ask for no other keys and know nothing of what follows.
     if other_keys != 0 {
         let mut sealed = Vec::new();
-        seal_prefixed(
-            &mut sealed,
-            &session_key,
-            Usage::ConnectionSecret,
-            connection_secret.as_slice(),
-            *rng,
-        )?;
+        if !is_msgr1 {
+            let secret = connection_secret.as_slice();
+            seal_prefixed(&mut sealed, &session_key, Usage::ConnectionSecret, secret, *rng)?;
+        }
         sealed.as_slice().encode(&mut payload);
         let mut extra = Vec::new();
         encode_service_tickets(&mut extra, view, owner, other_keys, &session_key, *rng)?;

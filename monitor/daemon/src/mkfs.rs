@@ -106,7 +106,7 @@ fn read_monmap(path: &Path) -> Result<MonMap, Failed> {
                 },
             );
             Err(failed(format!(
-                "mon.{name} is at {}, and msgr2, the only protocol that is spoken here, needs an address of its own: \
+                "mon.{name} is at {}, and msgr2, which monitors speak to each other, needs an address of its own: \
                  `monmaptool --rm {name} {path}`, then `monmaptool --addv {name} [v2:{ip}:3300,v1:{ip}:6789] {path}`",
                 info.addrs
             )))

@@ -4,6 +4,7 @@
 //!   listener --> handshake (one task each) --+--> client task: one per client session
 //!                                            +--> peer task:   one per monitor, outlives its connections,
 //!                                                              connects by itself
+//!   msgr1 listener --> login (one task each) --> client task
 //!   connection tasks --- events (decoded) ---> the core's inbox (peers and clients have queues of their own)
 //!   NetHandle <--- sends, replies --- the engine; never waits
 //! ```
@@ -16,12 +17,13 @@ mod complaints;
 mod config;
 mod dial;
 mod handshake;
-mod legacy;
 mod listener;
 mod mailbox;
+mod msgr1;
 mod peer;
 mod registry;
 mod socket;
+mod transport;
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -107,11 +109,17 @@ pub(crate) async fn start(
         requests,
         clock,
     });
-    let tasks = listeners.into_iter().map(|listener| tokio::spawn(listener::run(listener, shared.clone())));
+    let tasks = listeners
+        .into_iter()
+        .map(|listener| tokio::spawn(listener::run(listener, shared.clone(), listener::serve)));
     let mut tasks: Vec<_> = tasks.collect();
     if let Some(address) = shared.config.legacy {
         match listener::bind(address) {
-            Ok(listener) => tasks.push(tokio::spawn(legacy::run(listener, shared.clone()))),
+            Ok(listener) => tasks.push(tokio::spawn(listener::run(listener, shared.clone(), msgr1::serve))),
+            Err(error) if shared.config.addrs.legacy().is_some() => tracing::warn!(
+                "cannot listen on {address}, the port of msgr1: {error}; kernel clients without ms_mode cannot use this \
+                 monitor. Free the port and restart, or set ms_bind_msgr1 = false"
+            ),
             // Another monitor on this host may have the port. Clients that may log in do not need it.
             Err(error) => tracing::info!(
                 "cannot listen on {address}, the port of msgr1: {error}; clients with plain addresses in mon_host that may not \

@@ -28,7 +28,7 @@ pub(crate) struct Prepared {
     pub(crate) addrs: AddrVec,
     /// Where to listen.
     pub(crate) bind: SocketAddr,
-    /// Where clients of msgr1 are told no.
+    /// Where to listen for msgr1.
     pub(crate) legacy: Option<SocketAddr>,
     /// The key that all monitors share; empty where none of them proves anything.
     pub(crate) mon_key: CryptoKey,
@@ -134,7 +134,7 @@ fn own_addrs(settings: &Settings, monmap: &MonMap) -> Result<AddrVec, Failed> {
 fn listening_socket(addrs: &AddrVec) -> Result<SocketAddr, Failed> {
     addrs.msgr2_socket().ok_or_else(|| {
         let message = format!(
-            "{addrs} has no msgr2 address, the only kind that is served here: put a monmap in that has one (`mon \
+            "{addrs} has no msgr2 address, which every monitor needs: put a monmap in that has one (`mon \
              extract-monmap`, `monmaptool --rm` and `--addv NAME [v2:IP:3300,v1:IP:6789]`, `mon inject-monmap`)"
         );
         Failed::new(Exit::Address, message)

@@ -26,6 +26,8 @@
 //! reconnected: whenever [`Session::poll_dial`] says so, make a connection, authenticate it, attach it, or
 //! report [`Session::handle_dial_failed`]. Messages given to [`Session::send`] arrive once and in order as
 //! long as neither process forgets the session.
+//!
+//! **msgr1** is served to clients only, by [`msgr1::Session`].
 
 pub mod auth;
 mod banner;

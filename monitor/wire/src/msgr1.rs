@@ -1,245 +1,303 @@
-//! As much of msgr1, the protocol before msgr2, as it takes to hear who knocks and to say no.
+//! The monitor's side of msgr1, which the Linux kernel speaks unless it is given `ms_mode`.
 //!
 //! ```text
 //! client                                        monitor
-//! "ceph v027"                                   "ceph v027" | its address | the client's
-//! its address
-//! connect (33 bytes)                     ->
-//!                                       <-      reply (26 bytes)
-//! u8 7 | header (53) | front | middle | data | footer (21, or 13 without signatures)      either way
-//! u8 8 | u64: acknowledges     u8 9: keepalive     u8 14, 15 | u32, u32: the same with its time
+//! "ceph v027" | its address             <->     "ceph v027" | its address | the client's
+//! connect                                ->
+//!                                       <-      reply
+//! frames                                <->     frames
 //! ```
-//! An address is `u32 0 | u32 nonce | sockaddr_storage` (128 bytes, family and port big endian). Everything else is little
-//! endian. Checksums are CRC-32C from 0.
+//! Sessions are lossy: they end with their connection, and nothing is acknowledged or sent again. msgr1 has no authentication
+//! of its own. The client logs in with ordinary messages, and the limits of a handshake apply until the driver calls
+//! [`Session::set_authenticated`]. Otherwise a [`Session`] is driven like a msgr2 [`Session`](crate::Session).
 
+mod connect;
+mod error;
+mod frame;
+
+use std::collections::VecDeque;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
-use mon_types::encode::{Decode, DecodeError, Encode, Reader};
+use bytes::{Buf, Bytes, BytesMut};
+use mon_types::addr::{AddrVec, EntityAddr};
+use mon_types::encode::Decode;
+use mon_types::features::Features;
 use mon_types::message::RawMessage;
 
-use crate::frame::crc32c;
+use crate::session::TRANSMIT_BYTES;
+use crate::{ConnectionError, Identity, Limits, OpenedPeer, SessionError, SessionEvent};
+pub use connect::{BANNER, Connect, PROTOCOL};
+use connect::{CONNECT_LEN, GREETING_LEN};
+pub use error::Msgr1Error;
+pub use frame::Frame;
 
-const BANNER: &[u8; 9] = b"ceph v027";
-const ADDRESS_LEN: usize = 4 + 4 + 128;
-/// What a client sends first: the banner and its address.
-pub const GREETING_LEN: usize = BANNER.len() + ADDRESS_LEN;
-/// What it sends then.
-pub const CONNECT_LEN: usize = 33;
-/// What a message starts with, after its tag.
-pub const HEADER_LEN: usize = 53;
-const HEADER_CRC_AT: usize = HEADER_LEN - 4;
+/// Largest message that is sent.
+const MESSAGE_BYTES_MAX: usize = 1 << 30;
+/// Bookkeeping bytes that each queued message is charged besides its payload.
+const MESSAGE_OVERHEAD: usize = 64;
 
-/// `CEPH_FEATURE_MSG_AUTH`: footers have room for a signature.
-const SIGNATURES: u64 = 1 << 23;
-const READY: u8 = 1;
-const LOSSY: u8 = 1;
-const COMPLETE: u8 = 1;
-const TAG_MESSAGE: u8 = 7;
-const MONITOR: u8 = 1;
-
-/// What stands between messages, by its tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tag {
-    /// A message follows.
-    Message,
-    /// Something of this length that needs no answer from one who is about to go.
-    Other(usize),
+enum State {
+    Banner,
+    Connect,
+    Login,
+    Open,
+    Closed,
 }
 
-/// What a client says of itself and of its connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Connect {
-    /// Its wire features.
-    pub features: u64,
-    connect_seq: u32,
-    protocol: u32,
-    /// How many bytes of an authorizer follow. Clients have none for monitors.
-    pub authorizer_len: u32,
+/// An accepted connection and its session.
+pub struct Session {
+    identity: Arc<Identity>,
+    limits: Arc<Limits>,
+    remote: SocketAddr,
+    state: State,
+    /// The address in the client's banner.
+    addr: EntityAddr,
+    /// The features that both sides have.
+    features: Features,
+    input: BytesMut,
+    /// Bytes that were received before authentication.
+    handshake_bytes: usize,
+    /// The banner, the connect reply and keepalive acks. They overtake queued messages.
+    control: Vec<u8>,
+    queue: VecDeque<RawMessage>,
+    queue_bytes: usize,
+    events: VecDeque<SessionEvent>,
+    in_seq: u64,
+    out_seq: u64,
+    accepted_at: Duration,
+    received_at: Duration,
 }
 
-/// A message's type and lengths.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Header {
-    message: (u64, u16, u16, u16),
-    /// Lengths of front, middle and data.
-    pub lengths: [u32; 3],
+impl std::fmt::Debug for Session {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "msgr1::Session({}, {:?}, in_seq {})", self.remote, self.state, self.in_seq)
+    }
 }
 
-impl Tag {
-    /// What a tag announces; none for what a client does not send here.
+impl Session {
+    /// A session for a connection from `remote`. Clients disconnect unless `public` is the address that they dialled.
     #[must_use]
-    pub fn from_number(number: u8) -> Option<Self> {
-        match number {
-            TAG_MESSAGE => Some(Self::Message),
-            8 | 14 | 15 => Some(Self::Other(8)),
-            9 => Some(Self::Other(0)),
-            _ => None,
+    pub fn new(
+        identity: Arc<Identity>,
+        public: SocketAddr,
+        remote: SocketAddr,
+        limits: Arc<Limits>,
+        now: Duration,
+    ) -> Self {
+        // The client adopts this IP, so an IPv4 client of a dual-stack socket must not see a mapped one.
+        let remote = SocketAddr::new(remote.ip().to_canonical(), remote.port());
+        Self {
+            identity,
+            limits,
+            remote,
+            state: State::Banner,
+            addr: EntityAddr::default(),
+            features: Features(0),
+            input: BytesMut::new(),
+            handshake_bytes: 0,
+            control: connect::greeting(public, remote),
+            queue: VecDeque::new(),
+            queue_bytes: 0,
+            events: VecDeque::new(),
+            in_seq: 0,
+            out_seq: 0,
+            accepted_at: now,
+            received_at: now,
         }
     }
-}
 
-/// Whether a client's first bytes are those of msgr1.
-#[must_use]
-pub fn is_greeting(bytes: &[u8]) -> bool {
-    bytes.starts_with(BANNER)
-}
+    /// The features that both sides have; known before the first message.
+    #[must_use]
+    pub fn features(&self) -> Features {
+        self.features
+    }
 
-/// What a monitor at one address sends first to a client at another. Clients compare the first with what they have called,
-/// and hang up where it is another.
-#[must_use]
-pub fn greeting(monitor: SocketAddr, client: SocketAddr) -> Vec<u8> {
-    let mut out = BANNER.to_vec();
-    for address in [monitor, client] {
-        let end = out.len() + ADDRESS_LEN;
-        out.extend_from_slice(&[0; 8]);
-        match address {
-            SocketAddr::V4(v4) => {
-                out.extend_from_slice(&2u16.to_be_bytes());
-                out.extend_from_slice(&v4.port().to_be_bytes());
-                out.extend_from_slice(&v4.ip().octets());
-            }
-            SocketAddr::V6(v6) => {
-                out.extend_from_slice(&10u16.to_be_bytes());
-                out.extend_from_slice(&v6.port().to_be_bytes());
-                out.extend_from_slice(&[0; 4]);
-                out.extend_from_slice(&v6.ip().octets());
+    /// Whether the session is over. [`Self::poll_transmit`] may still have a connect reply that rejects the client.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.state == State::Closed
+    }
+
+    /// Bytes that wait to be sent, or to become a complete frame.
+    #[must_use]
+    pub fn buffered_bytes(&self) -> usize {
+        self.input.len() + self.control.len() + self.queue_bytes
+    }
+
+    /// The client has logged in: lifts the limits of the handshake and reports [`SessionEvent::Opened`].
+    pub fn set_authenticated(&mut self, global_id: u64) {
+        if self.state == State::Login {
+            self.state = State::Open;
+            self.events.push_back(SessionEvent::Opened(OpenedPeer {
+                addrs: AddrVec([self.addr].into()),
+                number: i64::try_from(global_id).unwrap_or(-1),
+                features: self.features.0,
+                resumed: false,
+            }));
+        }
+    }
+
+    /// Takes received bytes; then call [`Self::poll_event`] until `None`.
+    pub fn handle_bytes(&mut self, now: Duration, bytes: &[u8]) {
+        match self.state {
+            State::Closed => return,
+            State::Open => {}
+            State::Banner | State::Connect | State::Login => {
+                self.handshake_bytes += bytes.len();
+                if self.handshake_bytes > self.limits.handshake_bytes_max {
+                    return self.fail(ConnectionError::HandshakeTooLong(self.limits.handshake_bytes_max));
+                }
             }
         }
-        out.resize(end, 0);
+        self.received_at = now;
+        self.input.extend_from_slice(bytes);
     }
-    out
-}
 
-impl Connect {
-    /// Reads it.
+    /// The socket was closed or failed.
+    pub fn handle_lost(&mut self, reason: impl Into<String>) {
+        self.fail(ConnectionError::Socket(reason.into()));
+    }
+
+    /// Ends the session without an event.
+    pub fn close(&mut self) {
+        self.state = State::Closed;
+        self.input = BytesMut::new();
+        self.queue = VecDeque::new();
+        self.queue_bytes = 0;
+    }
+
+    /// When [`Self::handle_timeout`] wants to be called.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.deadline().map(|(at, _)| at)
+    }
+
+    /// Closes the session if its login or its silence has lasted too long.
+    pub fn handle_timeout(&mut self, now: Duration) {
+        if let Some((_, error)) = self.deadline().filter(|(at, _)| now >= *at) {
+            self.fail(error);
+        }
+    }
+
+    /// The next event. Messages before [`SessionEvent::Opened`] come from an unauthenticated client.
+    pub fn poll_event(&mut self) -> Option<SessionEvent> {
+        while self.events.is_empty() {
+            match self.advance() {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) => self.fail(error),
+            }
+        }
+        if self.input.is_empty() {
+            // Clients are many and mostly idle, so they keep no buffers.
+            self.input = BytesMut::new();
+        }
+        self.events.pop_front()
+    }
+
+    /// Queues a message.
     ///
     /// # Errors
-    /// Fewer than [`CONNECT_LEN`] bytes.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut input = Reader::new(bytes);
-        let features = u64::decode(&mut input)?;
-        let _host_type_and_global_seq = u64::decode(&mut input)?;
-        let (connect_seq, protocol) = (u32::decode(&mut input)?, u32::decode(&mut input)?);
-        let _authorizer_protocol = u32::decode(&mut input)?;
-        Ok(Self { features, connect_seq, protocol, authorizer_len: u32::decode(&mut input)? })
-    }
-
-    /// The answer that opens the session, with our features.
-    #[must_use]
-    pub fn ready(&self, features: u64) -> Vec<u8> {
-        let mut out = vec![READY];
-        features.encode(&mut out);
-        let global_seq = 1u32;
-        // Clients stop at any other number.
-        let connect_seq = self.connect_seq.wrapping_add(1);
-        for number in [global_seq, connect_seq, self.protocol, 0] {
-            number.encode(&mut out);
+    /// The queue is full or the message too large. Close the session then.
+    pub fn send(&mut self, message: RawMessage) -> Result<(), SessionError> {
+        let payload = message.payload_len();
+        if payload > MESSAGE_BYTES_MAX {
+            return Err(SessionError::MessageTooLarge(payload));
         }
-        out.push(LOSSY);
-        out
+        let (messages, bytes) = (self.queue.len(), self.queue_bytes);
+        if messages >= self.limits.queue_messages_max || bytes >= self.limits.queue_bytes_max {
+            return Err(SessionError::QueueFull { messages, bytes });
+        }
+        if matches!(self.state, State::Login | State::Open) {
+            self.queue_bytes += MESSAGE_OVERHEAD + payload;
+            self.queue.push_back(message);
+        }
+        Ok(())
     }
 
-    /// The length of what follows each message, by what both sides can do.
-    #[must_use]
-    pub fn footer_len(&self, features: u64) -> usize {
-        if self.features & features & SIGNATURES != 0 { 21 } else { 13 }
-    }
-}
-
-impl Header {
-    /// Reads it.
-    ///
-    /// # Errors
-    /// Fewer than [`HEADER_LEN`] bytes.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut input = Reader::new(bytes);
-        let _seq = u64::decode(&mut input)?;
-        let tid = u64::decode(&mut input)?;
-        let (kind, _priority, version) =
-            (u16::decode(&mut input)?, u16::decode(&mut input)?, u16::decode(&mut input)?);
-        let lengths = [u32::decode(&mut input)?, u32::decode(&mut input)?, u32::decode(&mut input)?];
-        let _data_off_and_source = input.take(2 + 9)?;
-        let compat = u16::decode(&mut input)?;
-        Ok(Self { message: (tid, kind, version, compat), lengths })
+    /// Bytes to write to the socket, about 64 KiB at a time; call again when they are written.
+    pub fn poll_transmit(&mut self) -> Option<Bytes> {
+        let mut out = std::mem::take(&mut self.control);
+        let source = (self.identity.kind as u8, self.identity.number.unwrap_or(-1));
+        while out.len() < TRANSMIT_BYTES {
+            let Some(message) = self.queue.pop_front() else { break };
+            self.queue_bytes -= MESSAGE_OVERHEAD + message.payload_len();
+            self.out_seq += 1;
+            Frame::Message { seq: self.out_seq, source, message }.encode(self.features, &mut out);
+        }
+        if self.queue.is_empty() {
+            self.queue = VecDeque::new();
+        }
+        (!out.is_empty()).then(|| out.into())
     }
 
-    /// The message that has this header, without middle and data.
-    #[must_use]
-    pub fn with_front(&self, front: &[u8]) -> RawMessage {
-        let (tid, kind, version, compat) = self.message;
-        RawMessage { tid, kind, version, compat, front: front.to_vec().into(), ..RawMessage::default() }
+    fn deadline(&self) -> Option<(Duration, ConnectionError)> {
+        match self.state {
+            State::Banner | State::Connect | State::Login => {
+                let max = self.limits.handshake_age_max;
+                Some((self.accepted_at + max, ConnectionError::HandshakeTooSlow(max)))
+            }
+            State::Open => {
+                self.limits.silence_max.map(|max| (self.received_at + max, ConnectionError::Silent(max)))
+            }
+            State::Closed => None,
+        }
     }
-}
 
-/// The bytes of a message without middle and data, the `seq`th of its connection.
-#[must_use]
-pub fn message(seq: u64, message: &RawMessage, footer_len: usize) -> Vec<u8> {
-    let mut header = Vec::with_capacity(HEADER_LEN);
-    for number in [seq, message.tid] {
-        number.encode(&mut header);
-    }
-    for number in [message.kind, message.priority, message.version] {
-        number.encode(&mut header);
-    }
-    for length in [message.front.len(), 0, 0] {
-        u32::try_from(length).unwrap_or(u32::MAX).encode(&mut header);
-    }
-    0u16.encode(&mut header);
-    header.push(MONITOR);
-    0u64.encode(&mut header);
-    for number in [message.compat, 0] {
-        number.encode(&mut header);
-    }
-    debug_assert_eq!(header.len(), HEADER_CRC_AT);
-    crc32c(0, &header).encode(&mut header);
-    let mut out = vec![TAG_MESSAGE];
-    out.extend_from_slice(&header);
-    out.extend_from_slice(&message.front);
-    let end = out.len() + footer_len;
-    crc32c(0, &message.front).encode(&mut out);
-    out.resize(end - 1, 0);
-    out.push(COMPLETE);
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_message_is_read_as_it_was_written() {
-        let sent = RawMessage {
-            tid: 7,
-            kind: 18,
-            priority: 196,
-            version: 1,
-            compat: 1,
-            front: b"front".to_vec().into(),
-            ..RawMessage::default()
+    /// Consumes the next unit of the input. Returns whether there was a complete one.
+    fn advance(&mut self) -> Result<bool, ConnectionError> {
+        let bytes_max = match self.state {
+            State::Banner => return Ok(self.read_banner()?),
+            State::Connect => return Ok(self.read_connect()?),
+            State::Closed => return Ok(false),
+            State::Login => self.limits.handshake_frame_bytes_max,
+            State::Open => self.limits.message_bytes_max,
         };
-        for footer_len in [13, 21] {
-            let bytes = message(1, &sent, footer_len);
-            assert_eq!(Tag::from_number(bytes[0]), Some(Tag::Message));
-            let header = Header::decode(&bytes[1..]).unwrap();
-            assert_eq!((header.lengths, bytes.len()), ([5, 0, 0], 1 + HEADER_LEN + 5 + footer_len));
-            let read = header.with_front(&bytes[1 + HEADER_LEN..][..5]);
-            assert_eq!(read, RawMessage { priority: 0, ..sent.clone() });
-            assert!(Header::decode(&bytes[1..HEADER_LEN - 8]).is_err());
+        let Some(frame) = Frame::decode(&mut self.input, self.features, bytes_max)? else { return Ok(false) };
+        match frame {
+            // As in ceph-mon, a repeated number is dropped and a gap is accepted.
+            Frame::Message { seq, message, .. } if seq > self.in_seq => {
+                self.in_seq = seq;
+                self.events.push_back(SessionEvent::Message(message));
+            }
+            Frame::Message { .. } | Frame::Ack(_) | Frame::Keepalive2Ack(_) => {}
+            Frame::Keepalive => self.events.push_back(SessionEvent::Alive),
+            Frame::Keepalive2(time) => {
+                if self.control.len() >= self.limits.control_bytes_max {
+                    return Err(ConnectionError::NotReading(self.limits.control_bytes_max));
+                }
+                Frame::Keepalive2Ack(time).encode(self.features, &mut self.control);
+                self.events.push_back(SessionEvent::Alive);
+            }
         }
+        Ok(true)
     }
 
-    #[test]
-    fn the_lengths_are_those_of_the_protocol() {
-        for client in ["10.0.0.1:5000", "[fd00::1]:5000"] {
-            let client = client.parse().unwrap();
-            assert_eq!(greeting(client, client).len(), 9 + 2 * 136);
+    fn read_banner(&mut self) -> Result<bool, Msgr1Error> {
+        let Some(addr) = connect::decode_greeting(&self.input, self.remote)? else { return Ok(false) };
+        self.input.advance(GREETING_LEN);
+        self.addr = addr;
+        self.state = State::Connect;
+        Ok(true)
+    }
+
+    fn read_connect(&mut self) -> Result<bool, Msgr1Error> {
+        let Some(bytes) = self.input.get(..CONNECT_LEN) else { return Ok(false) };
+        let connect = Connect::from_bytes(bytes)?;
+        self.input.advance(CONNECT_LEN);
+        connect.answer(&self.identity, &mut self.control)?;
+        self.features = Features(connect.features & self.identity.features_supported);
+        self.state = State::Login;
+        Ok(true)
+    }
+
+    fn fail(&mut self, error: ConnectionError) {
+        if self.state != State::Closed {
+            self.close();
+            self.events.push_back(SessionEvent::Closed(error));
         }
-        let connect = Connect::decode(&[1; CONNECT_LEN]).unwrap();
-        assert_eq!((connect.ready(0).len(), connect.authorizer_len), (26, 0x0101_0101));
-        assert_eq!((connect.footer_len(u64::MAX), connect.footer_len(0)), (13, 13));
-        let signing = Connect { features: SIGNATURES, ..connect };
-        assert_eq!((signing.footer_len(u64::MAX), signing.footer_len(0)), (21, 13));
-        assert!(Connect::decode(&[1; CONNECT_LEN - 6]).is_err());
-        assert!(is_greeting(b"ceph v027...") && !is_greeting(b"ceph v2\n"));
     }
 }

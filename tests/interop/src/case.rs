@@ -10,6 +10,7 @@ mod maps;
 mod migration;
 mod mixed;
 mod modes;
+mod msgr1;
 mod osds;
 mod peon;
 mod pools;
@@ -73,6 +74,7 @@ pub(crate) const ALL: &[Case] = &[
     case("cli::tell_ping_daemon", EACH, cli::tell_ping_daemon),
     case("watch::log_lines", EACH, watch::log_lines),
     case("modes::crc_and_secure", EACH, modes::crc_and_secure),
+    case("msgr1::serves_librados", EACH, msgr1::serves_librados),
     case("modes::key_types", &[20], modes::key_types),
     case("rust_client::commands", &[16, 18], rust_client::commands),
     case("access::caps_are_enforced", EACH, access::caps_are_enforced),

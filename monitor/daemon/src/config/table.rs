@@ -43,7 +43,7 @@ pub(crate) const TABLE: &[Spec] = &[
         Bool,
         Identity,
         "true",
-        "whether to answer at the port of msgr1, too, where clients with plain addresses ask: who is not let in hears it there",
+        "listen on the msgr1 port, which kernel clients without ms_mode need",
     ),
     Spec::new("crush_location", Text, Identity, "", "place in CRUSH terms, such as datacenter=a"),
     Spec::new(

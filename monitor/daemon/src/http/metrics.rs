@@ -174,6 +174,7 @@ impl Collector for Snapshot {
         out.gauge("moncluster_paxos_first_committed", "Oldest value kept", status.paxos.first_committed.0)?;
         out.gauge("moncluster_paxos_last_committed", "Newest value", status.paxos.last_committed.0)?;
         out.gauge("moncluster_sessions", "Open client sessions", status.sessions)?;
+        out.gauge("moncluster_sessions_msgr1", "Open client sessions over msgr1", status.sessions_msgr1)?;
         out.gauge("moncluster_store_size_bytes", "What the store takes", status.disk.bytes_store)?;
         out.gauge("moncluster_disk_size_bytes", "File system under the store", status.disk.bytes_total)?;
         out.gauge("moncluster_disk_available_bytes", "Free for the store", status.disk.bytes_available)?;

@@ -9,7 +9,7 @@ use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::features::Features;
 use mon_types::message::Envelope;
-use mon_wire::{Identity, Incoming, Policy, Session, SessionEvent, SessionFrame};
+use mon_wire::{Identity, Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tracing::debug;
 
 use super::Shared;
@@ -18,22 +18,23 @@ use super::complaints::Reason;
 use super::handshake::Established;
 use super::mailbox;
 use super::socket::Socket;
+use super::transport::Transport;
 use crate::alarm::Alarm;
 use crate::queue::Stopping;
 
 /// Replies that are taken over from the engine at a time.
 const BATCH: usize = 256;
 
-struct Client<'a> {
+struct Client<'a, T> {
     shared: &'a Shared,
     id: SessionId,
-    session: Session,
+    session: T,
     authenticated: Box<Authenticated>,
     remote: SocketAddr,
     opened: bool,
 }
 
-/// Serves an authenticated client until its session ends.
+/// Serves an authenticated msgr2 client until its session ends.
 pub(super) async fn serve(
     shared: &Arc<Shared>,
     established: Established,
@@ -52,8 +53,10 @@ pub(super) async fn serve(
     match session.attach_incoming(established.connection, ident, 0) {
         Ok(Incoming::Attached) => {}
         Ok(Incoming::Refused(mut connection, error)) => {
-            let text =
-                format_args!("client {} from {remote} refused: {error}", established.authenticated.entity);
+            let remedy =
+                if matches!(error, SessionError::PeerLacks(_)) { "; upgrade the client" } else { "" };
+            let entity = &established.authenticated.entity;
+            let text = format_args!("client {entity} from {remote} refused: {error}{remedy}");
             shared.complaints.tell(remote.ip(), Reason::Session, text);
             if let Some(answer) = connection.poll_transmit() {
                 socket.write_last(&answer);
@@ -62,16 +65,26 @@ pub(super) async fn serve(
         }
         Ok(Incoming::Answered(_)) | Err(_) => return,
     }
+    run(shared, session, socket, established.authenticated, remote).await;
+}
+
+/// Serves an open session of either protocol until it ends.
+pub(super) async fn run(
+    shared: &Shared,
+    session: impl Transport,
+    mut socket: Socket,
+    authenticated: Box<Authenticated>,
+    remote: SocketAddr,
+) {
     let (sender, replies) = mailbox::new(shared.config.client_limits.queue_messages_max);
     let Some(id) = shared.registry.add_client(shared.config.client_limits.sessions_max, sender) else {
         let text = format_args!(
             "client {} from {remote} refused: the most sessions allowed are open; see mon_sessions_max",
-            established.authenticated.entity
+            authenticated.entity
         );
         shared.complaints.tell(remote.ip(), Reason::Full, text);
         return;
     };
-    let authenticated = established.authenticated;
     let mut client = Client { shared, id, session, authenticated, remote, opened: false };
     // An error means that the engine has ended; then nobody needs to know more.
     let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_turns.clone())).await;
@@ -81,7 +94,7 @@ pub(super) async fn serve(
     }
 }
 
-impl Client<'_> {
+impl<T: Transport> Client<'_, T> {
     async fn run(&mut self, socket: &mut Socket, mut replies: Replies) -> Result<(), Stopping> {
         let mut share = self.shared.budget.share();
         let mut alarm = Alarm::default();
@@ -90,7 +103,7 @@ impl Client<'_> {
             while let Some(event) = self.session.poll_event(now) {
                 self.deliver(event).await?;
             }
-            let kept = self.session.queued().1 + self.session.incomplete_bytes() + socket.unwritten_bytes();
+            let kept = self.session.buffered_bytes() + socket.unwritten_bytes();
             if let Err(error) = share.set(kept) {
                 self.complain(Reason::Budget, &error);
                 return Ok(());
@@ -103,7 +116,7 @@ impl Client<'_> {
             if socket.is_written() {
                 replies.written();
             }
-            if !self.session.is_attached() {
+            if self.session.is_closed() {
                 return Ok(());
             }
             let deadline = self.session.poll_timeout().map(|at| self.shared.clock.instant(at));

@@ -33,6 +33,8 @@ pub(super) enum Reason {
     Login(Discriminant<Refusal>),
     /// Its session was not accepted.
     Session,
+    /// Its messenger protocol or its features are not served.
+    Protocol,
     /// There are too many sessions.
     Full,
     /// It keeps too much.
@@ -74,7 +76,7 @@ impl Reason {
     fn is_warning(self) -> bool {
         match self {
             Self::Full | Self::Unreadable | Self::Caps | Self::RefusedUs | Self::Accept => true,
-            Self::Login(_) | Self::Session | Self::Budget | Self::Message => false,
+            Self::Login(_) | Self::Session | Self::Protocol | Self::Budget | Self::Message => false,
         }
     }
 

@@ -17,7 +17,7 @@ pub(crate) struct NetConfig {
     pub(crate) addrs: AddrVec,
     /// Where to listen; usually the msgr2 address among `addrs`.
     pub(crate) bind: Vec<SocketAddr>,
-    /// Where to say no to clients of msgr1, if anywhere.
+    /// Where to listen for msgr1, if anywhere.
     pub(crate) legacy: Option<SocketAddr>,
     /// The name that we give to other monitors where none of them proves anything; none: they do, with cephx.
     pub(crate) unproven: Option<EntityName>,

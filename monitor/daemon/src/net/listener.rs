@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use mon_types::addr::EntityAddr;
 use mon_types::entity::EntityType;
-use mon_wire::{Connection, SessionFrame, Side};
+use mon_wire::{BannerError, Connection, ConnectionError, SessionFrame, Side};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -21,7 +21,7 @@ use super::{Shared, client, peer};
 const BACKLOG: u32 = 1024;
 
 /// How long to rest when accepting fails (out of file descriptors, most likely).
-pub(super) const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// Binds an address. A restarted monitor must get its address back at once, hence `SO_REUSEADDR`.
 pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
@@ -31,8 +31,12 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Serves a listening socket for ever.
-pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
+/// Serves a listening socket for ever, each connection with `serve`.
+pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    shared: Arc<Shared>,
+    serve: impl Fn(TcpStream, SocketAddr, u64, oneshot::Receiver<()>, Arc<Shared>) -> F,
+) {
     loop {
         match listener.accept().await {
             Ok((stream, remote)) => {
@@ -54,7 +58,8 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-async fn serve(
+/// Serves a msgr2 connection. `id` and `crowded` are its entry among the handshakes.
+pub(super) async fn serve(
     stream: TcpStream,
     remote: SocketAddr,
     id: u64,
@@ -71,6 +76,19 @@ async fn serve(
             peer::incoming(&shared, established.connection, socket, ident).await;
         }
         Ok((established, socket, ident)) => client::serve(&shared, established, socket, &ident, remote).await,
+        Err(HandshakeError::Connection(ConnectionError::Banner(BannerError::NotMsgr2))) => {
+            let text = format_args!(
+                "connection from {remote} refused: it does not speak msgr2 on the msgr2 port; kernel clients need the option \
+                 ms_mode, or the monitor's v1 address (port 6789 by default)"
+            );
+            shared.complaints.tell(remote.ip(), Reason::Protocol, text);
+        }
+        Err(HandshakeError::Connection(ConnectionError::Banner(error @ BannerError::Features { .. }))) => {
+            let text = format_args!(
+                "connection from {remote} refused: {error}; upgrade the client to one with msgr2.1, or use msgr1"
+            );
+            shared.complaints.tell(remote.ip(), Reason::Protocol, text);
+        }
         Err(error) => debug!("connection from {remote}: {error}"),
     }
 }

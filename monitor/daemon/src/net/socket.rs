@@ -7,9 +7,10 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use mon_wire::Session;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+
+use super::transport::Transport;
 
 thread_local! {
     /// What is read at a time: a connection that has nothing to say holds no buffer. On the stack, every page of it would be
@@ -87,7 +88,7 @@ impl Socket {
     }
 
     /// Writes what remains in a session that this side closes, for at most a second.
-    pub(crate) async fn finish(&mut self, session: &mut Session, now: Duration) {
+    pub(crate) async fn finish(&mut self, session: &mut impl Transport, now: Duration) {
         let all = async {
             loop {
                 if self.is_written() {

@@ -1,4 +1,4 @@
-mod legacy;
+mod msgr1;
 mod refusals;
 mod stock;
 mod unproven;

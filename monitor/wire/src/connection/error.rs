@@ -59,6 +59,9 @@ pub enum ConnectionError {
     /// The driver's socket failed or was closed.
     #[error("connection closed: {0}")]
     Socket(String),
+    /// A rule of msgr1 was broken.
+    #[error(transparent)]
+    Msgr1(#[from] crate::msgr1::Msgr1Error),
     /// A session rule was broken; see the session's error.
     #[error("{0}")]
     Session(#[from] crate::session::SessionError),

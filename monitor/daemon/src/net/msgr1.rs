@@ -1,0 +1,251 @@
+//! The msgr1 port: logs clients in, then serves them like those of msgr2.
+//!
+//! The port also listens where msgr1 is not served. librados with plain addresses in `mon_host` tries both ports, and a client
+//! with a wrong key waits for its timeout (300 s) unless both reject it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use mon_cephx::msgr1::Hello;
+use mon_cephx::refusal::Refusal;
+use mon_cephx::server::{Authenticated, ServerHandshake, Step};
+use mon_types::addr::AddrVec;
+use mon_types::encode::{Decode, DecodeError, Reader};
+use mon_types::features::Features;
+use mon_types::id::GlobalId;
+use mon_types::message::{Envelope, MAuth, MAuthReply, Message, Payload};
+use mon_wire::auth::Mode;
+use mon_wire::msgr1::{Msgr1Error, Session};
+use mon_wire::{ConnectionError, Identity, SessionEvent};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+use tracing::debug;
+
+use super::complaints::Reason;
+use super::handshake::{HandshakeError, Judge};
+use super::socket::Socket;
+use super::{NetConfig, Shared, client};
+
+/// The result for a kernel client where msgr1 is not served.
+const NOT_SUPPORTED: i32 = -95;
+
+/// Why a connection did not become a session.
+#[derive(Debug, thiserror::Error)]
+enum LoginError {
+    #[error(transparent)]
+    Handshake(#[from] HandshakeError),
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    #[error("malformed MAuth: {0}")]
+    Malformed(#[from] DecodeError),
+    #[error("rejected")]
+    Rejected,
+}
+
+/// A connection until its client is authenticated.
+struct Login<'a> {
+    shared: &'a Shared,
+    socket: Socket,
+    session: Session,
+    remote: SocketAddr,
+    /// The header fields of the next reply.
+    reply: MAuthReply,
+}
+
+/// Serves an accepted connection until it ends. `id` and `crowded` are its entry among the handshakes.
+pub(super) async fn serve(
+    stream: TcpStream,
+    remote: SocketAddr,
+    id: u64,
+    crowded: oneshot::Receiver<()>,
+    shared: Arc<Shared>,
+) {
+    let age_max = shared.config.client_limits.handshake_age_max;
+    let log_in = async {
+        let mut login = Login::new(&shared, stream, remote).map_err(HandshakeError::from)?;
+        login.run().await.map(|authenticated| (login, authenticated))
+    };
+    let result = tokio::select! {
+        result = tokio::time::timeout(age_max, log_in) => result.unwrap_or(Err(HandshakeError::TooSlow.into())),
+        _ = crowded => Err(HandshakeError::Crowded.into()),
+    };
+    shared.registry.remove_handshake(id);
+    match result {
+        Ok((Login { session, socket, .. }, authenticated)) => {
+            client::run(&shared, session, socket, authenticated, remote).await;
+        }
+        Err(error) => debug!("msgr1 connection from {remote}: {error}"),
+    }
+}
+
+/// Why this monitor does not serve msgr1, with the remedy; none if it does.
+fn why_not_served(config: &NetConfig) -> Option<&'static str> {
+    if !config.client_modes.contains(&Mode::Crc) {
+        Some(
+            "ms_mon_service_mode allows only secure, and msgr1 is not encrypted; use the v2 address, with ms_mode=secure for \
+             kernel clients",
+        )
+    } else if config.addrs.legacy().is_none() {
+        Some(
+            "the monmap has no v1 address for this monitor; use the v2 address, with ms_mode=prefer-crc for kernel clients, \
+             or add a v1 address with `ceph mon set-addrs` and restart the monitor",
+        )
+    } else {
+        None
+    }
+}
+
+/// The address that clients dial. Behind a Service it differs from the socket's.
+fn public_address(addrs: &AddrVec, local: SocketAddr) -> SocketAddr {
+    let beside_msgr2 = || addrs.msgr2_socket().map(|msgr2| (msgr2.ip(), local.port()).into());
+    addrs.legacy().and_then(|addr| addr.socket).or_else(beside_msgr2).unwrap_or(local)
+}
+
+impl<'a> Login<'a> {
+    fn new(shared: &'a Shared, stream: TcpStream, remote: SocketAddr) -> std::io::Result<Self> {
+        let identity = Identity {
+            features_required: Features::REQUIRED_OF_MSGR1_CLIENTS.0,
+            ..Identity::clone(&shared.identity.load())
+        };
+        let public = public_address(&shared.config.addrs, stream.local_addr()?);
+        let limits = shared.config.client_limits.clone();
+        let session = Session::new(identity.into(), public, remote, limits, shared.clock.mono());
+        Ok(Self { shared, socket: Socket::new(stream)?, session, remote, reply: MAuthReply::default() })
+    }
+
+    async fn run(&mut self) -> Result<Box<Authenticated>, LoginError> {
+        let hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
+        let (entity, remote) = (&hello.entity, self.remote);
+        let not_served = why_not_served(&self.shared.config);
+        let (reason, result, why) = match (self.authenticate(&hello, not_served.is_none()).await?, not_served)
+        {
+            (Ok(authenticated), None) => {
+                self.answer(0, authenticated.payload.clone())?;
+                self.session.set_authenticated(authenticated.global_id.0);
+                return Ok(authenticated);
+            }
+            (Err(refusal @ (Refusal::NotReady | Refusal::NoGlobalId)), _) => {
+                return Err(HandshakeError::NotNow(refusal).into());
+            }
+            (Err(refusal), _) => {
+                (Reason::Login(std::mem::discriminant(&refusal)), Some(refusal.code()), refusal.to_string())
+            }
+            // librados would give up at an error although msgr2 may serve it. The kernel does not try msgr2 by itself.
+            (Ok(_), Some(why)) => {
+                (Reason::Protocol, self.session.features().is_kernel().then_some(NOT_SUPPORTED), why.into())
+            }
+        };
+        self.shared.complaints.tell(
+            remote.ip(),
+            reason,
+            format_args!("{entity} from v1:{remote} refused: {why}"),
+        );
+        if let Some(result) = result {
+            self.answer(result, Bytes::new())?;
+            self.linger().await;
+        }
+        Err(LoginError::Rejected)
+    }
+
+    /// Runs the login up to its last reply, which is not sent yet.
+    async fn authenticate(
+        &mut self,
+        hello: &Hello,
+        is_served: bool,
+    ) -> Result<Result<Box<Authenticated>, Refusal>, LoginError> {
+        let shared = self.shared;
+        let method = match hello.method(&shared.auth.load(), self.session.features()) {
+            Ok(method) => method,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        // librados restarts its login when the global id changes, so the id is allocated before the challenge.
+        let global_id = match hello.global_id {
+            GlobalId(0) if is_served => {
+                let allocated = shared.requests.global_id().await.map_err(|_| HandshakeError::Stopping)?;
+                let Some(global_id) = allocated else { return Ok(Err(Refusal::NoGlobalId)) };
+                global_id
+            }
+            claimed => claimed,
+        };
+        self.reply = MAuthReply { protocol: method, global_id, ..MAuthReply::default() };
+        let server = &mut ServerHandshake::new();
+        let mode = Some(Mode::Crc);
+        let mut step =
+            Judge { shared, server }.step(mode, |server, context| server.hello(context, method, hello));
+        loop {
+            step = match step {
+                Step::More(challenge) => {
+                    self.answer(0, challenge)?;
+                    let proof = self.next_auth().await?.auth_payload;
+                    Judge { shared, server }.step(mode, |server, context| server.more(context, &proof))
+                }
+                Step::NeedGlobalId => {
+                    // A client that is not served never gets its tickets, so any id will do to check its caps.
+                    let id = if is_served { global_id } else { GlobalId(u64::MAX) };
+                    Judge { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
+                }
+                Step::Done(authenticated) => return Ok(Ok(authenticated)),
+                Step::Refused(refusal) => return Ok(Err(refusal)),
+            };
+        }
+    }
+
+    /// Waits for the next `MAuth`. As in ceph-mon, other messages before the login are dropped.
+    async fn next_auth(&mut self) -> Result<MAuth, LoginError> {
+        loop {
+            match self.session.poll_event() {
+                Some(SessionEvent::Message(raw)) if raw.kind == MAuth::KIND => {
+                    if let Message::Auth(auth) = Envelope::decode(&raw)?.message {
+                        return Ok(auth);
+                    }
+                }
+                Some(SessionEvent::Message(_) | SessionEvent::Alive | SessionEvent::Opened(_)) => {}
+                Some(SessionEvent::Closed(error) | SessionEvent::Down(error)) => {
+                    if let ConnectionError::Msgr1(
+                        error @ (Msgr1Error::Msgr2Banner
+                        | Msgr1Error::Monitor
+                        | Msgr1Error::Protocol(_)
+                        | Msgr1Error::Features { .. }),
+                    ) = &error
+                    {
+                        let text = format!("connection from v1:{} refused: {error}", self.remote);
+                        self.shared.complaints.tell(self.remote.ip(), Reason::Protocol, text);
+                        self.linger().await;
+                    }
+                    return Err(error.into());
+                }
+                None => {
+                    self.fill_socket();
+                    let turn =
+                        self.socket.turn(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes));
+                    turn.await.map_err(HandshakeError::from)?;
+                }
+            }
+        }
+    }
+
+    fn answer(&mut self, result: i32, result_bl: Bytes) -> Result<(), ConnectionError> {
+        let reply = MAuthReply { result, result_bl, ..self.reply.clone() };
+        Ok(self.session.send(Envelope::from(reply).to_raw())?)
+    }
+
+    fn fill_socket(&mut self) {
+        if self.socket.is_written()
+            && let Some(bytes) = self.session.poll_transmit()
+        {
+            self.socket.write(bytes);
+        }
+    }
+
+    /// Writes a rejection and waits until the client closes, or the handshake times out. Linux discards unread bytes when
+    /// the monitor closes first.
+    async fn linger(&mut self) {
+        let mut discarded = 0;
+        while discarded <= self.shared.config.client_limits.handshake_bytes_max {
+            self.fill_socket();
+            let Ok(read) = self.socket.turn(<[u8]>::len).await else { return };
+            discarded += read.unwrap_or(0);
+        }
+    }
+}

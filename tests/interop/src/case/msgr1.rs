@@ -1,0 +1,55 @@
+//! Stock librados with nothing but a msgr1 address. It logs in there, receives the monmap, and reclaims its global id over
+//! msgr2.
+
+use anyhow::{Result, ensure};
+use rustix::process::Signal;
+
+use crate::case::plan;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::port;
+use crate::runner::World;
+use crate::said::Said;
+
+const EACCES: i32 = 13;
+
+/// A cluster in quorum whose monitors have a msgr1 address too, and the ports of those.
+pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16>)> {
+    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+    let ports: Vec<u16> = cluster.mons.iter().map(|_| port::free()).collect();
+    for (mon, v1_port) in cluster.mons.iter().zip(&ports) {
+        let addrs = format!("[v2:127.0.0.1:{},v1:127.0.0.1:{v1_port}]", mon.port);
+        for change in [&["--rm", &mon.name][..], &["--addv", &mon.name, &addrs]] {
+            Said::run(cluster.stock.tool("monmaptool").args(change).arg(cluster.inside("monmap")), "")?.ok()?;
+        }
+    }
+    let names: Vec<&str> = plan.mons.iter().map(|(name, _)| *name).collect();
+    for name in &names {
+        std::fs::remove_dir_all(cluster.data(name))?;
+        cluster.mkfs(cluster.mon(name)?)?;
+        cluster.start(name)?;
+    }
+    cluster.wait_for_quorum(&names)?;
+    Ok((cluster, ports))
+}
+
+pub(crate) fn serves_librados(world: &World) -> Result<()> {
+    let (mut cluster, ports) = cluster(world, plan(&[("a", Kind::Ours)], &world.stock))?;
+    let v1 = format!("v1:127.0.0.1:{}", ports[0]);
+    cluster.ceph_with(&["-m", &v1], &["config-key", "set", "by", "msgr1"])?.ok()?;
+    let said = cluster.ceph_with(&["-m", &v1], &["config-key", "get", "by"])?.says("msgr1")?;
+    ensure!(!said.err.contains("v1:"), "librados complains about the connection: {said}");
+    cluster
+        .ceph_with(
+            &["-m", &v1, "-n", "client.nobody", "--key", "AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA=="],
+            &["fsid"],
+        )?
+        .refused(EACCES)?;
+
+    cluster.stop("a", Signal::TERM)?;
+    cluster.start_with("a", &["--ms-mon-service-mode", "secure"])?;
+    cluster.wait_for_quorum(&["a"])?;
+    let said = cluster.ceph_with(&["-m", &v1, "--connect-timeout", "3"], &["fsid"])?;
+    ensure!(said.code != 0, "msgr1 is served although only secure is allowed: {said}");
+    ensure!(cluster.log("a").contains("ms_mon_service_mode allows only secure"), "{}", cluster.tails());
+    Ok(())
+}
