@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{Build, build_now, cargo};
 use crate::report::Report;
 use crate::rotation::Rotation;
-use crate::{native, place, stock};
+use crate::{kernel, native, place, stock};
 
 /// Provides the stock roots, builds the daemon and the runner, runs the tests whose name contains the filter: beside all
 /// releases, or beside those whose turn it is.
@@ -19,6 +19,9 @@ pub(crate) fn run(
     report: &mut Report,
 ) -> Result<()> {
     stock::provide(&stock::RELEASES, report)?;
+    if filter.starts_with("kernel") || "kernel".contains(filter) {
+        kernel::provide(report);
+    }
     // Another workspace, so that its many dependencies do not become ours.
     let client = place::target().join("rados-client");
     let mut independent = cargo();

@@ -8,6 +8,7 @@ mod gate;
 mod image;
 mod interop;
 mod k8s;
+mod kernel;
 mod native;
 mod nemesis;
 mod place;

@@ -47,6 +47,28 @@ const NEMESIS: [Package; 3] = [
     Package { name: "faketime", present: || on_path("faketime"), purpose: "makes wall clocks jump" },
 ];
 
+/// What boots the Linux kernel for the interop tests.
+const KERNEL: [Package; 5] = [
+    Package {
+        name: "qemu-system-x86",
+        present: || on_path("qemu-system-x86_64"),
+        purpose: "runs the kernel",
+    },
+    Package {
+        name: "busybox-static",
+        present: || Path::new("/var/lib/dpkg/info/busybox-static.list").exists(),
+        purpose: "the guest's shell and tools",
+    },
+    Package { name: "kmod", present: || on_path("depmod"), purpose: "indexes the kernel's modules" },
+    Package { name: "cpio", present: || on_path("cpio"), purpose: "packs the initramfs" },
+    Package { name: "xz-utils", present: || on_path("xz"), purpose: "unpacks the kernel's modules" },
+];
+
+/// Installs what boots the Linux kernel.
+pub(crate) fn kernel(report: &mut Report) {
+    install_missing(&KERNEL.iter().collect::<Vec<_>>(), report);
+}
+
 /// Installs what roots of stock Ceph are made with.
 pub(crate) fn stock(report: &mut Report) {
     install_missing(&STOCK.iter().collect::<Vec<_>>(), report);
@@ -93,7 +115,7 @@ pub(crate) fn setup(report: &mut Report) -> bool {
 
 /// Installs everything that the gate needs, at once. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn all(report: &mut Report) -> bool {
-    let all = BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&NEMESIS).chain(&KUBERNETES);
+    let all = BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&KERNEL).chain(&NEMESIS).chain(&KUBERNETES);
     install_missing(&all.collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
 }

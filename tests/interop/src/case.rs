@@ -4,6 +4,7 @@ mod access;
 mod cli;
 mod filesystems;
 mod hostile;
+mod kernel;
 mod leader;
 mod managers;
 mod maps;
@@ -45,6 +46,7 @@ pub(crate) const ALL: &[Case] = &[
     case("migration::there_and_back", EACH, migration::there_and_back),
     always("sync::ours_from_stock", EACH, sync::ours_from_stock),
     always("sync::stock_from_ours", EACH, sync::stock_from_ours),
+    case("kernel::maps_and_mounts", EACH, kernel::maps_and_mounts),
     case("osds::keep_data", EACH, osds::keep_data),
     case("pools::change_under_load", EACH, pools::change_under_load),
     case("pools::hold_images", EACH, pools::hold_images),

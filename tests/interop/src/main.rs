@@ -5,6 +5,7 @@ mod cluster;
 mod daemons;
 mod demo;
 mod differ;
+mod guest;
 mod mount;
 mod port;
 mod runner;

@@ -23,6 +23,8 @@ pub(crate) struct World {
     pub(crate) rados_client: Option<PathBuf>,
     /// Whether folders are left for a look.
     pub(crate) keep: bool,
+    /// Whether this is a rotation of the gate, in which a case may leave out variants.
+    pub(crate) is_rotated: bool,
 }
 
 /// A test that runs once per stock release.
@@ -135,6 +137,7 @@ fn one(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
             stock,
             rados_client: run.rados_client.map(Into::into),
             keep: std::env::var_os("KEEP").is_some(),
+            is_rotated: run.rotation.is_some(),
         },
         Err(reason) => {
             println!("test {name} ... skipped: {reason}");

@@ -36,6 +36,11 @@ impl Stock {
         Self::find(self.root.parent()?, release).ok()
     }
 
+    /// The folder beside the roots that has the Linux kernel and its initramfs.
+    pub(crate) fn kernel(&self) -> PathBuf {
+        self.root.with_file_name("kernel")
+    }
+
     /// Whether the root has a program.
     pub(crate) fn has(&self, program: &str) -> bool {
         self.root.join("usr/bin").join(program).exists()

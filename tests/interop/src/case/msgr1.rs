@@ -19,7 +19,8 @@ pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16
     for (mon, v1_port) in cluster.mons.iter().zip(&ports) {
         let addrs = format!("[v2:127.0.0.1:{},v1:127.0.0.1:{v1_port}]", mon.port);
         for change in [&["--rm", &mon.name][..], &["--addv", &mon.name, &addrs]] {
-            Said::run(cluster.stock.tool("monmaptool").args(change).arg(cluster.inside("monmap")), "")?.ok()?;
+            Said::run(cluster.stock.tool("monmaptool").args(change).arg(cluster.inside("monmap")), "")?
+                .ok()?;
         }
     }
     let names: Vec<&str> = plan.mons.iter().map(|(name, _)| *name).collect();
