@@ -88,7 +88,7 @@ struct Run {
     steps: Vec<Step>,
     /// With the index of the step that showed each.
     differences: Vec<(usize, Difference)>,
-    /// Why it ended early without a difference.
+    /// Why it ended early.
     remark: String,
 }
 
@@ -113,6 +113,7 @@ fn explore(
             Outcome::Same { .. } | Outcome::Explained => {}
             Outcome::RepliesDiffer(difference) => run.differences.push((at, difference)),
             Outcome::Diverged(difference) => {
+                run.remark = format!(", then the states differed ({})", difference.kind());
                 run.differences.push((at, difference));
                 break;
             }

@@ -54,8 +54,13 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd new", "ids must be below"),
     ("osd pool force-remove-snap", "still exists"),
     ("osd pool force-remove-snap", "are not assigned yet"),
-    // ceph-mon takes the caps of `osd info` for it, so that `allow r` is enough.
+    // ceph-mon takes the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
     ("osd in", "access denied"),
+    ("fs compat", "access denied"),
+    ("osd tier add", "cannot be a tier of itself"),
+    ("osd tier add-cache", "is an ec pool"),
+    ("osd tier add-cache", "has snapshot state"),
+    ("mds compat rm_", "Invalid feature"),
     ("mds set_state", "does not exist"),
     ("osd create", "ids must be below"),
 ];

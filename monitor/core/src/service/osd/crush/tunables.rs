@@ -35,7 +35,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 fn set_profile(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let profile = call.arguments.text("profile").unwrap_or_default();
     let mut crush: CrushMap = round.next_crush().clone();
-    if !crush.set_tunables_profile(profile) {
+    // Unlike crushtool, the command also resets `straw_calc_version` for `argonaut`.
+    if !crush.set_tunables_profile(if profile == "argonaut" { "legacy" } else { profile }) {
         return Err(Failure::refused(Errno::EINVAL, format!("unrecognized profile '{profile}'")));
     }
     check_clients(round, &crush)?;

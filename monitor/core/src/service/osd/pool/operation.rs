@@ -135,7 +135,8 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
             if asked.snapid > pool.snap_seq {
                 return Err(refused(Errno::ENOENT));
             }
-            if round.identity.release <= Release::Quincy {
+            // Up to 18 a removal takes an id, too.
+            if round.identity.release <= Release::Reef {
                 pool.snap_seq += 1;
             }
             pool.snap_epoch = epoch;
