@@ -3,7 +3,7 @@
 
 use mon_osdmap::{PgId, PoolId};
 use mon_types::encode::{Decode, Encode};
-use mon_types::message::{MMonMgrReport, MPoolOp};
+use mon_types::message::{MMgrBeacon, MMonMgrReport, MPoolOp};
 use mon_types::pgmap::{ObjectSum, PgMapDigest, PoolStats};
 use mon_types::release::Release;
 use serde_json::{Value, json};
@@ -27,6 +27,7 @@ fn with_pools(release: Release, names: &[&str]) -> World {
 
 fn start_manager(world: &mut World) -> SessionId {
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
+    world.say(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
     world.say(manager, 0, available("x", 11));
     manager
 }
