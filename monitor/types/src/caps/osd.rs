@@ -8,6 +8,7 @@
 
 use super::cursor::Cursor;
 use super::{Access, BadCap, Network};
+use crate::release::Release;
 
 /// One grant of an OSD cap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -41,13 +42,14 @@ impl OsdGrant {
     }
 
     /// Whether the grant allows creating and removing self-managed snapshots in a pool (`None` if the pool does not
-    /// exist). As in Ceph's `OSDMonitor`, it must allow writing and either name that pool or have no limit at all. A tag
-    /// never counts.
+    /// exist). As in Ceph's `OSDMonitor`, it must allow writing and either name that pool or have no limit at all. After
+    /// Pacific, a grant that is limited only by namespace or object prefix counts for every pool. A tag never counts.
     #[must_use]
-    pub fn allows_snapshots(&self, pool: Option<&str>) -> bool {
+    pub fn allows_snapshots(&self, pool: Option<&str>, release: Release) -> bool {
+        let is_unlimited = self.namespace.is_none() && self.object_prefix.is_none();
         let in_scope = match &self.pool {
             Some(named) => pool == Some(named),
-            None => self.namespace.is_none() && self.object_prefix.is_none() && self.tag.is_none(),
+            None => self.tag.is_none() && (is_unlimited || (pool.is_some() && release > Release::Pacific)),
         };
         in_scope && self.access.covers(Access::WRITE)
     }
@@ -192,7 +194,26 @@ mod tests {
             ("profile rbd-read-only pool=vms", false),
         ] {
             let grants = OsdGrant::parse_all(text).unwrap();
-            assert_eq!(grants.iter().any(|grant| grant.allows_snapshots(Some("vms"))), allowed, "{text}");
+            assert_eq!(
+                grants.iter().any(|grant| grant.allows_snapshots(Some("vms"), Release::Pacific)),
+                allowed,
+                "{text}"
+            );
+        }
+    }
+
+    /// As on ceph-mon 18.2.7 and 20.2.4.
+    #[test]
+    fn a_namespace_in_all_pools_allows_snapshots_after_pacific() {
+        for (text, allowed) in [
+            ("profile rbd namespace=x", true),
+            ("allow rw object_prefix x", true),
+            ("allow r namespace=x", false),
+            ("allow rw pool=own namespace=x", false),
+            ("allow rw namespace=x tag rbd k=v", false),
+        ] {
+            let grants = OsdGrant::parse_all(text).unwrap();
+            assert_eq!(grants[0].allows_snapshots(Some("vms"), Release::Reef), allowed, "{text}");
         }
     }
 

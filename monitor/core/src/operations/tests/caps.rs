@@ -162,7 +162,8 @@ fn self_managed_snapshots_need_caps_for_their_pool() {
     for (id, (mon, osd, allowed)) in (1..).zip([
         ("allow r".to_owned(), "profile rbd pool vms", true),
         ("allow r".to_owned(), "profile rbd pool own", false),
-        ("allow r".to_owned(), "allow rw namespace=x", false),
+        ("allow r".to_owned(), "allow rw namespace=x", true),
+        ("allow r".to_owned(), "allow rw tag rbd *=*", false),
         (format!("{command} with poolname=vms"), "allow r", true),
         (format!("{command} with poolname=own"), "allow r", false),
     ]) {

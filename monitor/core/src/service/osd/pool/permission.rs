@@ -23,5 +23,5 @@ pub(super) fn may_snapshot(round: &mut Round<'_>, requester: &Requester, id: Poo
     let caps = known.and_then(|auth| auth.caps_for(EntityType::Osd));
     // Caps that do not parse grant nothing.
     let grants = caps.and_then(|caps| OsdGrant::parse_all(&caps).ok()).unwrap_or_default();
-    grants.iter().any(|grant| grant.allows_snapshots(name.as_deref()))
+    grants.iter().any(|grant| grant.allows_snapshots(name.as_deref(), round.identity.release))
 }
