@@ -44,7 +44,7 @@ use std::sync::{Arc, OnceLock};
 
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::placement::{Compiled, Placement};
-use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
+use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
@@ -114,6 +114,8 @@ pub(crate) struct Changes {
     created: Arc<BTreeSet<PgId>>,
     /// Groups that are to be made anew, as their data is lost.
     recreated: Vec<PgId>,
+    /// Ids that the removal of a self-managed snapshot has used up. They count as purged.
+    unused_snap_ids: Vec<(PoolId, u64)>,
 }
 
 /// What the leader has heard of OSDs.

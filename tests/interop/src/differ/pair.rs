@@ -132,7 +132,14 @@ impl Pair {
         if explained::is_rejected_on_purpose(step, &ours) {
             return Ok(Outcome::Explained);
         }
-        let stock = match self.stock.run(step).and_then(|reply| self.stock.observe().map(|()| reply)) {
+        // Many steps are rejected by both. If one of those changes anything, the next comparison shows it.
+        let is_rejected = |stock: &Reply| stock.code < 0 && stock.code == ours.code;
+        let stock = self.stock.run(step).and_then(|reply| match is_rejected(&reply) {
+            true => Ok(reply),
+            false => self.stock.observe().map(|()| reply),
+        });
+        let stock = match stock {
+            Ok(reply) if is_rejected(&reply) => return Ok(Outcome::Same { code: reply.code }),
             Ok(reply) => reply,
             Err(error) if error.is::<Failed>() => return Ok(Outcome::StockCrashed),
             Err(error) => return Err(error),

@@ -45,8 +45,9 @@ const VARYING: &[&str] = &[
     "up_thru",
 ];
 
-/// Health checks that depend on the host, or that ceph-mon raises only at a later tick.
-const HEALTH_OF_HOST: &[&str] = &["AUTH_", "MGR_", "MON_", "OSD_NO_DOWN_OUT_INTERVAL"];
+/// Health checks that depend on the host, that ceph-mon raises only at a later tick, or that it does not have.
+const HEALTH_NOT_COMPARED: &[&str] =
+    &["AUTH_", "MGR_", "MON_", "OSD_NO_DOWN_OUT_INTERVAL", "POOL_ERASURE_CODE_MISMATCH"];
 
 #[derive(Debug, Default)]
 pub(super) struct State {
@@ -90,7 +91,7 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
         "health" => {
             let checks = json["checks"].as_object().into_iter().flatten();
             let checks =
-                checks.filter(|(code, _)| !HEALTH_OF_HOST.iter().any(|start| code.starts_with(start)));
+                checks.filter(|(code, _)| !HEALTH_NOT_COMPARED.iter().any(|start| code.starts_with(start)));
             return checks.map(|(code, check)| (code.clone(), check["severity"].clone())).collect();
         }
         // The config database's history has times, and managers keep their own data here.

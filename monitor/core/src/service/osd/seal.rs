@@ -57,6 +57,9 @@ pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(),
     };
     check_base(round)?;
     value.put_u64(Osd::NAME, LAST_COMMITTED, draft.inc.epoch.0.into());
+    for (pool, snap) in std::mem::take(&mut round.next.osd.unused_snap_ids) {
+        snaps::store_run(pool, snap..snap + 1, draft.inc.epoch, value);
+    }
     metadata::store(&round.next.osd.metadata, value);
     let map = &base.map;
     let entries = map.osds.len() + map.pg_temp.len() + map.pg_upmap.len() + map.pg_upmap_items.len();

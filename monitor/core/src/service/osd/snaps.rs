@@ -163,12 +163,13 @@ pub(super) fn store(inc: &Incremental, value: &mut Transaction) {
     value.put(PREFIX, format!("{BY_EPOCH}{epoch:08x}"), inc.new_purged_snaps.to_bytes());
     for (pool, snaps) in &inc.new_purged_snaps {
         for (first, count) in snaps.iter() {
-            let end = first + count;
-            let mut entry = Vec::new();
-            first.encode(&mut entry);
-            end.encode(&mut entry);
-            epoch.encode(&mut entry);
-            value.put(PREFIX, format!("purged_snap_{pool}_{:016x}", end - 1), entry);
+            store_run(*pool, first..first + count, inc.epoch, value);
         }
     }
+}
+
+/// Records a run of a pool's snapshot ids as purged.
+pub(super) fn store_run(pool: PoolId, run: Range<u64>, epoch: MapEpoch, value: &mut Transaction) {
+    let entry = ((run.start, run.end), epoch).to_bytes();
+    value.put(PREFIX, format!("purged_snap_{pool}_{:016x}", run.end - 1), entry);
 }

@@ -102,8 +102,8 @@ fn without_hit_set(pool: &Pool) -> Option<&'static str> {
     let needs = match pool.cache_mode {
         CacheMode::Writeback => "with cache_mode writeback needs hit_set_type to be set but it is not",
         CacheMode::Readproxy => "with cache_mode readproxy needs hit_set_type to be set but it is not",
-        CacheMode::Proxy => "with cache_mode proxy needs hit_set_type to be set but it is not",
-        _ => return None,
+        CacheMode::Readforward => "with cache_mode readforward needs hit_set_type to be set but it is not",
+        CacheMode::None | CacheMode::Forward | CacheMode::Readonly | CacheMode::Proxy => return None,
     };
     (pool.hit_set == HitSet::None).then_some(needs)
 }

@@ -138,6 +138,7 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
             // Up to 18 a removal takes an id, too.
             if round.identity.release <= Release::Reef {
                 pool.snap_seq += 1;
+                round.next.osd.unused_snap_ids.push((id, pool.snap_seq));
             }
             pool.snap_epoch = epoch;
             removed(round, id, asked.snapid, 1);
