@@ -12,21 +12,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.cluster }} has no quorum: nothing that needs a monitor works"
-          action: "kubectl moncluster doctor {{ $labels.cluster }} -n {{ $labels.namespace }}; docs/runbook.md, 'Quorum lost'"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}; docs/runbook.md, 'Quorum lost'"
       - alert: MonQuorumAtRisk
         expr: moncluster_cluster_fault_tolerance == 0 and on (namespace, cluster) moncluster_cluster_quorum_required > 1 and on (namespace, cluster) moncluster_cluster_quorum_members >= moncluster_cluster_quorum_required
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum with one more monitor"
-          action: "see why members are out: kubectl moncluster status {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          action: "see why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonMemberDown
         expr: moncluster_cluster_member_in_quorum == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "mon.{{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.cluster }} is out of quorum and was not replaced"
-          action: "see the condition Healing: kubectl moncluster doctor {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          action: "see the condition Healing: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonHealingStuck
         expr: moncluster_cluster_healing_blocked == 1
         for: 10m
@@ -39,7 +39,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.type }} of {{ $labels.namespace }}/{{ $labels.cluster }} takes more than half an hour, in step {{ $labels.step }}"
-          action: "kubectl moncluster status {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          action: "kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonStoreLowSpace
         expr: moncluster_disk_available_bytes / moncluster_disk_size_bytes < 0.15
         for: 5m

@@ -38,7 +38,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
               summary: "a/ceph has no quorum: nothing that needs a monitor works"
-              action: "kubectl moncluster doctor ceph -n a; docs/runbook.md, 'Quorum lost'"
+              action: "kubectl moncluster doctor -c ceph -n a; docs/runbook.md, 'Quorum lost'"
   - name: a quorum is lost and the operator is dead, seen by the monitor that is left
     interval: 15s
     input_series:
@@ -51,7 +51,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
               summary: "a/ceph has no quorum: nothing that needs a monitor works"
-              action: "kubectl moncluster doctor ceph -n a; docs/runbook.md, 'Quorum lost'"
+              action: "kubectl moncluster doctor -c ceph -n a; docs/runbook.md, 'Quorum lost'"
       - eval_time: 6m
         alertname: MonOperatorDown
         exp_alerts:
@@ -76,7 +76,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
               summary: "a/ceph would lose its quorum with one more monitor"
-              action: "see why members are out: kubectl moncluster status ceph -n a"
+              action: "see why members are out: kubectl moncluster status -c ceph -n a"
       - {eval_time: 14m, alertname: MonMemberDown, exp_alerts: []}
       - eval_time: 16m
         alertname: MonMemberDown
@@ -84,7 +84,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, cluster: ceph, member: c}
             exp_annotations:
               summary: "mon.c of a/ceph is out of quorum and was not replaced"
-              action: "see the condition Healing: kubectl moncluster doctor ceph -n a"
+              action: "see the condition Healing: kubectl moncluster doctor -c ceph -n a"
       - eval_time: 11m
         alertname: MonHealingStuck
         exp_alerts:
@@ -106,7 +106,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, cluster: ceph, type: Replace, step: Sync}
             exp_annotations:
               summary: "Replace of a/ceph takes more than half an hour, in step Sync"
-              action: "kubectl moncluster status ceph -n a"
+              action: "kubectl moncluster status -c ceph -n a"
       - {eval_time: 42m, alertname: MonStoreLowSpace, exp_alerts: []}
       - eval_time: 49m
         alertname: MonStoreLowSpace
