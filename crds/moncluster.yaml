@@ -146,6 +146,17 @@ spec:
                     - Disabled
                     type: string
                 type: object
+              externalMembers:
+                description: |-
+                  Names of monitors that vote but run elsewhere, such as a tiebreaker. The operator counts them towards the quorum,
+                  and never adds, restarts, replaces or removes them. They are not included in `replicas`.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 4
+                type: array
+                x-kubernetes-list-type: set
               healing:
                 default:
                   mode: Automatic
@@ -227,6 +238,9 @@ spec:
                         type: string
                     type: object
                 type: object
+              hibernate:
+                description: Stop all monitors and keep their volumes, addresses and keys. Ceph is unavailable until this is unset.
+                type: boolean
               image:
                 description: The monitors' image; without it, the image that the operator was given.
                 nullable: true
@@ -1149,7 +1163,7 @@ spec:
                 type: object
               replicas:
                 default: 3
-                description: How many monitors vote.
+                description: How many monitors the operator runs.
                 format: uint32
                 maximum: 9.0
                 minimum: 1.0
@@ -1266,7 +1280,7 @@ spec:
                             properties:
                               storage:
                                 default: 10Gi
-                                description: Size of a volume; it may grow.
+                                description: Size of a volume. Existing volumes grow if their class allows it, and never shrink.
                                 maxLength: 20
                                 minLength: 1
                                 pattern: ^[0-9]{1,12}(\.[0-9]{1,3})?(Ki|Mi|Gi|Ti|k|M|G|T)?$
@@ -1313,7 +1327,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'an even number of monitors survives no more failures than one monitor fewer: choose an odd number, or set allowEvenReplicas: true'
-              rule: self.allowEvenReplicas || self.replicas % 2 == 1
+              rule: self.allowEvenReplicas || self.replicas % 2 == 1 || (has(self.externalMembers) && size(self.externalMembers) % 2 == 1)
             - message: 'a single monitor survives no failure: to scale down to 1, set allowSingle: true first'
               rule: self.replicas > 1 || oldSelf.replicas <= 1 || self.allowSingle
             - message: 'network.msgr2Port is part of the members'' addresses and cannot be changed: make a new cluster'
@@ -1324,8 +1338,6 @@ spec:
               rule: '!has(self.network.expose) || !has(oldSelf.network.expose) || (has(self.network.expose.loadBalancerClass) ? self.network.expose.loadBalancerClass : '''') == (has(oldSelf.network.expose.loadBalancerClass) ? oldSelf.network.expose.loadBalancerClass : '''')'
             - message: 'auth.keyringSecretRef holds the cluster''s identity and cannot be changed: make a new cluster'
               rule: has(self.auth.keyringSecretRef) == has(oldSelf.auth.keyringSecretRef) && (!has(self.auth.keyringSecretRef) || self.auth.keyringSecretRef.name == oldSelf.auth.keyringSecretRef.name)
-            - message: 'volumes cannot shrink: give storage at least the size it had'
-              rule: quantity(self.storage.volumeClaimTemplate.resources.requests.storage).compareTo(quantity(oldSelf.storage.volumeClaimTemplate.resources.requests.storage)) >= 0
             - message: 'a monitor''s store needs room for compaction: give storage at least 1Gi'
               rule: quantity(self.storage.volumeClaimTemplate.resources.requests.storage).compareTo(quantity('1Gi')) >= 0
             - message: 'image.tag and image.digest exclude each other: give one of them'
@@ -1457,6 +1469,11 @@ spec:
                     format: uint32
                     minimum: 0.0
                     type: integer
+                  noSpareNode:
+                    description: Why no node could take a new member now; absent if one could.
+                    maxLength: 1024
+                    nullable: true
+                    type: string
                   replacements:
                     default: []
                     description: Replacements that were started within the last hour, oldest first.
@@ -1484,6 +1501,11 @@ spec:
                     maxItems: 16
                     type: array
                 type: object
+              hibernatedSince:
+                description: Since when the monitors are being stopped or have been stopped, because of `spec.hibernate`.
+                format: date-time
+                nullable: true
+                type: string
               history:
                 default: []
                 description: The last ten operations that ended, newest first.
@@ -2003,6 +2025,46 @@ spec:
                 - message
                 - request
                 - result
+                type: object
+              rollout:
+                description: The state of spec changes that reach members.
+                properties:
+                  failingSince:
+                    description: Since when a member or a newcomer has failed to start while the spec differs from `lastGood`.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  hold:
+                    description: Why the spec is not being rolled out.
+                    nullable: true
+                    properties:
+                      generation:
+                        description: The generation of the spec that is held.
+                        format: int64
+                        type: integer
+                      message:
+                        description: The evidence.
+                        maxLength: 512
+                        type: string
+                      reason:
+                        description: The reason.
+                        enum:
+                        - Failed
+                        - HealingWithLastGood
+                        - HealingWithSpec
+                        type: string
+                    required:
+                    - generation
+                    - message
+                    - reason
+                    type: object
+                  lastGood:
+                    description: The settings with which all members last ran in quorum. Rollbacks and healing use them.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  movingVolumes:
+                    description: Whether members are being replaced because the storage class or the access modes have changed.
+                    type: boolean
                 type: object
               selector:
                 default: ''

@@ -7,6 +7,7 @@ mod disruption_budget;
 pub mod label;
 mod moment;
 mod name;
+mod pod;
 // The derives repeat `pub` items; and each column has a type.
 #[allow(unreachable_pub, clippy::duplicated_attributes)]
 mod recovery;
@@ -21,6 +22,7 @@ mod validated;
 pub use disruption_budget::{disruption_budget, majority};
 pub use moment::{BadMoment, Moment};
 pub use name::{BadMemberName, MemberName, ObjectNames};
+pub use pod::admin_port;
 pub use recovery::{MonRecovery, MonRecoverySpec, MonRecoveryStatus, RecoveryPhase};
 pub use request::{BadRequest, Request, Verb};
 pub use span::{BadSpan, Span};
@@ -32,8 +34,9 @@ pub use spec::{
     VolumeFate,
 };
 pub use status::{
-    Candidate, CauseOfOutage, Condition, ConditionStatus, Endpoints, Finished, HealingStatus, MemberState,
-    MemberStatus, MonClusterStatus, Operation, OperationKind, OperationResult, PaxosStatus, QuorumState,
-    QuorumStatus, Recovery, Replaced, RequestResult, RequestStatus, RolledVersion, Step,
+    Candidate, CauseOfOutage, Condition, ConditionStatus, Endpoints, Finished, HealingStatus, Hold,
+    HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
+    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, Replaced, RequestResult,
+    RequestStatus, RolledVersion, Rollout, Step,
 };
 pub use validated::{Invalid, ValidatedCluster};

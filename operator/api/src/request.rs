@@ -28,12 +28,14 @@ pub enum Verb {
     Replace(MemberName),
     /// Let the leader hand over.
     StepDown,
+    /// Roll out again a spec that was rolled back.
+    Retry,
 }
 
 /// Text that asks for nothing we know.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "'{0}' is no request: write replace:MEMBER:TIME or step-down:TIME, with a time like 2026-11-23T01:02:03Z"
+    "'{0}' is no request: write replace:MEMBER:TIME, step-down:TIME or retry:TIME, with a time like 2026-11-23T01:02:03Z"
 )]
 pub struct BadRequest(String);
 
@@ -54,6 +56,7 @@ impl FromStr for Request {
                 (Verb::Replace(member.parse().map_err(|_| bad())?), time)
             }
             "step-down" => (Verb::StepDown, rest),
+            "retry" => (Verb::Retry, rest),
             _ => return Err(bad()),
         };
         Ok(Self { verb, asked: time.parse().map_err(|_| bad())? })
@@ -65,6 +68,7 @@ impl fmt::Display for Request {
         match &self.verb {
             Verb::Replace(member) => write!(f, "replace:{member}:{}", self.asked),
             Verb::StepDown => write!(f, "step-down:{}", self.asked),
+            Verb::Retry => write!(f, "retry:{}", self.asked),
         }
     }
 }
@@ -75,7 +79,9 @@ mod tests {
 
     #[test]
     fn requests_are_read_as_they_are_written() {
-        for text in ["replace:b:2026-11-23T01:02:03Z", "step-down:2026-11-23T01:02:03Z"] {
+        for text in
+            ["replace:b:2026-11-23T01:02:03Z", "step-down:2026-11-23T01:02:03Z", "retry:2026-11-23T01:02:03Z"]
+        {
             assert_eq!(text.parse::<Request>().unwrap().to_string(), text);
         }
         for text in

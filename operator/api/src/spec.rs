@@ -33,6 +33,7 @@ pub use self::storage::{
 };
 pub use self::update::{UpdateSpec, UpdateStrategy};
 
+use crate::MemberName;
 use crate::status::MonClusterStatus;
 
 /// What a cluster of Ceph monitors should be.
@@ -94,7 +95,7 @@ use crate::status::MonClusterStatus;
     ).message("names of Services are made of it: choose a name of at most 40 lowercase letters, digits and dashes that starts with a letter")
 )]
 #[x_kube(
-    validation = Rule::new("self.allowEvenReplicas || self.replicas % 2 == 1")
+    validation = Rule::new("self.allowEvenReplicas || self.replicas % 2 == 1 || (has(self.externalMembers) && size(self.externalMembers) % 2 == 1)")
         .message("an even number of monitors survives no more failures than one monitor fewer: choose an odd number, or set allowEvenReplicas: true"),
     validation = Rule::new("self.replicas > 1 || oldSelf.replicas <= 1 || self.allowSingle")
         .message("a single monitor survives no failure: to scale down to 1, set allowSingle: true first"),
@@ -106,8 +107,6 @@ use crate::status::MonClusterStatus;
         .message("Kubernetes does not change the class of a Service: remove network.expose, and set it again when all members are replaced"),
     validation = Rule::new("has(self.auth.keyringSecretRef) == has(oldSelf.auth.keyringSecretRef) && (!has(self.auth.keyringSecretRef) || self.auth.keyringSecretRef.name == oldSelf.auth.keyringSecretRef.name)")
         .message("auth.keyringSecretRef holds the cluster's identity and cannot be changed: make a new cluster"),
-    validation = Rule::new("quantity(self.storage.volumeClaimTemplate.resources.requests.storage).compareTo(quantity(oldSelf.storage.volumeClaimTemplate.resources.requests.storage)) >= 0")
-        .message("volumes cannot shrink: give storage at least the size it had"),
     validation = Rule::new("quantity(self.storage.volumeClaimTemplate.resources.requests.storage).compareTo(quantity('1Gi')) >= 0")
         .message("a monitor's store needs room for compaction: give storage at least 1Gi"),
     validation = Rule::new("!has(self.image) || !has(self.image.tag) || !has(self.image.digest)")
@@ -135,10 +134,15 @@ use crate::status::MonClusterStatus;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MonClusterSpec {
-    /// How many monitors vote.
+    /// How many monitors the operator runs.
     #[serde(default = "defaults::replicas")]
     #[schemars(range(min = 1, max = 9))]
     pub replicas: u32,
+    /// Names of monitors that vote but run elsewhere, such as a tiebreaker. The operator counts them towards the quorum,
+    /// and never adds, restarts, replaces or removes them. They are not included in `replicas`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 4), extend("x-kubernetes-list-type" = "set"))]
+    pub external_members: Vec<MemberName>,
     /// Allow an even number of monitors.
     #[serde(default)]
     pub allow_even_replicas: bool,
@@ -188,6 +192,9 @@ pub struct MonClusterSpec {
     /// Observe and report, change nothing.
     #[serde(default)]
     pub paused: bool,
+    /// Stop all monitors and keep their volumes, addresses and keys. Ceph is unavailable until this is unset.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hibernate: bool,
     /// What happens to volumes, addresses and keys when the MonCluster is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
@@ -207,6 +214,7 @@ impl Default for MonClusterSpec {
     fn default() -> Self {
         Self {
             replicas: defaults::replicas(),
+            external_members: Vec::new(),
             allow_even_replicas: false,
             allow_single: false,
             image: None,
@@ -223,6 +231,7 @@ impl Default for MonClusterSpec {
             pod_template: PodTemplate::default(),
             log_level: LogLevel::default(),
             paused: false,
+            hibernate: false,
             deletion_policy: DeletionPolicy::default(),
         }
     }

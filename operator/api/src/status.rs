@@ -4,6 +4,7 @@ mod condition;
 mod member;
 mod operation;
 mod quorum;
+mod rollout;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,7 @@ pub use self::condition::{Condition, ConditionStatus};
 pub use self::member::{CauseOfOutage, MemberState, MemberStatus, PaxosStatus};
 pub use self::operation::{Finished, Operation, OperationKind, OperationResult, Step};
 pub use self::quorum::{QuorumState, QuorumStatus};
+pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};
 
 use crate::{MemberName, Moment};
 
@@ -35,6 +37,9 @@ pub struct MonClusterStatus {
     pub fsid: Option<String>,
     /// Whether the first monitor has formed a quorum.
     pub bootstrapped: bool,
+    /// Since when the monitors are being stopped or have been stopped, because of `spec.hibernate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hibernated_since: Option<Moment>,
     /// The index of the next new member; it only grows.
     pub next_member_index: u32,
     /// Versions of the monitors.
@@ -55,6 +60,9 @@ pub struct MonClusterStatus {
     pub history: Vec<Finished>,
     /// Limits on replacements.
     pub healing: HealingStatus,
+    /// The state of spec changes that reach members.
+    #[serde(skip_serializing_if = "Rollout::is_empty")]
+    pub rollout: Rollout,
     /// The last request that was taken up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<RequestStatus>,
@@ -109,6 +117,10 @@ pub struct HealingStatus {
     /// No replacement starts before this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backoff_until: Option<Moment>,
+    /// Why no node could take a new member now; absent if one could.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub no_spare_node: Option<String>,
 }
 
 /// A replacement that was started.

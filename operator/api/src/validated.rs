@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::{
-    AntiAffinity, DeletionPolicy, DisruptionSpec, ExposeType, HealingSpec, MonCluster, MonClusterSpec,
-    NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
+    AntiAffinity, DeletionPolicy, DisruptionSpec, ExposeType, HealingSpec, MemberSpec, MonCluster,
+    MonClusterSpec, MonClusterStatus, NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
 };
 
 /// A MonCluster whose spec holds together.
@@ -15,6 +15,9 @@ pub struct ValidatedCluster {
     generation: i64,
     spec: MonClusterSpec,
     storage_bytes: u64,
+    /// See [`Self::alternative`].
+    alternative: Option<Box<Self>>,
+    is_fallback: bool,
 }
 
 /// Why a spec cannot be worked with; each line says what to do.
@@ -49,7 +52,7 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
         require(!namespace.is_empty(), "metadata.namespace is missing");
         require((1..=9).contains(&spec.replicas), "replicas: choose 1 to 9");
         require(
-            spec.allow_even_replicas || spec.replicas % 2 == 1,
+            spec.allow_even_replicas || spec.replicas % 2 == 1 || spec.external_members.len() % 2 == 1,
             "replicas: choose an odd number, or set allowEvenReplicas",
         );
         require(
@@ -101,6 +104,8 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
                 generation: cluster.metadata.generation.unwrap_or(0),
                 spec: spec.clone(),
                 storage_bytes: size.unwrap_or(0),
+                alternative: None,
+                is_fallback: false,
             }),
             false => Err(Invalid(wrong)),
         }
@@ -108,6 +113,42 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
 }
 
 impl ValidatedCluster {
+    /// The cluster that objects are built from: the spec, or `status.rollout.lastGood` while a hold says so.
+    #[must_use]
+    pub fn effective(&self, status: &MonClusterStatus) -> Self {
+        let requested = Self { alternative: None, ..self.requested().clone() };
+        let rollout = &status.rollout;
+        let Some(last_good) =
+            rollout.last_good.as_deref().filter(|it| **it != MemberSpec::of(&requested.spec))
+        else {
+            return requested;
+        };
+        let mut fallback = Self { is_fallback: true, ..requested.clone() };
+        last_good.clone().apply_to(&mut fallback.spec);
+        let size = bytes(&last_good.volume_claim_template.resources.requests.storage);
+        fallback.storage_bytes = size.unwrap_or(requested.storage_bytes);
+        let hold = rollout.hold.as_ref().filter(|hold| hold.generation == self.generation);
+        match hold.is_some_and(|hold| hold.reason.falls_back()) {
+            true => Self { alternative: Some(Box::new(requested)), ..fallback },
+            false => Self { alternative: Some(Box::new(fallback)), ..requested },
+        }
+    }
+
+    /// Of the spec and `lastGood`, the one that is not in effect; none if the two are the same.
+    pub fn alternative(&self) -> Option<&Self> {
+        self.alternative.as_deref()
+    }
+
+    /// Whether this is built from `lastGood`.
+    pub const fn is_fallback(&self) -> bool {
+        self.is_fallback
+    }
+
+    /// The cluster as the spec describes it, also during a fallback.
+    pub fn requested(&self) -> &Self {
+        self.alternative().filter(|_| self.is_fallback).unwrap_or(self)
+    }
+
     /// The MonCluster's name.
     pub fn name(&self) -> &str {
         &self.name
@@ -278,6 +319,27 @@ mod tests {
         });
         let Invalid(lines) = ValidatedCluster::try_from(&wrong).unwrap_err();
         assert_eq!(lines.len(), 4, "{lines:?}");
+    }
+
+    #[test]
+    fn a_hold_falls_back_until_the_spec_changes() {
+        use crate::{Hold, HoldReason};
+        let size = |spec: &mut MonClusterSpec| {
+            spec.replicas = 5;
+            spec.storage.volume_claim_template.resources.requests.storage = "100Gi".into();
+        };
+        let valid = ValidatedCluster::try_from(&cluster(size)).unwrap();
+        let mut status = MonClusterStatus::default();
+        assert_eq!(valid.effective(&status), valid);
+        status.rollout.last_good = Some(Box::new(MemberSpec::of(&MonClusterSpec::default())));
+        assert_eq!(valid.effective(&status).alternative().unwrap().storage_bytes(), 10 << 30);
+        let hold = Hold { generation: 0, reason: HoldReason::Failed, message: String::new() };
+        status.rollout.hold = Some(hold.clone());
+        let held = valid.effective(&status);
+        assert_eq!((held.storage_bytes(), held.replicas(), held.requested()), (10 << 30, 5, &valid));
+        assert_eq!(held.effective(&status), held);
+        status.rollout.hold = Some(Hold { generation: -1, ..hold });
+        assert!(!valid.effective(&status).is_fallback());
     }
 
     #[test]

@@ -144,7 +144,9 @@ impl Worker {
                 }
             }
             SupportKind::MonConfig => self.apply(&watches.config_maps, &build::mon_config(scene)).await,
-            SupportKind::NetworkPolicy => self.apply(&watches.policies, &build::network_policy(scene)).await,
+            SupportKind::NetworkPolicy => {
+                self.apply(&watches.policies, &build::network_policy(scene, self.admin_ports())).await
+            }
             SupportKind::DisruptionBudget => {
                 match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {
                     Some(budget) => self.apply(&watches.budgets, &budget).await,

@@ -18,6 +18,7 @@ use tokio::time::Duration;
 
 use crate::build::{self, Scene};
 use crate::error::Error;
+use crate::refusals::Refusals;
 use crate::worker::Worker;
 
 /// An address that another Service had may be free after this time.
@@ -40,6 +41,18 @@ impl Worker {
         let claims = self.claims(cluster, &status, &pods).await?;
         let mut nodes = self.nodes(cluster, &pods).await?;
         self.look_for_volumes(cluster, &claims, &mut nodes).await?;
+        let mut alternative_nodes = BTreeMap::new();
+        if let Some(alternative) = cluster.alternative() {
+            alternative_nodes = self.nodes(alternative, &pods).await?;
+            self.look_for_volumes(alternative, &claims, &mut alternative_nodes).await?;
+        }
+        let settings = (cluster.generation(), cluster.is_fallback());
+        if self.memory.settings.replace(settings).is_some_and(|before| before != settings) {
+            // Both were derived from other settings.
+            self.memory.revisions.clear();
+            self.memory.refusals = Refusals::default();
+            self.memory.podless.clear();
+        }
         let asked = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
         self.probe(cluster, asked.collect()).await?;
         let voters = self.voters(&status);
@@ -128,6 +141,7 @@ impl Worker {
             stateful_sets: sets,
             pods,
             nodes,
+            alternative_nodes,
             addresses_refused: refused.into_iter().collect(),
             claims_taken: self.memory.claims_taken.iter().cloned().collect(),
             recoveries: self.recoveries(),

@@ -93,6 +93,10 @@ impl Worker {
                 None => return self.refuse(object, &invalid).await,
             },
         };
+        let cluster = match &object.status {
+            Some(status) => cluster.effective(status),
+            None => cluster,
+        };
         let observation = match self.observe(&object, &cluster).await {
             Ok(observation) => observation,
             Err(error) => {

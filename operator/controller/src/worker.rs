@@ -59,6 +59,8 @@ pub(crate) struct Memory {
     pub(crate) claims_taken: BTreeSet<MemberName>,
     /// Revisions of members' pods, with the input that they were computed from.
     pub(crate) revisions: BTreeMap<MemberName, (RevisionOf, String)>,
+    /// The generation of the spec in the last round, and whether the last good settings were in effect instead.
+    pub(crate) settings: Option<(i64, bool)>,
     /// Published events, with their time.
     pub(crate) told: BTreeMap<String, Instant>,
     /// Storage classes with the time of reading; none if a class does not exist.

@@ -12,6 +12,10 @@
 mod documented;
 #[path = "crash/exposed.rs"]
 mod exposed;
+#[path = "crash/external.rs"]
+mod external;
+#[path = "crash/hibernation.rs"]
+mod hibernation;
 #[path = "crash/interrupted.rs"]
 mod interrupted;
 #[path = "crash/lab.rs"]
@@ -22,6 +26,8 @@ mod neighbours;
 mod role;
 #[path = "crash/scenario.rs"]
 mod scenario;
+#[path = "crash/typos.rs"]
+mod typos;
 #[path = "crash/waiting.rs"]
 mod waiting;
 #[path = "crash/whereabouts.rs"]
@@ -34,10 +40,13 @@ use std::time::{Duration, Instant};
 
 use documented::DOCUMENTED;
 use exposed::EXPOSED;
+use external::EXTERNAL;
+use hibernation::HIBERNATION;
 use interrupted::INTERRUPTED;
 use lab::{Run, start};
 use neighbours::NEIGHBOURS;
 use scenario::{SCENARIOS, Scenario};
+use typos::{CHANGES, HARMLESS, ROLLED_BACK};
 
 /// Runs from seeds for each scenario, beside those for every call.
 const SEEDS: u64 = 25;
@@ -54,6 +63,11 @@ fn scenario(name: &str) {
         .chain(INTERRUPTED)
         .chain(NEIGHBOURS)
         .chain(EXPOSED)
+        .chain(ROLLED_BACK)
+        .chain(HARMLESS)
+        .chain(CHANGES)
+        .chain(EXTERNAL)
+        .chain(HIBERNATION)
         .find(|it| it.name == name)
         .unwrap();
     // `CRASH_RUN='calls:17'` or `CRASH_RUN='seed:3'` repeats one run.
@@ -207,9 +221,44 @@ fn members_are_reached_from_outside() {
     bears(EXPOSED);
 }
 
+#[test]
+fn typos_that_stop_a_pod_are_rolled_back() {
+    bears(ROLLED_BACK);
+}
+
+#[test]
+fn typos_in_storage_and_placement_stop_no_pod() {
+    bears(HARMLESS);
+}
+
+#[test]
+fn changes_keep_redundancy() {
+    bears(CHANGES);
+}
+
+#[test]
+fn a_revert_does_not_wait_for_the_stall_timeout() {
+    let scenario = CHANGES.iter().find(|it| it.name == "a_bad_image_is_reverted_at_once").unwrap();
+    let outcome = Run::undisturbed(scenario).go(&start(scenario.from));
+    outcome.check("undisturbed");
+    assert!(outcome.took <= Duration::from_secs(20), "{:?}", outcome.took);
+}
+
+#[test]
+fn clusters_hibernate_and_wake() {
+    bears(HIBERNATION);
+}
+
+#[test]
+fn external_voters_are_kept() {
+    bears(EXTERNAL);
+}
+
 /// Undisturbed, and with everything going wrong that can.
 fn bears(scenarios: &[Scenario]) {
     for scenario in scenarios {
+        // An assertion inside of a scenario does not name it.
+        println!("{}", scenario.name);
         let start = start(scenario.from);
         let plain = Run::undisturbed(scenario).go(&start);
         plain.check("undisturbed");

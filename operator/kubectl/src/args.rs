@@ -73,6 +73,16 @@ pub(crate) enum Command {
         #[command(flatten)]
         ask: Ask,
     },
+    /// Roll out again a spec that the operator has rolled back.
+    ///
+    /// Use it when the cause was outside of the spec, such as an image that had not been pushed yet.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster retry\n  \
+        kubectl moncluster retry --dry-run    says whether it would be accepted")]
+    Retry {
+        #[command(flatten)]
+        ask: Ask,
+    },
     /// Let the members that are left go on, where a majority is lost for good, or the addresses of all.
     ///
     /// Without --lost it says who could go on, and changes nothing. Those who are named must never run again, and what they alone
@@ -108,6 +118,26 @@ pub(crate) enum Command {
         kubectl moncluster resume\n  \
         kubectl moncluster resume -c sample --dry-run")]
     Resume {
+        /// Ask the API server whether it would be accepted, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Stop all monitors, and keep their volumes, addresses and keys.
+    ///
+    /// Sets spec.hibernate. Ceph is unavailable until `wake`: stop its clients and OSDs first.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster hibernate\n  \
+        kubectl moncluster hibernate -c sample --dry-run")]
+    Hibernate {
+        /// Ask the API server whether it would be accepted, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Start the monitors of a hibernated cluster.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster wake\n  \
+        kubectl moncluster wake -c sample --dry-run")]
+    Wake {
         /// Ask the API server whether it would be accepted, and change nothing.
         #[arg(long)]
         dry_run: bool,

@@ -4,29 +4,37 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
-use moncluster_api::{DeletionPolicy, Moment, MonCluster, QuorumState, Request, RequestResult, Verb, label};
+use moncluster_api::{
+    DeletionPolicy, HealingMode, HoldReason, Moment, MonCluster, Request, RequestResult, Verb, label,
+};
 use serde_json::json;
 
+use crate::Next;
 use crate::args::Ask;
 use crate::cluster::Access;
+use crate::timeout::limited;
 
 const POLL: Duration = Duration::from_millis(500);
 /// How long the operator may take to notice a request.
 const TAKEN_UP_WITHIN: Duration = Duration::from_secs(60);
+/// A running operator refreshes the status more often than this.
+const OPERATOR_TIMEOUT: Duration = Duration::from_secs(90);
 
 pub(crate) enum Wish {
     Replace(String),
     StepDown,
+    Retry,
 }
 
-/// Sends the request, and waits for its end if wanted.
-pub(crate) async fn ask(access: &Access, wish: Wish, how: Ask) -> Result<ExitCode> {
+/// Sends the request.
+pub(crate) async fn ask(access: &Access, wish: Wish, how: Ask) -> Result<Next> {
     let cluster = access.cluster().await?;
-    let request = request(&cluster, &wish, Moment::from(Timestamp::now()))?;
-    let doubts = doubts(&cluster, &request);
+    let now = Moment::from(Timestamp::now());
+    let request = request(&cluster, &wish, now)?;
+    let doubts = doubts(&cluster, &request, now);
     let patch = json!({"metadata": {
         "resourceVersion": cluster.metadata.resource_version,
         "annotations": {label::REQUEST: request.to_string()},
@@ -39,14 +47,17 @@ pub(crate) async fn ask(access: &Access, wish: Wish, how: Ask) -> Result<ExitCod
         for doubt in &doubts {
             println!("would be refused: {doubt}");
         }
-        return Ok(if doubts.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+        return Ok(Next::Exit(if doubts.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
     }
     println!("asked: {request}");
+    for doubt in &doubts {
+        eprintln!("warning: {doubt}");
+    }
     match how.wait {
-        true => follow(access, &request).await,
+        true => Ok(Next::FollowRequest(request)),
         false => {
             println!("kubectl moncluster status -w -n {} -c {} shows it", access.namespace, access.name);
-            Ok(ExitCode::SUCCESS)
+            Ok(Next::Exit(ExitCode::SUCCESS))
         }
     }
 }
@@ -56,6 +67,7 @@ fn request(cluster: &MonCluster, wish: &Wish, now: Moment) -> Result<Request> {
     let status = cluster.status.clone().unwrap_or_default();
     let verb = match wish {
         Wish::StepDown => Verb::StepDown,
+        Wish::Retry => Verb::Retry,
         Wish::Replace(name) => {
             let name = name.strip_prefix("mon.").unwrap_or(name);
             let known = status.members.iter().find(|member| member.name.as_str() == name);
@@ -71,12 +83,9 @@ fn request(cluster: &MonCluster, wish: &Wish, now: Moment) -> Result<Request> {
 }
 
 /// Why the operator would refuse it now, as far as the status shows.
-fn doubts(cluster: &MonCluster, request: &Request) -> Vec<String> {
+fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
     let status = cluster.status.clone().unwrap_or_default();
-    let mut doubts = Vec::new();
-    if cluster.spec.paused {
-        doubts.push("it is paused: kubectl moncluster resume".into());
-    }
+    let mut doubts = stopped(cluster, now);
     if let Some(operation) = &status.operation {
         doubts.push(format!("{} is under way: it is looked at afterwards", operation.summary));
     }
@@ -87,23 +96,46 @@ fn doubts(cluster: &MonCluster, request: &Request) -> Vec<String> {
         Verb::StepDown if status.quorum.in_quorum.len() < 2 => {
             doubts.push("there is nobody to hand over to".into());
         }
-        Verb::Replace(name) if status.quorum.state != QuorumState::Full => {
-            let other =
-                status.members.iter().find(|member| member.name != *name && member.out_since.is_some());
-            if let Some(other) = other {
-                doubts.push(format!("mon.{} is out of quorum and is healed first", other.name));
+        Verb::Replace(name) => {
+            if status.member(name).is_none_or(|member| member.rank.is_none()) {
+                doubts.push(format!("mon.{name} is not in the monmap"));
             }
+            let others = status.quorum.in_quorum.iter().filter(|other| *other != name).count();
+            if status.quorum.state.holds() && others + 1 < status.quorum.size as usize {
+                doubts.push("another member is out of quorum and is healed first".into());
+            }
+            let advice = status.healing.no_spare_node.as_ref();
+            doubts.extend(advice.map(|advice| format!("there is no spare node for a newcomer: {advice}")));
         }
-        Verb::StepDown | Verb::Replace(_) => {}
+        Verb::Retry if status.rollout.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Failed) => {
+            doubts.push("the spec is not rolled back".into());
+        }
+        Verb::StepDown | Verb::Retry => {}
     }
     doubts
 }
 
-async fn follow(access: &Access, request: &Request) -> Result<ExitCode> {
+/// Why the operator would not act on this cluster at all.
+pub(crate) fn stopped(cluster: &MonCluster, now: Moment) -> Vec<String> {
+    let observed = cluster.status.as_ref().and_then(|status| status.quorum.observed_time);
+    let reasons = [
+        (cluster.metadata.deletion_timestamp.is_some(), "the MonCluster is being deleted"),
+        (cluster.spec.paused, "it is paused: kubectl moncluster resume"),
+        (cluster.spec.healing.mode != HealingMode::Automatic, "spec.healing.mode is not Automatic"),
+        (
+            observed.is_none_or(|at| now.since(at) >= OPERATOR_TIMEOUT),
+            "the operator does not update the status: see whether it runs",
+        ),
+    ];
+    reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text.to_owned()).collect()
+}
+
+/// Waits for the end of a request.
+pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCode> {
     let asked = tokio::time::Instant::now();
     let mut last = String::new();
     loop {
-        let status = access.cluster().await?.status.unwrap_or_default();
+        let status = limited(access.cluster()).await?.status.unwrap_or_default();
         let ours = status.request.as_ref().filter(|taken| taken.asked >= request.asked);
         match ours.map(|taken| (taken.result, taken.message.clone())) {
             Some((RequestResult::Done, message)) => {
@@ -133,18 +165,36 @@ async fn follow(access: &Access, request: &Request) -> Result<ExitCode> {
 }
 
 /// Sets or clears `spec.paused`.
-pub(crate) async fn pause(access: &Access, paused: bool, dry_run: bool) -> Result<ExitCode> {
+pub(crate) async fn pause(access: &Access, paused: bool, dry_run: bool) -> Result<()> {
     let patch = json!({"spec": {"paused": paused}});
     let params = PatchParams { dry_run, ..PatchParams::default() };
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
     let would = if dry_run { "would be " } else { "" };
     let what = if paused { "paused: nothing is healed or changed" } else { "resumed" };
     println!("{}/{} {would}{what}", access.namespace, access.name);
-    Ok(ExitCode::SUCCESS)
+    Ok(())
+}
+
+/// Sets or clears `spec.hibernate`.
+pub(crate) async fn hibernate(access: &Access, hibernate: bool, dry_run: bool) -> Result<()> {
+    let patch = json!({"spec": {"hibernate": hibernate}});
+    let params = PatchParams { dry_run, ..PatchParams::default() };
+    let cluster = access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
+    ensure!(
+        cluster.spec.hibernate == hibernate,
+        "the CRD has no spec.hibernate: upgrade the operator's chart"
+    );
+    let will = if dry_run { "would" } else { "will" };
+    let what = if hibernate { "stopped" } else { "started" };
+    println!("the monitors of {}/{} {will} be {what}", access.namespace, access.name);
+    for reason in stopped(&cluster, Timestamp::now().into()) {
+        eprintln!("warning: {reason}");
+    }
+    Ok(())
 }
 
 /// Takes the operator's finalizer off.
-pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<ExitCode> {
+pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<()> {
     let cluster = access.cluster().await?;
     let patch = json!({"metadata": {
         "resourceVersion": cluster.metadata.resource_version,
@@ -154,7 +204,7 @@ pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<ExitCode> 
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
     let would = if dry_run { "would be " } else { "" };
     println!("{}/{} {would}released: its volumes and keys stay", access.namespace, access.name);
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// The finalizers that are left.
@@ -172,16 +222,19 @@ fn released(cluster: &MonCluster) -> Result<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use moncluster_api::{MemberStatus, MonClusterSpec, MonClusterStatus, RequestStatus};
+    use moncluster_api::{MemberStatus, MonClusterSpec, MonClusterStatus, QuorumState, RequestStatus};
 
     use super::*;
 
     fn cluster() -> MonCluster {
         let mut cluster = MonCluster::new("sample", MonClusterSpec::default());
-        let members = ["a", "b", "c"].map(|name| MemberStatus::new(name.parse().unwrap()));
+        let members = ["a", "b", "c"]
+            .map(|name| MemberStatus { rank: Some(0), ..MemberStatus::new(name.parse().unwrap()) });
         let mut status = MonClusterStatus { members: members.to_vec(), ..MonClusterStatus::default() };
         status.quorum.state = QuorumState::Full;
         status.quorum.in_quorum = ["a", "b", "c"].map(|name| name.parse().unwrap()).to_vec();
+        status.quorum.size = 3;
+        status.quorum.observed_time = Some(Moment::from_unix_seconds(1_800_000_000));
         cluster.status = Some(status);
         cluster
     }
@@ -219,11 +272,16 @@ mod tests {
         let mut cluster = cluster();
         let now = Moment::from_unix_seconds(1_800_000_000);
         let wish = request(&cluster, &Wish::Replace("b".into()), now).unwrap();
-        assert!(doubts(&cluster, &wish).is_empty());
+        assert!(doubts(&cluster, &wish, now).is_empty());
+        assert_eq!(doubts(&cluster, &wish, now.after(OPERATOR_TIMEOUT)).len(), 1);
+        assert_eq!(doubts(&cluster, &request(&cluster, &Wish::Retry, now).unwrap(), now).len(), 1);
         cluster.spec.paused = true;
         let status = cluster.status.as_mut().unwrap();
         status.quorum.state = QuorumState::AtRisk;
-        status.members[2].out_since = Some(now);
-        assert_eq!(doubts(&cluster, &wish).len(), 2);
+        status.quorum.in_quorum.pop();
+        assert_eq!(doubts(&cluster, &wish, now).len(), 2);
+        cluster.spec.healing.mode = HealingMode::ObserveOnly;
+        cluster.status.as_mut().unwrap().healing.no_spare_node = Some("add a node".into());
+        assert_eq!(doubts(&cluster, &wish, now).len(), 4);
     }
 }

@@ -13,6 +13,7 @@ use moncluster_api::{Moment, MonCluster, MonRecovery, ObjectNames, label};
 
 use crate::args::Arguments;
 use crate::screen::{PodLine, Screen};
+use crate::timeout::MONITOR_TIMEOUT;
 
 /// Access to one MonCluster.
 pub(crate) struct Access {
@@ -21,19 +22,22 @@ pub(crate) struct Access {
     pub(crate) name: String,
 }
 
+/// A client of the API server, and the namespace to use. No request is sent yet.
+pub(crate) async fn connect(arguments: &Arguments) -> Result<(Client, String)> {
+    let options = KubeConfigOptions { context: arguments.context.clone(), ..KubeConfigOptions::default() };
+    let config = match (&arguments.context, Kubeconfig::read()) {
+        (_, Ok(kubeconfig)) => Config::from_custom_kubeconfig(kubeconfig, &options).await?,
+        (None, Err(_)) => Config::infer().await?,
+        (Some(_), Err(error)) => return Err(error).context("the kubeconfig cannot be read"),
+    };
+    let namespace = arguments.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
+    Ok((Client::try_from(config).context("there is no way to the API server")?, namespace))
+}
+
 impl Access {
-    pub(crate) async fn new(arguments: &Arguments) -> Result<Self> {
-        let options =
-            KubeConfigOptions { context: arguments.context.clone(), ..KubeConfigOptions::default() };
-        let config = match (&arguments.context, Kubeconfig::read()) {
-            (_, Ok(kubeconfig)) => Config::from_custom_kubeconfig(kubeconfig, &options).await?,
-            (None, Err(_)) => Config::infer().await?,
-            (Some(_), Err(error)) => return Err(error).context("the kubeconfig cannot be read"),
-        };
-        let namespace = arguments.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-        let client = Client::try_from(config).context("there is no way to the API server")?;
-        let name = match &arguments.cluster {
-            Some(name) => name.clone(),
+    pub(crate) async fn new(client: Client, namespace: String, name: Option<String>) -> Result<Self> {
+        let name = match name {
+            Some(name) => name,
             None => only_one(&client, &namespace).await?,
         };
         Ok(Self { client, namespace, name })
@@ -77,7 +81,8 @@ impl Access {
             now: Moment::from(jiff::Timestamp::now()),
             namespace: self.namespace.clone(),
             name: self.name.clone(),
-            replicas: cluster.spec.replicas,
+            // At most four.
+            replicas: cluster.spec.replicas + cluster.spec.external_members.len() as u32,
             paused: cluster.spec.paused,
             status: cluster.status.unwrap_or_default(),
             disruptions_allowed: budget
@@ -90,22 +95,21 @@ impl Access {
     /// The answer of each monitor's `/readyz`, through the API server. This works without a quorum and without the
     /// operator.
     pub(crate) async fn readiness(&self, screen: &Screen) -> BTreeMap<String, String> {
-        let port = self.cluster().await.map_or(0, |cluster| cluster.spec.admin.port);
-        let mut said = BTreeMap::new();
-        for pod in &screen.pods {
+        let ask = async |pod: &PodLine| {
             let path = format!(
-                "/api/v1/namespaces/{}/pods/https:{}:{port}/proxy/readyz?verbose",
-                self.namespace, pod.name
+                "/api/v1/namespaces/{}/pods/https:{}:{}/proxy/readyz?verbose",
+                self.namespace, pod.name, pod.admin_port?
             );
-            let Ok(request) = Request::get(path).body(Vec::new()) else { continue };
-            let text = match self.client.request_text(request).await {
-                Ok(_) => "ready".into(),
-                Err(kube::Error::Api(status)) => status.message.lines().collect::<Vec<_>>().join("; "),
-                Err(error) => error.to_string(),
+            let request = Request::get(path).body(Vec::new()).ok()?;
+            let text = match tokio::time::timeout(MONITOR_TIMEOUT, self.client.request_text(request)).await {
+                Ok(Ok(_)) => "ready".into(),
+                Ok(Err(kube::Error::Api(status))) => status.message.lines().collect::<Vec<_>>().join("; "),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => format!("nothing within {} s", MONITOR_TIMEOUT.as_secs()),
             };
-            said.insert(pod.member.clone(), text);
-        }
-        said
+            Some((pod.member.clone(), text))
+        };
+        futures::future::join_all(screen.pods.iter().map(ask)).await.into_iter().flatten().collect()
     }
 }
 

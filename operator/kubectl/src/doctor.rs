@@ -25,6 +25,11 @@ pub(crate) enum Grade {
 
 /// Checks everything. `said` has each monitor's answer about its readiness, by name.
 pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<Finding> {
+    if let Some(since) = screen.status.hibernated_since {
+        let what = format!("hibernated for {}", screen.ago(since));
+        let advice = "kubectl moncluster wake starts the monitors".into();
+        return vec![Finding { grade: Grade::Look, what, advice }, operator(screen)];
+    }
     let mut findings = vec![quorum(screen), operator(screen)];
     findings.extend(screen.status.members.iter().filter_map(|member| {
         let cause = member.out_cause?;
@@ -46,6 +51,12 @@ pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<F
     let told = ["the operator has said", "Available", "Degraded", "FaultTolerant", "UpToDate"];
     for alert in alerts(screen).into_iter().filter(|alert| !told.iter().any(|told| alert.starts_with(told))) {
         findings.push(Finding { grade: Grade::Look, what: alert, advice: String::new() });
+    }
+    // Other reasons for not being ready are findings of their own.
+    let unready = ["RolledBack", "InvalidSpec", "KeyLost", "ReferenceUnusable", "ExternalMemberMissing"];
+    if let Some(ready) = screen.status.condition("Ready").filter(|it| unready.contains(&it.reason.as_str())) {
+        let what = format!("Ready {}: {}, {}", ready.status, ready.reason, ready.message);
+        findings.push(Finding { grade: Grade::Look, what, advice: String::new() });
     }
     if screen.disruptions_allowed.is_none() && screen.replicas >= 3 {
         findings.push(Finding {

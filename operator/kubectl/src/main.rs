@@ -11,6 +11,7 @@ mod export;
 mod recover;
 mod render;
 mod screen;
+mod timeout;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -19,10 +20,12 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Parser;
 use jiff::Timestamp;
+use moncluster_api::Request;
 
 use crate::args::{Arguments, Command, Output};
 use crate::cluster::Access;
 use crate::screen::Screen;
+use crate::timeout::limited;
 
 /// Refreshes the screen even without changes, for ages and lost watches.
 const REDRAW: Duration = Duration::from_secs(1);
@@ -36,7 +39,10 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match runtime.block_on(run(arguments)) {
+    let result = runtime.block_on(run(arguments));
+    // Dropping the runtime would wait for a DNS lookup that hangs.
+    runtime.shutdown_background();
+    match result {
         Ok(code) => code,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -45,56 +51,87 @@ fn main() -> ExitCode {
     }
 }
 
+/// What is left to do once a command has answered.
+enum Next {
+    Exit(ExitCode),
+    Watch(Output),
+    FollowRequest(Request),
+    /// A MonRecovery, by name.
+    FollowRecovery(String),
+}
+
 async fn run(arguments: Arguments) -> Result<ExitCode> {
-    let access = Access::new(&arguments).await?;
-    match arguments.command {
-        Command::Status { watch, output } => status(&access, watch, output).await,
+    // Outside of the time limit: a credential plugin may wait for the user to log in.
+    let (client, namespace) = cluster::connect(&arguments).await?;
+    let (access, next) = limited(async {
+        let access = Access::new(client, namespace, arguments.cluster).await?;
+        let next = answer(&access, arguments.command).await?;
+        Ok((access, next))
+    })
+    .await?;
+    match next {
+        Next::Exit(code) => Ok(code),
+        Next::Watch(output) => watch(&access, output).await,
+        Next::FollowRequest(request) => change::follow(&access, &request).await,
+        Next::FollowRecovery(name) => recover::follow(&access, &name).await,
+    }
+}
+
+async fn answer(access: &Access, command: Command) -> Result<Next> {
+    match command {
+        Command::Status { watch: true, output } => return Ok(Next::Watch(output)),
+        Command::Status { watch: false, output } => {
+            let screen = access.screen().await?;
+            match output {
+                Output::Text => print!("{}", render::status(&screen)),
+                Output::Json => println!("{}", serde_json::to_string_pretty(&screen)?),
+            }
+        }
         Command::Members { output } => {
             let screen = access.screen().await?;
             match output {
                 Output::Text => print!("{}", render::members(&screen)),
                 Output::Json => println!("{}", serde_json::to_string_pretty(&screen.status.members)?),
             }
-            Ok(ExitCode::SUCCESS)
         }
         Command::Doctor => {
             let screen = access.screen().await?;
             let said = access.readiness(&screen).await;
             let findings = doctor::examine(&screen, &said);
             print!("{}", doctor::report(&findings));
-            Ok(ExitCode::from(doctor::exit_code(&findings)))
+            return Ok(Next::Exit(ExitCode::from(doctor::exit_code(&findings))));
         }
-        Command::Replace { member, ask } => change::ask(&access, change::Wish::Replace(member), ask).await,
-        Command::StepDown { ask } => change::ask(&access, change::Wish::StepDown, ask).await,
+        Command::Replace { member, ask } => {
+            return change::ask(access, change::Wish::Replace(member), ask).await;
+        }
+        Command::StepDown { ask } => return change::ask(access, change::Wish::StepDown, ask).await,
+        Command::Retry { ask } => return change::ask(access, change::Wish::Retry, ask).await,
         Command::Recover { lost, new_addresses, ask } => {
-            recover::recover(&access, &lost, new_addresses, ask).await
+            return recover::recover(access, &lost, new_addresses, ask).await;
         }
-        Command::Pause { dry_run } => change::pause(&access, true, dry_run).await,
+        Command::Pause { dry_run } => change::pause(access, true, dry_run).await?,
         Command::Export { consumer, to } => {
             let namespace = to.as_ref().unwrap_or(&access.namespace);
-            print!("{}", export::export(&access, consumer, namespace).await?);
-            Ok(ExitCode::SUCCESS)
+            print!("{}", export::export(access, consumer, namespace).await?);
         }
-        Command::Release { dry_run } => change::release(&access, dry_run).await,
-        Command::Resume { dry_run } => change::pause(&access, false, dry_run).await,
+        Command::Hibernate { dry_run } => change::hibernate(access, true, dry_run).await?,
+        Command::Wake { dry_run } => change::hibernate(access, false, dry_run).await?,
+        Command::Release { dry_run } => change::release(access, dry_run).await?,
+        Command::Resume { dry_run } => change::pause(access, false, dry_run).await?,
     }
+    Ok(Next::Exit(ExitCode::SUCCESS))
 }
 
-async fn status(access: &Access, watch: bool, output: Output) -> Result<ExitCode> {
+async fn watch(access: &Access, output: Output) -> Result<ExitCode> {
     let show = |screen: &Screen| -> Result<String> {
         Ok(match output {
             Output::Text => render::status(screen),
-            Output::Json if watch => format!("{}\n", serde_json::to_string(screen)?),
-            Output::Json => format!("{}\n", serde_json::to_string_pretty(screen)?),
+            Output::Json => format!("{}\n", serde_json::to_string(screen)?),
         })
     };
-    if !watch {
-        print!("{}", show(&access.screen().await?)?);
-        return Ok(ExitCode::SUCCESS);
-    }
     let mut last = String::new();
     loop {
-        let text = match access.screen().await {
+        let text = match limited(access.screen()).await {
             Ok(screen) => show(&screen)?,
             // During an outage the last screen must stay visible.
             Err(error) => format!("{} {error:#}; trying again\n", Timestamp::now().strftime("%H:%M:%S")),

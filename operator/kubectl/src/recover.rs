@@ -13,22 +13,19 @@ use moncluster_api::{
 
 use crate::args::Ask;
 use crate::cluster::Access;
+use crate::timeout::limited;
+use crate::{Next, change};
 
 const POLL: Duration = Duration::from_millis(500);
 /// The operator observes every cluster more often than this.
 const TAKEN_UP_WITHIN: Duration = Duration::from_secs(90);
 
 /// If nothing is confirmed, it changes nothing.
-pub(crate) async fn recover(
-    access: &Access,
-    lost: &[String],
-    new_addresses: bool,
-    how: Ask,
-) -> Result<ExitCode> {
+pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: bool, how: Ask) -> Result<Next> {
     let cluster = access.cluster().await?;
     if lost.is_empty() && !new_addresses {
         print!("{}", prospects(&cluster));
-        return Ok(ExitCode::SUCCESS);
+        return Ok(Next::Exit(ExitCode::SUCCESS));
     }
     let name = format!("{}-{}", access.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
     let recovery = MonRecovery::new(&name, confirmed(&cluster, &access.name, lost, new_addresses)?);
@@ -37,14 +34,21 @@ pub(crate) async fn recover(
     made.context("the MonRecovery cannot be made: is its definition installed, and may you make one?")?;
     if how.dry_run {
         println!("monrecovery/{name} would be made");
-        return Ok(ExitCode::SUCCESS);
+        let mut doubts = change::stopped(&cluster, Timestamp::now().into());
+        if cluster.status.as_ref().is_some_and(|status| status.quorum.state.holds()) {
+            doubts.push("there is a quorum".into());
+        }
+        for doubt in &doubts {
+            println!("would not be carried out: {doubt}");
+        }
+        return Ok(Next::Exit(if doubts.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
     }
     println!("monrecovery/{name} made");
     match how.wait {
-        true => follow(access, &name).await,
+        true => Ok(Next::FollowRecovery(name)),
         false => {
             println!("kubectl get monrecovery -n {} {name} -w shows it", access.namespace);
-            Ok(ExitCode::SUCCESS)
+            Ok(Next::Exit(ExitCode::SUCCESS))
         }
     }
 }
@@ -57,8 +61,8 @@ fn confirmed(
     new_addresses: bool,
 ) -> Result<MonRecoverySpec> {
     let members = cluster.status.iter().flat_map(|status| &status.members);
-    let members: Vec<&MemberName> =
-        members.filter(|member| member.rank.is_some()).map(|member| &member.name).collect();
+    let own = members.filter(|member| member.rank.is_some()).map(|member| &member.name);
+    let members: Vec<&MemberName> = own.chain(&cluster.spec.external_members).collect();
     let known = |name: &String| {
         let name = name.strip_prefix("mon.").unwrap_or(name);
         members.iter().find(|member| member.as_str() == name).map(|member| (*member).clone()).with_context(
@@ -108,6 +112,10 @@ fn prospects(cluster: &MonCluster) -> String {
         );
         return text;
     }
+    for name in &cluster.spec.external_members {
+        text.push_str(&format!("  mon.{name} is external: a recovery must give it up, too\n"));
+        out.push(name.to_string());
+    }
     text.push_str(&format!(
         "Bring back as many as you can: then nothing is lost. Only if {} are gone for good, and never run again, {} can go on \
          with what is left:\n  kubectl moncluster recover --lost {} --wait\n",
@@ -118,11 +126,12 @@ fn prospects(cluster: &MonCluster) -> String {
     text
 }
 
-async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
+/// Waits for the end of a recovery.
+pub(crate) async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
     let asked = tokio::time::Instant::now();
     let mut last = None;
     loop {
-        let found = access.recoveries().get_opt(name).await?;
+        let found = limited(async { Ok(access.recoveries().get_opt(name).await?) }).await?;
         let Some(recovery) = found else { bail!("monrecovery/{name} was deleted") };
         if recovery.status != last
             && let Some(MonRecoveryStatus { phase, message, .. }) = &recovery.status

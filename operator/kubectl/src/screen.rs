@@ -28,6 +28,8 @@ pub(crate) struct PodLine {
     pub(crate) member: String,
     pub(crate) state: String,
     pub(crate) restarts: i32,
+    #[serde(skip)]
+    pub(crate) admin_port: Option<u16>,
 }
 
 impl PodLine {
@@ -44,6 +46,7 @@ impl PodLine {
             member: pod.metadata.labels.as_ref()?.get(label::MEMBER)?.clone(),
             state,
             restarts: container.map_or(0, |one| one.restart_count),
+            admin_port: moncluster_api::admin_port(pod),
         })
     }
 }

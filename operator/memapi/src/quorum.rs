@@ -60,6 +60,7 @@ pub(crate) struct Process {
     pub(crate) address: String,
     pub(crate) node: String,
     pub(crate) since_ms: u64,
+    pub(crate) http_listen: String,
 }
 
 /// A quorum.
@@ -76,6 +77,9 @@ pub(crate) enum Started {
     Runs(Vec<String>),
     Ends(u8),
 }
+
+/// Stands in for the pod, the claim and the node of a monitor that runs outside of Kubernetes.
+pub(crate) const EXTERNAL: &str = "external";
 
 /// How long an election takes.
 const ELECTION_MS: u64 = 1000;
@@ -157,6 +161,7 @@ impl Quorum {
             address: address.into(),
             node: node.into(),
             since_ms: now_ms,
+            http_listen: option("mon_http_listen"),
         };
         self.processes.insert(pod.into(), process);
         Started::Runs(violations)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::kind::{CLUSTERS, PODS, PVCS, RECOVERIES, STATEFUL_SETS};
 use crate::object::{array, is_deleted, label, text, uid};
+use crate::quorum::EXTERNAL;
 use crate::world::State;
 
 /// How the quorum stands, were nothing else to happen.
@@ -19,7 +20,7 @@ pub(crate) struct Standing {
     sets: Vec<String>,
     /// Those whom people have given up.
     lost: Vec<String>,
-    /// Whether the cluster is being deleted, or is gone.
+    /// Whether the cluster is being deleted, is gone, or hibernates.
     ends: bool,
 }
 
@@ -40,10 +41,12 @@ impl Standing {
             .filter(|(pod, process)| {
                 quorum.is_voter(&process.name)
                     && (quorum.is_in_quorum(&process.name, pod) || quorum.has_caught_up(process))
-                    && state.node_is_up(&process.node)
+                    && match *pod == EXTERNAL {
+                        true => !state.dead.contains_key(EXTERNAL),
+                        false => state.node_is_up(&process.node) && pod_stays(pod),
+                    }
                     && !state.cut_off.contains(&process.node)
                     && !misplaced.contains(&process.name)
-                    && pod_stays(pod)
             })
             .map(|(_, process)| process.name.clone())
             .collect();
@@ -74,7 +77,9 @@ impl Standing {
                 .flat_map(|(_, recovery)| array(recovery, "/spec/lost"))
                 .filter_map(|name| name.as_str().map(str::to_owned))
                 .collect(),
-            ends: state.store.list(CLUSTERS).all(|(_, cluster)| is_deleted(cluster)),
+            ends: state.store.list(CLUSTERS).all(|(_, cluster)| {
+                is_deleted(cluster) || !text(cluster, "/status/hibernatedSince").is_empty()
+            }),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::controllers;
 use crate::faults::FaultProxy;
 use crate::kind::{KINDS, Kind, NODES, PVCS, SERVICES};
 use crate::object::{self, Key, set, uid};
-use crate::quorum::{Quorum, View};
+use crate::quorum::{Disk, EXTERNAL, Process, Quorum, View};
 use crate::role::{Right, Role};
 use crate::rules::{self, Standing};
 use crate::store::Store;
@@ -58,6 +58,8 @@ pub(crate) struct State {
     pub(crate) role: Role,
     /// Kinds of which nothing new is taken, by their plurals, and what is said then.
     pub(crate) refused: BTreeMap<String, String>,
+    /// Claims by uid whose disks ran full, with the capacity that they had then.
+    pub(crate) full: BTreeMap<String, String>,
 }
 
 /// How often the controllers look, in simulated time.
@@ -249,6 +251,48 @@ impl World {
             let claim = state.store.get(&Store::key(PVCS, namespace, name)).unwrap().clone();
             state.quorum.wipe(uid(&claim));
         });
+    }
+
+    /// An administrator adds a voter outside of Kubernetes, with rank 0, and it leads. Its node is called `external`.
+    pub fn add_external_voter(&self, name: &str) {
+        self.change(|state| {
+            let quorum = &mut state.quorum;
+            let disk =
+                Disk { name: name.into(), fsid: quorum.fsid.clone(), version: quorum.committed, left: None };
+            quorum.disks.insert(EXTERNAL.into(), disk);
+            let process = Process {
+                name: name.into(),
+                claim: EXTERNAL.into(),
+                address: String::new(),
+                node: EXTERNAL.into(),
+                since_ms: 0,
+                http_listen: String::new(),
+            };
+            quorum.processes.insert(EXTERNAL.into(), process);
+            quorum.voters.insert(0, (name.into(), "192.0.2.1:3300".into()));
+            quorum.epoch += 1;
+            quorum.view = None;
+        });
+    }
+
+    /// A claim's volume runs full; the monitor on it exits.
+    pub fn fill_claim(&self, namespace: &str, name: &str) {
+        self.change(|state| {
+            let claim = state.store.get(&Store::key(PVCS, namespace, name)).unwrap().clone();
+            state.full.insert(uid(&claim).into(), object::text(&claim, "/status/capacity/storage").into());
+            state.quorum.processes.retain(|_, process| process.claim != uid(&claim));
+        });
+    }
+
+    /// Whether the monitor at a pod's address has its HTTP endpoint on this port.
+    #[must_use]
+    pub fn listens(&self, pod_ip: &str, port: u16) -> bool {
+        let suffix = format!(":{port}");
+        self.lock()
+            .quorum
+            .processes
+            .values()
+            .any(|it| it.address == pod_ip && it.http_listen.ends_with(&suffix))
     }
 
     /// Puts an object as a person would, or changes the one that is there.

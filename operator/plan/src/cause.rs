@@ -107,5 +107,10 @@ fn says_store_is_bad(pod: &PodFact) -> bool {
     pod.container != ContainerState::Running && matches!(pod.exit_code, Some(20 | 22))
 }
 
+/// Whether a monitor is down after it exited with code 25, "the disk is full" (docs/exit-codes.md).
+pub(crate) fn has_full_disk(view: &View<'_>, name: &MemberName) -> bool {
+    view.answer(name).is_none() && view.seen.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
+}
+
 /// A sync without progress for so long is stuck.
 const SYNC_STALLED_AFTER: Duration = Duration::from_secs(300);

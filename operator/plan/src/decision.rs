@@ -73,6 +73,10 @@ pub enum Reason {
     ClockSkew,
     /// Healing is due and not allowed.
     HealingSuspended,
+    /// All monitors are being stopped, as the spec says.
+    HibernationStarted,
+    /// The monitors are being started again.
+    HibernationEnded,
     /// Another monitor leads.
     LeaderChanged,
     /// A member came back.
@@ -116,6 +120,12 @@ pub enum Reason {
     RestartSucceeded,
     /// It is not.
     RestartAborted,
+    /// A member did not start with the spec, and the last good settings are used again.
+    RolledBack,
+    /// The rollout of the spec waits until a member is replaced.
+    RolloutHeld,
+    /// The rollout of the spec continues.
+    RolloutResumed,
     /// One voter fewer.
     ScaleDown,
     /// One voter more.
@@ -130,6 +140,8 @@ pub enum Reason {
     StaleMemberFenced,
     /// The leader was asked to hand over.
     StepDown,
+    /// A volume is full, or cannot get the size or class that the spec asks for.
+    StorageUnhealthy,
     /// Somebody votes whom we did not make.
     UnknownMember,
     /// The volume of a member that is gone was kept.
@@ -159,13 +171,17 @@ impl Reason {
             | Self::ReplaceAborted
             | Self::RequestRefused
             | Self::RestartAborted
+            | Self::RolledBack
             | Self::ScaleAborted
+            | Self::StorageUnhealthy
             | Self::SplitBrainSuspected
             | Self::StaleMemberFenced
             | Self::UnknownMember => EventKind::Warning,
             Self::Adopted
             | Self::BootstrapStarted
             | Self::BootstrapSucceeded
+            | Self::HibernationStarted
+            | Self::HibernationEnded
             | Self::LeaderChanged
             | Self::MemberBackInQuorum
             | Self::ObjectApplied
@@ -177,6 +193,8 @@ impl Reason {
             | Self::ReplaceSucceeded
             | Self::RestartStarted
             | Self::RestartSucceeded
+            | Self::RolloutHeld
+            | Self::RolloutResumed
             | Self::ScaleDown
             | Self::ScaleStarted
             | Self::ScaleUp
@@ -205,13 +223,19 @@ pub enum Row {
     Recover,
     /// The finalizer or an object of the cluster as a whole is missing.
     Prepare,
+    /// All monitors are to be stopped, or started again.
+    Hibernate,
     /// A new cluster begins.
     Bootstrap,
     /// A cluster is there whose MonCluster was lost.
     Adopt,
+    /// The operator switches between the spec and the last good settings.
+    Rollback,
     /// No quorum is seen, and there may be one.
     QuorumUnknown,
     QuorumLost,
+    /// A member's pod fails and was built from other settings than those in effect.
+    Repair,
     /// An operation is under way.
     Operation,
     /// A member's objects are missing.
@@ -236,6 +260,8 @@ pub enum Row {
     Drain,
     /// A member's address is reached from outside, and should not be, or the other way round.
     Expose,
+    /// A member cannot follow the spec with the volume that it has.
+    Migrate,
     /// A pod differs from the spec.
     Restart,
     /// A volume is smaller than the spec says.

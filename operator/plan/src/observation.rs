@@ -59,6 +59,9 @@ pub struct Observation {
     /// Every node.
     #[serde(default)]
     pub nodes: BTreeMap<String, NodeFact>,
+    /// Every node, judged by [`moncluster_api::ValidatedCluster::alternative`]; empty if there is no alternative.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub alternative_nodes: BTreeMap<String, NodeFact>,
     /// Members whose recorded address the API server refused to give to their Service, because it is taken.
     #[serde(default)]
     pub addresses_refused: Vec<MemberName>,

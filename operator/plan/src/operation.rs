@@ -4,7 +4,7 @@
 mod add;
 mod bootstrap;
 mod leaver;
-mod newcomer;
+pub(crate) mod newcomer;
 mod readdress;
 pub(crate) mod recover;
 mod remove;
@@ -21,7 +21,7 @@ use crate::decision::Reason;
 use crate::planner::{Choice, Planner};
 use crate::row::replace::most_dead;
 
-pub(crate) use self::replace::{DRAIN, EXPOSE, SPREAD};
+pub(crate) use self::replace::{DRAIN, EXPOSE, MIGRATE, SPREAD, is_voluntary};
 
 pub(crate) fn proceed(p: &mut Planner<'_>) -> Option<Choice> {
     let operation = p.status.operation.clone()?;

@@ -14,12 +14,49 @@ pub(crate) fn has_spare(view: &View<'_>) -> bool {
 
 /// What people can do if there is none.
 pub(crate) fn advice(view: &View<'_>) -> String {
+    let spec = view.cluster.spec();
+    let template = &spec.storage.volume_claim_template;
+    let size = &template.resources.requests.storage;
+    let class =
+        template.storage_class_name.as_ref().map_or_else(String::new, |it| format!(" in storage class {it}"));
+    let nodes = || view.seen.nodes.values();
     match spare(view).next() {
         Some((name, _)) => format!(
-            "node {name} has no free volume: give it one, delete a claim that is kept there, or add another node"
+            "node {name} has no free volume of {size}{class}: give it one, delete a claim that is kept there, add another \
+             node, or correct spec.storage"
         ),
-        None => "add or uncordon a node that has no monitor".into(),
+        None if nodes().any(|node| node.fits) && !nodes().any(|node| is_allowed(view, node)) => {
+            format!(
+                "no node has the label {}: label the nodes, or correct placement.topologyKey",
+                spec.placement.topology_key
+            )
+        }
+        None if nodes().all(|node| node.fits) => "add or uncordon a node that has no monitor".into(),
+        None => "add or uncordon a node that has no monitor and matches spec.placement".into(),
     }
+}
+
+/// Whether a new pod of this member, built from the spec, would find a node now.
+pub(crate) fn can_restart(view: &View<'_>, name: &MemberName) -> bool {
+    homes(view, name).any(|node| is_usable(view, node))
+}
+
+/// Whether the spec allows none of the nodes that this member's volume can be used on.
+pub(crate) fn must_move(view: &View<'_>, name: &MemberName) -> bool {
+    !homes(view, name).any(|node| is_allowed(view, node))
+}
+
+/// The nodes that a member's volume can be used on, without the failure domains that other members occupy.
+fn homes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
+    let tied = view.store(name).and_then(|claim| claim.nodes.as_ref());
+    let others = view.voters.iter().filter(|other| *other != name && view.cluster.spread_required());
+    let taken: BTreeSet<&str> = others.filter_map(|other| domain_of(view, other)).collect();
+    let nodes = view.seen.nodes.iter();
+    nodes
+        .filter(move |(name, node)| {
+            tied.is_none_or(|tied| tied.contains(name)) && !taken.contains(domain(name, node))
+        })
+        .map(|(_, node)| node)
 }
 
 /// The claim of a former member, if its volume is all that a spare node lacks.
@@ -44,7 +81,7 @@ fn spare<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v String, &'v NodeFa
         false => BTreeSet::new(),
     };
     let nodes = view.seen.nodes.iter();
-    nodes.filter(move |(name, node)| is_usable(node) && !taken.contains(domain(name, node)))
+    nodes.filter(move |(name, node)| is_usable(view, node) && !taken.contains(domain(name, node)))
 }
 
 /// The failure domain of a member, or its last one.
@@ -67,7 +104,8 @@ pub(crate) fn domain_of_node<'a>(view: &View<'a>, node: &'a str) -> Option<&'a s
 pub(crate) fn home_is_usable(view: &View<'_>, name: &MemberName) -> bool {
     let pod = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
     let node = pod.or_else(|| view.seen.status.member(name)?.node_name.as_ref());
-    node.and_then(|node| view.seen.nodes.get(node)).is_some_and(|node| is_usable(node) && !node.no_volume)
+    node.and_then(|node| view.seen.nodes.get(node))
+        .is_some_and(|node| is_usable(view, node) && !node.no_volume)
 }
 
 /// If two voters share a failure domain, the one to replace.
@@ -85,6 +123,14 @@ fn domain<'a>(name: &'a str, node: &'a NodeFact) -> &'a str {
     node.topology.as_deref().unwrap_or(name)
 }
 
-fn is_usable(node: &NodeFact) -> bool {
-    node.fits && node.ready && !node.cordoned && !node.out_of_service && !node.deleting
+/// The scheduler ignores anti-affinity on nodes that lack the topology label, so a mistyped key would let members
+/// share a node. A key that members already run with is accepted as it is.
+fn is_allowed(view: &View<'_>, node: &NodeFact) -> bool {
+    let key = &view.cluster.spec().placement.topology_key;
+    let last_good = view.seen.status.rollout.last_good.as_ref();
+    node.fits && (node.topology.is_some() || last_good.is_none_or(|it| it.placement.topology_key == *key))
+}
+
+fn is_usable(view: &View<'_>, node: &NodeFact) -> bool {
+    is_allowed(view, node) && node.ready && !node.cordoned && !node.out_of_service && !node.deleting
 }

@@ -25,6 +25,7 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
             requeue: Requeue::After(interval),
         };
     }
+    let cluster = &cluster.effective(&observation.status);
     let view = View::new(cluster, observation);
     let (status, events) = report::observed(&view);
     let mut p = Planner { view, status, events, blocked: None, recovery: None };
@@ -57,6 +58,7 @@ fn rest(p: &mut Planner<'_>) -> Choice {
 fn decide(mut p: Planner<'_>, choice: Choice) -> Decision {
     refusal::tell(&mut p);
     p.status.conditions = conditions(&p.view, &p.status, p.blocked.as_ref());
+    report::storage::tell(&mut p);
     let Choice { row, action, requeue } = choice;
     // Some rows publish a more detailed event themselves.
     let action_event = action.as_ref().and_then(|action| action_event::event(row, action));

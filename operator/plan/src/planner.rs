@@ -79,6 +79,10 @@ impl Planner<'_> {
 
     /// Adds a member with a new name.
     pub(crate) fn newcomer(&mut self) -> MemberName {
+        let external = &self.view.cluster.spec().external_members;
+        let mut free = (self.status.next_member_index..=u32::MAX)
+            .filter(|index| !external.contains(&MemberName::of_index(*index)));
+        self.status.next_member_index = free.next().unwrap_or(u32::MAX);
         let name = MemberName::of_index(self.status.next_member_index);
         self.status.next_member_index = self.status.next_member_index.saturating_add(1);
         self.status.members.push(MemberStatus::new(name.clone()));

@@ -4,6 +4,8 @@ pub(crate) mod action_event;
 pub(crate) mod conditions;
 mod member;
 pub(crate) mod refusal;
+mod rollout;
+pub(crate) mod storage;
 pub(crate) mod suppress_noise;
 
 use moncluster_api::{
@@ -12,6 +14,7 @@ use moncluster_api::{
 };
 
 use crate::decision::{Event, Reason};
+use crate::placement;
 use crate::view::{View, ip_of};
 
 /// The observed status brought up to date, and what is worth telling about the difference.
@@ -25,9 +28,11 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     }
     quorum(view, &mut status);
     let voters = view.voters.iter();
-    status.replicas = view.voters.len() as u32;
-    status.ready_replicas = view.in_quorum.len() as u32;
+    status.replicas = view.replicas();
+    status.ready_replicas = view.in_quorum.iter().filter(|name| is_ours(view, name)).count() as u32;
     status.updated_replicas = voters.filter(|name| is_updated(view, name)).count() as u32;
+    rollout::update(view, &mut status);
+    status.healing.no_spare_node = (!placement::has_spare(view)).then(|| placement::advice(view));
     status.version = RolledVersion {
         current: view.answers().map(|(_, answer)| answer.version.clone()).filter(|v| !v.is_empty()).min(),
         target: Some(view.seen.cluster.image.clone()).filter(|image| !image.is_empty()),
@@ -35,6 +40,15 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     status.endpoints = endpoints(view, &status);
     status.recovery =
         (status.bootstrapped && view.state == QuorumState::Lost).then(|| recovery(view, &status));
+    if status.hibernated_since.is_some() {
+        // Members that were stopped on purpose have not failed, and no timeout runs for them.
+        status.quorum.leaderless_since = None;
+        status.recovery = None;
+        for member in &mut status.members {
+            (member.out_since, member.out_cause) = (None, None);
+        }
+        return (status, Vec::new());
+    }
     let events = told(view, &status);
     (status, events)
 }
@@ -65,7 +79,13 @@ fn recover_members(view: &View<'_>, status: &mut MonClusterStatus) {
             status.members.push(MemberStatus::new(name.clone()));
         }
     }
-    let used = view.voters.iter().filter_map(MemberName::index).map(|index| index.saturating_add(1)).max();
+    let used = view
+        .voters
+        .iter()
+        .filter(|name| !view.is_external(name))
+        .filter_map(MemberName::index)
+        .map(|index| index.saturating_add(1))
+        .max();
     status.next_member_index = status.next_member_index.max(used.unwrap_or(0));
 }
 
@@ -99,7 +119,13 @@ fn quorum(view: &View<'_>, status: &mut MonClusterStatus) {
 
 fn endpoints(view: &View<'_>, status: &MonClusterStatus) -> Endpoints {
     let names: ObjectNames<'_> = view.cluster.names();
-    let address = |name: &MemberName| Some(format!("[v2:{}]", status.member(name)?.address.as_ref()?));
+    let address = |name: &MemberName| {
+        let address = match view.is_external(name) {
+            true => &view.seen.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?.address,
+            false => status.member(name)?.address.as_ref()?,
+        };
+        Some(format!("[v2:{address}]"))
+    };
     Endpoints {
         mon_host: view.voters.iter().filter_map(address).collect::<Vec<_>>().join(","),
         service_name: names.client_service(),

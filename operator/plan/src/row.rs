@@ -1,6 +1,7 @@
 //! The decision table of docs/operator.md, one row a file, tried in this order.
 
 pub(crate) mod backoff;
+pub(crate) mod migrate;
 pub(crate) mod replace;
 pub(crate) mod unknown_member;
 
@@ -12,15 +13,18 @@ mod expose;
 mod fence;
 mod free_node;
 mod grow;
+mod hibernate;
 mod paused;
 mod prepare;
 mod quorum_lost;
 mod readdress;
 mod recover;
 mod recreate;
+mod repair;
 mod request;
 mod resize;
 mod restart;
+mod rollback;
 mod shrink;
 mod split_brain;
 mod spread;
@@ -39,14 +43,18 @@ type Try = fn(&mut Planner<'_>) -> Option<Choice>;
 pub(crate) const FIRST: [Try; 3] = [deletion::decide, fence::decide, split_brain::decide];
 
 /// The others.
-pub(crate) const REST: [Try; 21] = [
+pub(crate) const REST: [Try; 26] = [
     prepare::decide,
+    hibernate::decide,
     bootstrap_under_way,
     adopt::decide,
     bootstrap::decide,
     recover::decide,
     free_node::decide,
+    rollback::decide,
+    resize::expand_full_volume,
     quorum_lost::decide,
+    repair::decide,
     operation::proceed,
     recreate::decide,
     unknown_member::decide,
@@ -58,6 +66,7 @@ pub(crate) const REST: [Try; 21] = [
     spread::decide,
     drain::decide,
     expose::decide,
+    migrate::decide,
     restart::decide,
     resize::decide,
     sweep::decide,
@@ -78,8 +87,12 @@ pub(crate) const fn leaves_room(row: Row) -> bool {
     match row {
         Row::Deletion | Row::NotInCharge | Row::Fence | Row::SplitBrain | Row::Paused | Row::Prepare => false,
         Row::Bootstrap
+        | Row::Hibernate
         | Row::Adopt
         | Row::Recover
+        | Row::Rollback
+        | Row::Repair
+        | Row::Migrate
         | Row::QuorumUnknown
         | Row::QuorumLost
         | Row::Operation

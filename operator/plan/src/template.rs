@@ -5,7 +5,7 @@ use moncluster_api::MemberName;
 
 use crate::action::{Action, Role};
 use crate::planner::{Planner, target};
-use crate::view::is_running;
+use crate::view::{View, is_running};
 
 /// What the next start of this monitor still needs. A pod that runs is left alone.
 pub(crate) fn renew(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
@@ -20,4 +20,33 @@ pub(crate) fn renew(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     let idle = pod.unschedulable || pod.node.is_some() && !is_running(pod);
     let target = target(&pod.uid, &pod.resource_version);
     idle.then(|| Action::DeletePod { member: name.clone(), target })
+}
+
+/// Evidence that a monitor does not start, as opposed to starting slowly.
+pub(crate) fn start_failure(view: &View<'_>, name: &MemberName) -> Option<String> {
+    if view.answer(name).is_some() {
+        return None;
+    }
+    let Some(pod) = view.seen.pods.get(name) else {
+        view.seen.stateful_sets.get(name)?;
+        // The API server's message about a pod names it.
+        let pod = view.cluster.names().pod(name);
+        let refusal = view.seen.refusals.iter().find(|refusal| refusal.message.contains(&pod))?;
+        return Some(refusal.message.clone());
+    };
+    let exited = pod.exit_code.map(|code| format!("its monitor exited with code {code}"));
+    pod.start_error.clone().or(exited).filter(|_| !pod.deleting)
+}
+
+/// The scheduler's message if it finds no node for a member's pod.
+pub(crate) fn scheduling_failure<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a str> {
+    let pod = view.seen.pods.get(name).filter(|pod| pod.unschedulable)?;
+    Some(pod.unschedulable_why.as_deref().unwrap_or("it cannot be scheduled"))
+}
+
+/// Whether a member's pod, or its StatefulSet while there is no pod, is built from the settings in effect.
+pub(crate) fn is_current(view: &View<'_>, name: &MemberName) -> bool {
+    view.seen.stateful_sets.get(name).is_some_and(|set| {
+        *view.seen.pods.get(name).map_or(&set.revision, |pod| &pod.revision) == set.revision_wanted
+    })
 }

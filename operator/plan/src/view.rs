@@ -7,6 +7,7 @@ use moncluster_api::{MemberName, QuorumState, ValidatedCluster, majority};
 
 use crate::observation::{Answer, ClaimFact, ClaimPhase, Committed, ContainerState, Observation, PodPhase};
 use crate::observation::{MonState, PodFact};
+use crate::report::is_ours;
 
 /// An observation and what follows from it.
 #[derive(Debug, Clone)]
@@ -49,6 +50,13 @@ impl<'a> View<'a> {
         }
         view.state = view.quorum_state();
         view
+    }
+
+    /// Evaluates something as if the other one of the spec and the last good settings were in effect.
+    pub(crate) fn with_alternative<T>(&self, evaluate: impl FnOnce(&View<'_>) -> T) -> Option<T> {
+        let cluster = self.cluster.alternative()?;
+        let seen = Observation { nodes: self.seen.alternative_nodes.clone(), ..self.seen.clone() };
+        Some(evaluate(&View::new(cluster, &seen)))
     }
 
     /// Old facts are no facts.
@@ -151,7 +159,7 @@ impl<'a> View<'a> {
     /// Whether Kubernetes proves that no process of this member runs.
     fn is_certainly_down(&self, name: &MemberName) -> bool {
         let Some(pod) = self.seen.pods.get(name) else {
-            return true;
+            return !self.is_external(name);
         };
         let Some(node) = pod.node.as_ref() else {
             return true;
@@ -198,6 +206,25 @@ impl<'a> View<'a> {
 
     pub(crate) fn is_voter(&self, name: &MemberName) -> bool {
         self.voters.contains(name)
+    }
+
+    /// Whether the spec says that this monitor runs elsewhere. A member of this MonCluster never does.
+    pub(crate) fn is_external(&self, name: &MemberName) -> bool {
+        self.cluster.spec().external_members.contains(name) && !is_ours(self, name)
+    }
+
+    /// The voters that `spec.replicas` counts: neither external nor unknown ones.
+    pub(crate) fn replicas(&self) -> u32 {
+        self.voters.iter().filter(|name| is_ours(self, name)).count() as u32
+    }
+
+    /// A name in `spec.externalMembers` that is not an external voter: not added yet, or mistyped.
+    pub(crate) fn missing_external(&self) -> Option<&'a MemberName> {
+        self.cluster
+            .spec()
+            .external_members
+            .iter()
+            .find(|name| !self.is_voter(name) || !self.is_external(name))
     }
 
     pub(crate) fn leader(&self) -> Option<&'a MemberName> {

@@ -12,6 +12,8 @@
     reason = "helpers of tests are tests"
 )]
 
+#[path = "model/edit.rs"]
+mod edit;
 #[path = "model/explore.rs"]
 mod explore;
 #[path = "model/observe.rs"]
@@ -21,6 +23,7 @@ mod rules;
 #[path = "model/world.rs"]
 mod world;
 
+use edit::Edit;
 use explore::{Explored, explore, settle_down};
 use world::{Fault, World};
 
@@ -108,4 +111,65 @@ fn a_request_to_replace() {
 #[test]
 fn no_spare_node() {
     check("3 monitors on 3 nodes, 1 lost volume", steady(3, 3), &[Fault::LoseVolume], 1, 200_000);
+}
+
+/// An edit of the spec, which is taken back at any moment or never, and the loss of a node or a pod at any moment.
+fn check_edit(edit: Edit, nodes: usize) {
+    let mut world = steady(3, nodes);
+    world.change(edit);
+    let name = format!("{edit:?} on {nodes} nodes");
+    check(&name, world, &[Fault::Revert, Fault::DeleteNode, Fault::DeletePod], 1, 200_000);
+}
+
+#[test]
+fn typos_that_stop_a_pod() {
+    for edit in [Edit::BadImage, Edit::HugeRequests] {
+        check_edit(edit, 3);
+        check_edit(edit, 4);
+    }
+}
+
+#[test]
+fn typos_in_placement_and_storage() {
+    for edit in [Edit::NoNode, Edit::HugeVolume, Edit::BadClass] {
+        check_edit(edit, 3);
+        check_edit(edit, 4);
+    }
+}
+
+#[test]
+fn members_move_to_other_nodes_and_classes() {
+    check_edit(Edit::WithoutN2, 3);
+    check_edit(Edit::WithoutN2, 5);
+    check_edit(Edit::OtherClass, 5);
+}
+
+#[test]
+fn a_typo_is_corrected_while_a_member_is_replaced() {
+    for edit in [Edit::BadImage, Edit::NoNode, Edit::HugeVolume, Edit::BadClass] {
+        let mut world = steady(3, 4);
+        world.change(edit);
+        let lost = world.strike(Fault::DeleteNode).remove(1);
+        check(&format!("{edit:?} and a lost node"), lost, &[Fault::Revert], 1, 200_000);
+    }
+}
+
+#[test]
+fn a_new_cluster_with_a_typo_is_corrected() {
+    for edit in [Edit::BadImage, Edit::NoNode, Edit::HugeVolume, Edit::BadClass] {
+        let mut world = World::new(3, 3);
+        world.change(edit);
+        let mut stuck = settle_down(world);
+        stuck.change(Edit::None);
+        check(&format!("{edit:?} from the start"), stuck, &[], 0, 200_000);
+    }
+}
+
+#[test]
+fn hibernation_begins_and_ends_at_any_moment() {
+    let toggle = [Fault::ToggleHibernation];
+    check("hibernation of 3", steady(3, 4), &toggle, 2, 200_000);
+    let mut ask = steady(1, 2);
+    ask.ask("replace:a");
+    check("hibernation while the only member is replaced", ask, &toggle, 2, 200_000);
 }

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use moncluster_api::{
-    CauseOfOutage, DrainPolicy, HealingMode, MemberName, Moment, MonClusterSpec, MonRecoveryStatus,
-    Operation, OperationKind, Replaced, Span, Step,
+    CauseOfOutage, DrainPolicy, HealingMode, Hold, HoldReason, LogLevel, MemberName, Moment, MonClusterSpec,
+    MonRecoveryStatus, Operation, OperationKind, Replaced, Span, Step,
 };
 use moncluster_plan::{
     Action, ClaimPhase, ContainerState, Decision, MonState, Observation, Reason, RecoveryFact, Role, Row,
@@ -28,7 +28,7 @@ use proptest::strategy::ValueTree;
 /// One damage: which, to whom, and a number to make something of.
 type Damage = (u8, usize, u64);
 
-const KINDS: u8 = 47;
+const KINDS: u8 = 50;
 
 fn damaged(size: usize, damages: &[Damage]) -> (MonClusterSpec, Observation) {
     let mut seen = base::steady(size);
@@ -166,6 +166,13 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
             new_addresses: number % 5 == 0,
             status: MonRecoveryStatus::default(),
         }),
+        46 => spec.external_members = vec![name],
+        47 => spec.log_level = LogLevel::Debug,
+        48 => {
+            let reasons = [HoldReason::Failed, HoldReason::HealingWithLastGood, HoldReason::HealingWithSpec];
+            let reason = reasons[number as usize % 3];
+            seen.status.rollout.hold = Some(Hold { generation: 1, reason, message: String::new() });
+        }
         _ => seen.caches.errors.push("503".into()),
     }
 }
@@ -221,6 +228,9 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
         prop_assert!(before.operation.is_none() && action.is_none(), "{:?}", decision);
     }
     told(seen, &decision)?;
+    // The observation was made under one set of settings, so nothing is done in a decision that selects the other.
+    let falls_back = |status| cluster.effective(status).is_fallback();
+    prop_assert!(falls_back(before) == falls_back(after) || action.is_none(), "{:?}", decision);
     // I6, I9: names and the fsid.
     prop_assert!(after.next_member_index >= before.next_member_index);
     prop_assert!(before.fsid.is_none() || before.fsid == after.fsid);

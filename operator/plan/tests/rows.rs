@@ -243,7 +243,7 @@ fn expect(decision: &Decision) -> Expect {
     }
 }
 
-const ALL: [Row; 27] = [
+const ALL: [Row; 31] = [
     Row::Deletion,
     Row::NotInCharge,
     Row::Fence,
@@ -268,6 +268,10 @@ const ALL: [Row; 27] = [
     Row::Drain,
     Row::Expose,
     Row::Restart,
+    Row::Hibernate,
+    Row::Rollback,
+    Row::Repair,
+    Row::Migrate,
     Row::Resize,
     Row::Sweep,
     Row::Idle,

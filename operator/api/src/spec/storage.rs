@@ -17,7 +17,7 @@ pub struct StorageSpec {
     pub retention: Retention,
 }
 
-/// What the claims of new members look like. Only the size reaches claims that exist.
+/// The members' PVCs. A larger size expands existing volumes; another class or access mode replaces the members.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClaimTemplate {
@@ -44,7 +44,7 @@ pub struct ClaimResources {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StorageRequests {
-    /// Size of a volume; it may grow.
+    /// Size of a volume. Existing volumes grow if their class allows it, and never shrink.
     #[schemars(
         length(min = 1, max = 20),
         regex(pattern = r"^[0-9]{1,12}(\.[0-9]{1,3})?(Ki|Mi|Gi|Ti|k|M|G|T)?$")

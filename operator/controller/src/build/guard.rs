@@ -26,8 +26,16 @@ pub fn disruption_budget(
     }
     // There are at most nine members.
     let voters = u32::try_from(scene.voters.len()).unwrap_or(u32::MAX);
-    let budget =
-        moncluster_api::disruption_budget(voters, scene.cluster.replicas(), disruption.max_unavailable);
+    // External members have no pods, so Kubernetes cannot count those that are down.
+    let (mut wanted, mut external_down) = (scene.cluster.replicas(), 0);
+    let status = scene.object.status.as_ref();
+    for name in scene.cluster.spec().external_members.iter().filter(|name| scene.voters.contains_key(name)) {
+        if status.is_none_or(|status| status.member(name).is_none()) {
+            wanted += 1;
+            external_down += u32::from(status.is_none_or(|status| !status.quorum.in_quorum.contains(name)));
+        }
+    }
+    let budget = moncluster_api::disruption_budget(voters, wanted, disruption.max_unavailable);
     let mut selector = json!({"matchLabels": labels::match_labels(scene, None)});
     if !leftovers.is_empty() {
         selector["matchExpressions"] =
@@ -38,7 +46,7 @@ pub fn disruption_budget(
         "kind": "PodDisruptionBudget",
         "metadata": labels::head(scene, &scene.cluster.names().budget(), None, true),
         "spec": {
-            "maxUnavailable": budget.saturating_sub(dead_but_ready),
+            "maxUnavailable": budget.saturating_sub(dead_but_ready + external_down),
             // A member that is out may go while the others hold the quorum. In a moment without one all are out, and drains that
             // run beside each other must not take them all.
             "unhealthyPodEvictionPolicy": "IfHealthyBudget",
@@ -48,8 +56,11 @@ pub fn disruption_budget(
 }
 
 /// The network policy: Ceph's port for everybody who has a key, the HTTP endpoint for operator, members and
-/// Prometheus. Kubelets are always let through.
-pub fn network_policy(scene: &Scene<'_>) -> Value {
+/// Prometheus. Kubelets are always let through. `admin_ports` are those on which pods still listen.
+pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
+    admin_ports.insert(scene.cluster.spec().admin.port);
+    let admin_ports: Vec<_> =
+        admin_ports.iter().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
     let from_pods = |key: &str, value: &str| json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {key: value}}});
     json!({
         "apiVersion": "networking.k8s.io/v1",
@@ -61,7 +72,7 @@ pub fn network_policy(scene: &Scene<'_>) -> Value {
             "ingress": [
                 {"ports": [{"port": scene.cluster.network().msgr2_port, "protocol": "TCP"}]},
                 {
-                    "ports": [{"port": scene.cluster.spec().admin.port, "protocol": "TCP"}],
+                    "ports": admin_ports,
                     "from": [
                         {"podSelector": {"matchLabels": labels::match_labels(scene, None)}},
                         from_pods("app.kubernetes.io/component", "operator"),

@@ -45,6 +45,11 @@ impl Clusters {
             };
             let quorum = &status.quorum;
             samples.put("replicas", with(&[]), (*replicas).into());
+            samples.put("hibernated", with(&[]), status.hibernated_since.is_some().into());
+            // Alerts must not take a quorum that was stopped on purpose for a lost one.
+            if status.hibernated_since.is_some() {
+                continue;
+            }
             // Nine at most.
             samples.put("quorum_members", with(&[]), quorum.in_quorum.len() as i64);
             samples.put("quorum_size", with(&[]), quorum.size.into());
@@ -96,7 +101,8 @@ impl Samples {
 
 fn help(name: &str) -> &'static str {
     match name {
-        "replicas" => "voters that the spec asks for",
+        "replicas" => "monitors that spec.replicas asks for",
+        "hibernated" => "1 while the monitors are stopped by spec.hibernate",
         "quorum_members" => "members in quorum",
         "quorum_size" => "voters in the monmap",
         "quorum_required" => "how many of them are a majority",

@@ -80,6 +80,12 @@ impl Worker {
         members.filter(is_left).collect()
     }
 
+    /// The HTTP ports of the members' pods. They differ from `admin.port` while a change of it is rolled out.
+    pub(crate) fn admin_ports(&self) -> BTreeSet<u16> {
+        let pods = self.tools.watches.pods.filter(|pod| self.is_ours(&pod.metadata));
+        pods.iter().filter_map(|pod| moncluster_api::admin_port(pod)).collect()
+    }
+
     /// How many voters are silent and out of quorum while their pods are Ready, as they stay for a minute on a dead node.
     pub(crate) fn dead_but_ready(&self, scene: &Scene<'_>) -> u32 {
         use moncluster_api::CauseOfOutage::{
@@ -224,8 +230,19 @@ impl Worker {
             .and_then(|quantity| bytes(&quantity.0))
             .unwrap_or(0);
         let class = spec.and_then(|spec| spec.storage_class_name.clone());
+        let template = &cluster.spec().storage.volume_claim_template;
+        let modes = spec.and_then(|spec| spec.access_modes.as_ref());
+        let outdated = template.storage_class_name.is_some() && template.storage_class_name != class
+            || modes.is_some_and(|modes| {
+                BTreeSet::from_iter(modes) != BTreeSet::from_iter(&template.access_modes)
+            });
+        let status = claim.status.as_ref();
+        let capacity = status.and_then(|status| bytes(&status.capacity.as_ref()?.get("storage")?.0));
+        // With this condition the volume has grown, and only its file system waits for the kubelet.
+        let mut conditions = status.into_iter().flat_map(|status| status.conditions.iter().flatten());
+        let has_grown = conditions.any(|it| it.type_ == "FileSystemResizePending" && it.status == "True");
         let expandable = match class {
-            Some(class) if requested < cluster.storage_bytes() => {
+            Some(class) if requested < cluster.requested().storage_bytes() => {
                 let class = self.storage_class(&class).await?;
                 class.and_then(|class| class.allow_volume_expansion).unwrap_or(false)
             }
@@ -244,6 +261,9 @@ impl Worker {
                 .and_then(|text| text.parse::<Moment>().ok()),
             prunable: build::can_be_pruned(&claim.metadata, self.name()),
             bytes: requested,
+            capacity,
+            expanding: capacity.is_some_and(|capacity| capacity < requested) && !has_grown,
+            outdated,
             expandable,
             volume_missing: volume_name.is_some()
                 && phase != ClaimPhase::Pending
@@ -287,6 +307,17 @@ fn balancer_of(service: &Service) -> Option<Balancer> {
     })
 }
 
+/// The kubelet's reasons for a container that it cannot start. One that crashes has an exit code instead.
+const START_ERRORS: [&str; 7] = [
+    "ErrImagePull",
+    "ImagePullBackOff",
+    "ErrImageNeverPull",
+    "InvalidImageName",
+    "CreateContainerConfigError",
+    "CreateContainerError",
+    "RunContainerError",
+];
+
 fn pod_fact(pod: &Pod) -> PodFact {
     let status = pod.status.as_ref();
     let phase = match status.and_then(|status| status.phase.as_deref()) {
@@ -322,6 +353,16 @@ fn pod_fact(pod: &Pod) -> PodFact {
             Some(state) if state.terminated.is_some() => ContainerState::Terminated,
             Some(_) | None => ContainerState::Waiting,
         },
+        start_error: state.and_then(|state| {
+            let waiting = state.waiting.as_ref()?;
+            let reason = waiting.reason.as_deref().filter(|reason| START_ERRORS.contains(reason))?;
+            Some(
+                waiting
+                    .message
+                    .as_ref()
+                    .map_or_else(|| reason.to_owned(), |text| format!("{reason}: {text}")),
+            )
+        }),
         exit_code: ended.map(|ended| ended.exit_code),
         revision: label_of(&pod.metadata, label::REVISION).unwrap_or_default().to_owned(),
     }

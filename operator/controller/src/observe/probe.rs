@@ -129,6 +129,7 @@ impl Worker {
     ) -> Option<Endpoint> {
         let pod = self.tools.watches.pods.get(self.namespace(), &self.names().pod(member))?;
         let ip = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
-        Some(Endpoint { ip, port: cluster.spec().admin.port, access: access.clone() })
+        let port = moncluster_api::admin_port(&pod).unwrap_or_else(|| cluster.spec().admin.port);
+        Some(Endpoint { ip, port, access: access.clone() })
     }
 }

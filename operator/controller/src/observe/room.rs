@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
 use moncluster_api::{MemberName, ValidatedCluster};
-use moncluster_plan::{ClaimFact, NodeFact};
+use moncluster_plan::{ClaimFact, ClaimPhase, NodeFact};
 use tokio::time::{Duration, Instant};
 
 use super::node::nodes_of_volume;
@@ -18,6 +18,8 @@ use crate::worker::Worker;
 
 /// For so long it counts what was read of a class.
 const CLASS_KEPT: Duration = Duration::from_secs(300);
+/// A class that the spec names may be created a moment later.
+const MISSING_CLASS_KEPT: Duration = Duration::from_secs(10);
 const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 
 impl Worker {
@@ -29,8 +31,10 @@ impl Worker {
         nodes: &mut BTreeMap<String, NodeFact>,
     ) -> Result<(), Error> {
         let Some(name) = self.class_of_newcomers(cluster, claims) else { return Ok(()) };
+        let is_named = cluster.spec().storage.volume_claim_template.storage_class_name.is_some();
+        // Nothing provisions volumes for a class that does not exist, but PersistentVolumes may bear its name.
         let is_static =
-            self.storage_class(&name).await?.is_some_and(|class| class.provisioner == NO_PROVISIONER);
+            self.storage_class(&name).await?.map_or(is_named, |class| class.provisioner == NO_PROVISIONER);
         if !is_static {
             return Ok(());
         }
@@ -51,15 +55,17 @@ impl Worker {
     ) -> Option<String> {
         let given = cluster.spec().storage.volume_claim_template.storage_class_name.clone();
         given.or_else(|| {
-            let newest = claims.keys().max_by_key(|name| name.index())?;
+            let in_use =
+                claims.iter().filter(|(_, it)| it.phase == ClaimPhase::Bound && it.retired_until.is_none());
+            let (newest, _) = in_use.max_by_key(|(name, _)| name.index())?;
             let claim = self.tools.watches.claims.get(self.namespace(), &self.names().claim(newest))?;
-            claim.spec.as_ref()?.storage_class_name.clone()
+            claim.spec.as_ref()?.storage_class_name.clone().filter(|class| !class.is_empty())
         })
     }
 
     pub(super) async fn storage_class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
         if let Some((at, known)) = self.memory.classes.get(name)
-            && at.elapsed() < CLASS_KEPT
+            && at.elapsed() < if known.is_some() { CLASS_KEPT } else { MISSING_CLASS_KEPT }
         {
             return Ok(known.clone());
         }

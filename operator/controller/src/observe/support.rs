@@ -46,7 +46,10 @@ impl Worker {
         let config = watches.config_maps.get(here, &names.mon_config());
         put(SupportKind::MonConfig, self.compared(&build::mon_config(scene), config.as_deref()));
         let policy = watches.policies.get(here, &names.network_policy());
-        put(SupportKind::NetworkPolicy, self.compared(&build::network_policy(scene), policy.as_deref()));
+        put(
+            SupportKind::NetworkPolicy,
+            self.compared(&build::network_policy(scene, self.admin_ports()), policy.as_deref()),
+        );
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
         match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {

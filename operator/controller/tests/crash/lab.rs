@@ -263,8 +263,8 @@ impl Monitors for Simulated {
             let answer =
                 self.world.ask_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
             match answer {
-                Ok((status, body)) => Ok(Answer { status, body }),
-                Err(_) => Err(AskError::Failed("connection refused".into())),
+                Ok((status, body)) if self.world.listens(&ip, at.port) => Ok(Answer { status, body }),
+                Ok(_) | Err(_) => Err(AskError::Failed("connection refused".into())),
             }
         })
     }

@@ -6,7 +6,8 @@ use moncluster_memapi::World;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::scenario::{condition, is_settled};
+use crate::lab::NAMESPACE;
+use crate::scenario::{condition, is_settled, pod_of};
 
 /// Waits until a condition does not hold and says why.
 pub(crate) async fn said(world: &World, kind: &str, why: &str) {
@@ -30,4 +31,31 @@ pub(crate) async fn settled(world: &World) {
         sleep(Duration::from_secs(1)).await;
     }
     panic!("{:?}", is_settled(world, 3));
+}
+
+/// Waits for a condition for so many seconds.
+pub(crate) async fn until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
+    for _ in 0..seconds {
+        if holds() {
+            return;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+    panic!("not within {seconds} s: {what}");
+}
+
+/// Waits for a condition, while the pods of at least so many voters run.
+pub(crate) async fn until_keeping(world: &World, running: usize, what: &str, holds: impl Fn() -> bool) {
+    let runs = |name: &&String| {
+        let pod = world.get("pods", NAMESPACE, &pod_of(name)).unwrap_or_default();
+        // The kubelet may report a start only after the monitor has joined.
+        pod["status"]["containerStatuses"][0]["state"]["running"].is_object()
+            || world.in_quorum().contains(name)
+    };
+    until(what, 600, || {
+        let count = world.voters().iter().filter(runs).count();
+        assert!(count >= running, "{count} voters run before {what}: {}", condition(world, "Progressing"));
+        holds()
+    })
+    .await;
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::kind::{CONFIG_MAPS, PODS, PVCS, SECRETS};
 use crate::object::{Key, Look, array, is_deleted, set, set_condition, text, uid};
-use crate::quorum::{Left, Started};
+use crate::quorum::{EXTERNAL, Left, Started};
 use crate::store::Store;
 use crate::world::{State, millis};
 
@@ -16,7 +16,7 @@ const BACKOFF_MS: u64 = 10_000;
 pub(super) fn step(state: &mut State) {
     let pods: Vec<_> = state.store.list(PODS).map(|(key, pod)| (key.clone(), pod.clone())).collect();
     let present: Vec<String> = pods.iter().map(|(_, pod)| uid(pod).to_owned()).collect();
-    state.quorum.processes.retain(|pod, _| present.contains(pod));
+    state.quorum.processes.retain(|pod, _| present.contains(pod) || pod == EXTERNAL);
     for (key, pod) in pods {
         let node = text(&pod, "/spec/nodeName").to_owned();
         if node.is_empty() || state.store.get(&key).is_none() {
@@ -75,7 +75,16 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
     }
     // The registry has no such image, and the kubelet asks again and again.
     if text(pod, "/spec/containers/0/image").ends_with(":missing") {
-        return;
+        return state.store.update(PODS, key, |pod| {
+            set(
+                pod,
+                &["status", "containerStatuses"],
+                json!([{
+                    "name": "mon", "ready": false, "restartCount": 0, "image": "", "imageID": "",
+                    "state": {"waiting": {"reason": "ImagePullBackOff"}},
+                }]),
+            );
+        });
     }
     let Some((config, claim)) = mounts(state, pod) else { return };
     let address = text(pod, "/status/podIP").to_owned();
@@ -83,6 +92,8 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
     let now_ms = state.store.now_ms;
     let started = match left(pod) {
         Some(left) => state.quorum.shrink(&claim, left),
+        None if has_invalid_option(state, pod) => Started::Ends(10),
+        None if is_disk_full(state, pod) => Started::Ends(25),
         None => state.quorum.start(&pod_uid, &config, &claim, &address, &node, now_ms),
     };
     match started {
@@ -98,6 +109,27 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
             }]));
         }),
     }
+}
+
+/// Monitors reject the value `invalid` for any option.
+fn has_invalid_option(state: &State, pod: &Value) -> bool {
+    let maps = array(pod, "/spec/volumes").iter().filter_map(|volume| {
+        state.store.get(&Store::key(
+            CONFIG_MAPS,
+            text(pod, "/metadata/namespace"),
+            text(volume, "/configMap/name"),
+        ))
+    });
+    maps.into_iter().any(|map| text(map, "/data/ceph.conf").contains("= invalid"))
+}
+
+/// A disk that was filled stays full until its volume grows.
+fn is_disk_full(state: &State, pod: &Value) -> bool {
+    let name = text(pod, "/spec/volumes/0/persistentVolumeClaim/claimName");
+    let claim = state.store.get(&Store::key(PVCS, text(pod, "/metadata/namespace"), name));
+    claim.is_some_and(|claim| {
+        state.full.get(uid(claim)).is_some_and(|at| at == text(claim, "/status/capacity/storage"))
+    })
 }
 
 /// What a pod is to make of the monmap instead of running a monitor.

@@ -41,6 +41,10 @@ pub(super) fn step(state: &mut State) {
 }
 
 fn choose(state: &State, pod: &Value) -> Option<String> {
+    // No node has terabytes of memory.
+    if text(pod, "/spec/containers/0/resources/requests/memory").ends_with("Ti") {
+        return None;
+    }
     let home = match home_of_volumes(state, pod) {
         Volumes::Missing => return None,
         Volumes::Anywhere => None,
@@ -97,8 +101,8 @@ fn has_volumes(state: &State, pod: &Value, node: &str) -> bool {
         let name = text(volume, "/persistentVolumeClaim/claimName");
         state.store.get(&Store::key(PVCS, text(pod, "/metadata/namespace"), name))
     });
-    let mut waiting =
-        claims.filter(|claim| text(claim, "/spec/volumeName").is_empty() && volumes::is_static(state, claim));
+    let mut waiting = claims
+        .filter(|claim| text(claim, "/spec/volumeName").is_empty() && !volumes::can_provision(state, claim));
     waiting.all(|claim| volumes::free(state, claim, node).is_some())
 }
 

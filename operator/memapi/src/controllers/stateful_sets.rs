@@ -18,10 +18,12 @@ pub(super) fn step(state: &mut State) {
         let pod_key = Store::key(PODS, &key.namespace, &format!("{}-0", key.name));
         let replicas = owner.look("/spec/replicas").and_then(Value::as_u64).unwrap_or(1);
         match state.store.get(&pod_key) {
-            None if replicas > 0 => match state.refused.get(PODS.plural).cloned() {
-                Some(why) => complain(state, &owner, &why),
-                None => make_pod(state, &owner, &pod_key),
-            },
+            None if replicas > 0 => {
+                match state.refused.get(PODS.plural).cloned().or_else(|| missing_reference(&owner)) {
+                    Some(why) => complain(state, &owner, &why),
+                    None => make_pod(state, &owner, &pod_key),
+                }
+            }
             Some(pod) if replicas == 0 && !is_deleted(pod) => {
                 // It is there.
                 let _ = state.store.delete(PODS, &pod_key, &Value::Null);
@@ -30,6 +32,15 @@ pub(super) fn step(state: &mut State) {
         }
         show(state, &key, &pod_key);
     }
+}
+
+/// Admission rejects a pod whose priority class or service account does not exist: those called `missing`.
+fn missing_reference(owner: &Value) -> Option<String> {
+    let is_missing = |field: &&str| text(owner, &format!("/spec/template/spec/{field}")) == "missing";
+    ["priorityClassName", "serviceAccountName"]
+        .into_iter()
+        .find(is_missing)
+        .map(|field| format!("{field} not found"))
 }
 
 /// Tells why there is no pod, once.

@@ -22,6 +22,11 @@ fn bind(state: &mut State) {
             if state.store.get(&Store::key(PVS, "", &volume)).is_none() {
                 state.store.update(PVCS, &key, |claim| set(claim, &["status", "phase"], "Lost"));
             }
+            let asked = text(&claim, "/spec/resources/requests/storage");
+            if can_provision(state, &claim) && bytes(asked) > bytes(text(&claim, "/status/capacity/storage"))
+            {
+                state.store.update(PVCS, &key, |claim| set(claim, &["status", "capacity", "storage"], asked));
+            }
             continue;
         }
         if text(&claim, "/status/phase") == "Lost" {
@@ -95,6 +100,21 @@ fn release(state: &mut State) {
     }
 }
 
+/// Whether a provisioner would create or expand this claim's volume: its class exists, and it asks for at most 1Ti.
+pub(super) fn can_provision(state: &State, claim: &Value) -> bool {
+    let class = text(claim, "/spec/storageClassName");
+    (class.is_empty() || state.store.get(&Store::key(CLASSES, "", class)).is_some())
+        && !is_static(state, claim)
+        && bytes(text(claim, "/spec/resources/requests/storage")) <= 1 << 40
+}
+
+fn bytes(quantity: &str) -> u64 {
+    let scaled = [("Gi", 30), ("Ti", 40), ("", 0)]
+        .into_iter()
+        .find_map(|(unit, shift)| Some(quantity.strip_suffix(unit)?.parse::<u64>().ok()? << shift));
+    scaled.unwrap_or(0)
+}
+
 /// Whether a claim's class makes no volumes and gives out those that there are.
 pub(super) fn is_static(state: &State, claim: &Value) -> bool {
     let class = state.store.get(&Store::key(CLASSES, "", text(claim, "/spec/storageClassName")));
@@ -108,6 +128,8 @@ pub(super) fn free(state: &State, claim: &Value, node: &str) -> Option<Key> {
     let fits = |volume: &Value| {
         text(volume, "/spec/storageClassName") == class
             && text(volume, "/status/phase") == "Available"
+            && bytes(text(volume, "/spec/capacity/storage"))
+                >= bytes(text(claim, "/spec/resources/requests/storage"))
             && label(volume, "kubernetes.io/hostname") == node
     };
     all.find(|(_, volume)| fits(volume)).map(|(key, _)| key.clone())

@@ -106,6 +106,15 @@ pub struct ClaimFact {
     /// What it asks for, in bytes.
     #[serde(default)]
     pub bytes: u64,
+    /// The size of its volume in bytes, once it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<u64>,
+    /// Whether the storage system has yet to expand the volume to `bytes`.
+    #[serde(default)]
+    pub expanding: bool,
+    /// Whether its storage class or access modes differ from the spec's.
+    #[serde(default)]
+    pub outdated: bool,
     /// Whether its storage class lets it grow.
     #[serde(default)]
     pub expandable: bool,
@@ -198,6 +207,9 @@ pub struct PodFact {
     /// The monitor's container.
     #[serde(default)]
     pub container: ContainerState,
+    /// Why the kubelet cannot start the container, such as `ImagePullBackOff`; absent while it only takes time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_error: Option<String>,
     /// How it ended last, whether or not it runs again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,

@@ -53,11 +53,14 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, name: &MemberName) ->
     if newcomer::is_late(p, operation, name) {
         return Some(newcomer::why_late(p, name));
     }
-    if p.view.cluster.replicas() <= p.view.voters.len() as u32 {
+    if p.view.cluster.replicas() <= p.view.replicas() {
         return Some("it is no longer wanted".into());
     }
     if newcomer::is_taken(p, name) {
         return Some(format!("somebody else has a claim for a mon.{name}"));
+    }
+    if newcomer::has_obsolete_claim(p, name) {
+        return Some(newcomer::OBSOLETE_CLAIM.into());
     }
     let lost = newcomer::loss(p, name).map(|cause| format!("mon.{name} is lost: {cause}"));
     lost.or_else(|| yield_to_healing::waiting(p, operation).as_ref().map(yield_to_healing::first))

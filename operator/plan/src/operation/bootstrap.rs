@@ -9,7 +9,7 @@ use super::newcomer;
 use crate::action::{Action, Role};
 use crate::decision::Reason;
 use crate::observation::MonState;
-use crate::planner::{Choice, Planner};
+use crate::planner::{Choice, Planner, target};
 use crate::template;
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
@@ -17,7 +17,12 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = operation.target.clone();
     let is_begun = p.view.is_voter(&name) || seen.stateful_sets.contains_key(&name);
     if !is_begun && newcomer::is_taken(p, &name) && p.can_begin() {
-        return another_name(p, &name);
+        return another_name(p, &name, &format!("somebody else has a claim for a mon.{name}"));
+    }
+    if !p.view.is_voter(&name)
+        && let Some(choice) = abandon_claim(p, &name)
+    {
+        return choice;
     }
     let address = match newcomer::find_address(p, &name) {
         Continue(address) => address,
@@ -54,11 +59,37 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
 }
 
-/// Somebody else has a claim with this member's name. `Row::Sweep` deletes what was made of the member so far.
-fn another_name(p: &mut Planner<'_>, taken: &MemberName) -> Choice {
+/// Gives up a PVC that waits for a mistyped size or class. The pod goes first, and the PVC is retired only in the version
+/// in which it was still pending: so it never held a store, and there is no second mkfs.
+fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
+    let seen = p.view.seen;
+    let claim = seen.claims.get(name).filter(|_| p.can_begin())?;
+    if claim.retired_until.is_some() {
+        return Some(another_name(p, name, &format!("the PVC of mon.{name} had another size or class")));
+    }
+    if !newcomer::has_obsolete_claim(p, name) {
+        return None;
+    }
+    let text = format!("the PVC of mon.{name} is pending, and another size or class is wanted now");
+    let member = name.clone();
+    Some(match seen.stateful_sets.get(name) {
+        Some(set) if !set.deleting => {
+            let target = target(&set.uid, &set.resource_version);
+            p.step(Step::Provision, text, Action::DeleteStatefulSet { member, target })
+        }
+        None if !seen.pods.contains_key(name) => {
+            let (target, until) = (target(&claim.uid, &claim.resource_version), p.now());
+            p.step(Step::Provision, text, Action::RetireClaim { member, target, until })
+        }
+        Some(_) | None => p.wait(Step::Provision, text),
+    })
+}
+
+/// Starts over with the next name. `Row::Sweep` deletes what was made of the member so far.
+fn another_name(p: &mut Planner<'_>, taken: &MemberName, why: &str) -> Choice {
     p.forget(taken);
     let name = p.newcomer();
-    let text = format!("mon.{name} is the first monitor, as somebody else has a claim for a mon.{taken}");
+    let text = format!("mon.{name} is the first monitor, as {why}");
     if let Some(operation) = &mut p.status.operation {
         operation.target = name.clone();
     }

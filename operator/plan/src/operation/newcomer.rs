@@ -7,8 +7,9 @@ use moncluster_api::{CauseOfOutage, ExposeType, MemberName, Moment, Operation, S
 
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_local};
-use crate::observation::MonState;
+use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
+use crate::report::is_ours;
 use crate::template;
 
 /// Service, claim, entry as a learner, StatefulSet. Then it waits until the newcomer has caught up.
@@ -55,7 +56,8 @@ pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlo
     let expose = p.view.cluster.expose();
     let service = p.view.seen.services.get(name);
     // One that waits for an address follows a corrected spec: perhaps nobody gives it one.
-    if service.is_none_or(|service| service.ip.is_none() && service.expose != expose && !service.deleting) {
+    let differs = |service: &ServiceFact| service.expose != expose || service.outdated;
+    if service.is_none_or(|service| service.ip.is_none() && differs(service) && !service.deleting) {
         let action = Action::ApplyService { member: name.clone(), ip: None, expose, fenced: false };
         return Break(p.step(Step::Provision, format!("making the Service of mon.{name}"), action));
     }
@@ -88,25 +90,19 @@ fn no_address(p: &Planner<'_>, name: &MemberName) -> Option<String> {
 }
 
 fn waits_for(p: &Planner<'_>, name: &MemberName) -> String {
-    match homeless(p, name) {
+    match template::scheduling_failure(&p.view, name) {
         Some(why) => format!("no node takes mon.{name}: {why}"),
         None => format!("waiting for mon.{name} to follow the quorum"),
     }
 }
 
 /// Why the time limit has passed.
-pub(super) fn why_late(p: &Planner<'_>, name: &MemberName) -> String {
-    match (no_address(p, name), homeless(p, name)) {
+pub(crate) fn why_late(p: &Planner<'_>, name: &MemberName) -> String {
+    match (no_address(p, name), template::scheduling_failure(&p.view, name)) {
         (Some(why), _) => why,
         (None, Some(why)) => format!("no node took mon.{name}: {why}"),
         (None, None) => format!("mon.{name} did not catch up in time"),
     }
-}
-
-/// The scheduler's message if it finds no node.
-fn homeless<'a>(p: &Planner<'a>, name: &MemberName) -> Option<&'a str> {
-    let pod = p.view.seen.pods.get(name).filter(|pod| pod.unschedulable)?;
-    Some(pod.unschedulable_why.as_deref().unwrap_or("it cannot be scheduled"))
 }
 
 /// How many values a learner lacks, if both the leader and the learner report that it follows.
@@ -114,11 +110,14 @@ fn lacks(p: &Planner<'_>, name: &MemberName) -> Option<u64> {
     let itself = p.view.answer(name)?;
     let (_, speaker) = p.view.speaker?;
     let known = speaker.members.iter().find(|member| member.name == *name && member.rank.is_none())?;
-    (itself.state == MonState::Learner).then_some(known.behind).flatten()
+    // Only the leader reports the lag, and only members of this MonCluster are probed.
+    let is_led_externally = p.view.leader().is_some_and(|leader| !is_ours(&p.view, leader));
+    let estimate = is_led_externally.then(|| speaker.last_committed.saturating_sub(itself.last_committed));
+    known.behind.or(estimate).filter(|_| itself.state == MonState::Learner)
 }
 
 /// Whether the time limit has passed. It does not apply while the newcomer's sync makes progress.
-pub(super) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
+pub(crate) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
     let progress = p.status.member(name).and_then(|member| member.sync_progress_time);
     let extended = progress.map_or(operation.deadline_time, |at: Moment| at.after(SYNC_STALLED_AFTER));
     p.now() > operation.deadline_time.max(extended)
@@ -155,6 +154,18 @@ pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<CauseOfOutage> 
 pub(super) fn is_taken(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.seen.claims_taken.contains(name) && !p.view.seen.claims.contains_key(name)
 }
+
+/// Whether its PVC still waits for a volume that the spec no longer asks for. A PVC cannot be corrected, so the next
+/// newcomer gets a new one.
+pub(super) fn has_obsolete_claim(p: &Planner<'_>, name: &MemberName) -> bool {
+    p.view.seen.claims.get(name).is_some_and(|claim| {
+        claim.phase == ClaimPhase::Pending && (claim.outdated || claim.bytes > p.view.cluster.storage_bytes())
+    })
+}
+
+/// The reason for giving up a newcomer with such a PVC.
+pub(super) const OBSOLETE_CLAIM: &str =
+    "the PVC of the newcomer is pending, and another size or class is wanted now";
 
 /// Whether the next attempt may fail in the same way, so that it must wait.
 pub(super) fn has_failed(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {

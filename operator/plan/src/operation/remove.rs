@@ -48,8 +48,8 @@ fn is_still_right(p: &Planner<'_>, operation: &Operation) -> bool {
         return false;
     }
     match operation.reason == UNKNOWN {
-        true => slack(live, size - 1) >= 1,
-        false => size as u32 > view.cluster.replicas() && view.others_in_quorum(name),
+        true => slack(live, size - 1) >= 1 && !view.is_external(name) && view.missing_external().is_none(),
+        false => view.replicas() > view.cluster.replicas() && view.others_in_quorum(name),
     }
 }
 

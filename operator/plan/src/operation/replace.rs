@@ -16,7 +16,7 @@ use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_local};
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner, REQUESTED, target};
-use crate::row::backoff;
+use crate::row::{backoff, migrate};
 use crate::view::slack;
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
@@ -59,10 +59,20 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
     if operation.reason == EXPOSE && view.is_exposed_as_wanted(old) {
         return Some("it is no longer wanted".into());
     }
+    if newcomer::has_obsolete_claim(p, new) {
+        return Some(newcomer::OBSOLETE_CLAIM.into());
+    }
+    // A newcomer that runs is kept if the old member has failed meanwhile.
+    if operation.reason == MIGRATE && (view.in_quorum.contains(old) || view.answer(new).is_none()) {
+        let is_outdated = view.seen.claims.get(new).is_some_and(|claim| claim.outdated);
+        if is_outdated || migrate::reason(p, old).is_none() {
+            return Some("it is no longer wanted".into());
+        }
+    }
     let is_unreachable =
         operation.reason == CauseOfOutage::AddressLost.to_string() && !p.has_its_address(old);
     match view.in_quorum.contains(old) {
-        true if is_voluntary(operation) || is_unreachable => {
+        true if is_voluntary(&operation.reason) || is_unreachable => {
             yield_to_healing::waiting(p, operation).as_ref().map(yield_to_healing::first)
         }
         true => Some(format!("mon.{old} is back in quorum")),
@@ -71,16 +81,19 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
     }
 }
 
-/// Whether it replaces a healthy member.
-fn is_voluntary(operation: &Operation) -> bool {
-    [REQUESTED, SPREAD, DRAIN, EXPOSE].contains(&operation.reason.as_str())
+/// Whether a replacement with this reason is that of a healthy member.
+pub(crate) fn is_voluntary(reason: &str) -> bool {
+    [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE].contains(&reason)
 }
 
 fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: String) -> Choice {
     if operation.abort.is_none() {
         if newcomer::has_failed(p, operation, new) {
             backoff::failed(p);
-        } else if is_voluntary(operation) || newcomer::is_taken(p, new) {
+        } else if is_voluntary(&operation.reason)
+            || newcomer::is_taken(p, new)
+            || newcomer::has_obsolete_claim(p, new)
+        {
             p.uncount_replacement(operation);
         }
     }
@@ -162,3 +175,6 @@ pub(crate) const DRAIN: &str = "Drain";
 
 /// The reason of replacements for an address that is reached from outside, or is not any more.
 pub(crate) const EXPOSE: &str = "Expose";
+
+/// The reason of replacements for a placement or a storage class that a restart cannot apply.
+pub(crate) const MIGRATE: &str = "Migrate";

@@ -5,7 +5,9 @@ use moncluster_api::{Operation, OperationResult, Step};
 use crate::action::{Action, Role, SupportKind, Verb};
 use crate::decision::Reason;
 use crate::observation::SupportState;
+use crate::placement;
 use crate::planner::{Choice, Planner, target};
+use crate::report::is_updated;
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = &operation.target;
@@ -17,6 +19,10 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     if p.now() > operation.deadline_time {
         let text =
             format!("mon.{name} is not back in time; no other pod is touched: see its pod and its log");
+        return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
+    }
+    if let Some(why) = reason_to_keep_pod(p, operation) {
+        let text = format!("mon.{name} is not restarted: {why}");
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
     let Some(set) = seen.stateful_sets.get(name) else {
@@ -35,14 +41,39 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             let target = target(&pod.uid, &pod.resource_version);
             evict(p, operation, target)
         }
+        // The spec has changed again since this pod was created, and may be the reason why it does not join.
+        Some(pod)
+            if pod.revision != set.revision_wanted && !pod.deleting && !p.view.in_quorum.contains(name) =>
+        {
+            evict(p, operation, target(&pod.uid, &pod.resource_version))
+        }
         Some(pod) if operation.pod_uid.as_ref() != Some(&pod.uid) => confirm(p, operation),
         Some(_) | None => p.wait(Step::Evict, format!("waiting for the pod of mon.{name}")),
     }
 }
 
+/// Why a pod that is still in quorum must stay after all.
+fn reason_to_keep_pod(p: &Planner<'_>, operation: &Operation) -> Option<&'static str> {
+    let (view, name) = (&p.view, &operation.target);
+    let pod = view.seen.pods.get(name)?;
+    if operation.pod_uid.as_ref() != Some(&pod.uid) || pod.deleting || !view.in_quorum.contains(name) {
+        return None;
+    }
+    if is_updated(view, name) || view.cluster.is_fallback() {
+        return Some("the change was taken back");
+    }
+    (!placement::can_restart(view, name)).then_some("its new pod would find no node")
+}
+
 fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Target) -> Choice {
     let name = &operation.target;
     let view = &p.view;
+    // The new pod reads the options at its start.
+    let config = view.seen.support.iter().find(|fact| fact.kind == SupportKind::MonConfig);
+    if config.is_some_and(|fact| fact.state == SupportState::Differs && !fact.refused) {
+        let action = Action::ApplySupport { kind: SupportKind::MonConfig };
+        return p.step(Step::Evict, "updating the monitors' options", action);
+    }
     if !view.in_quorum.contains(name) {
         let action = Action::DeletePod { member: name.clone(), target };
         return p.step(Step::Evict, format!("mon.{name} is out of quorum: its pod is deleted"), action);
@@ -76,6 +107,10 @@ fn confirm(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let steady = since.is_some_and(|since| p.now().since(since) >= p.view.cluster.update().min_in_quorum.0);
     if !steady {
         return p.wait(Step::Confirm, format!("waiting for mon.{name} to stay in quorum"));
+    }
+    if p.view.cluster.is_fallback() {
+        let text = format!("mon.{name} is back in quorum, and the spec is not in effect");
+        return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
     let text = format!("mon.{name} runs as the spec says");
     p.finish(OperationResult::Succeeded, Reason::RestartSucceeded, text)

@@ -26,7 +26,7 @@ pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberNa
     let mut without = Planner { view, status, events: Vec::new(), blocked: None, recovery: None };
     without.uncount_replacement(operation);
     replace::decide(&mut without)?;
-    without.status.operation.map(|begun| begun.target)
+    without.status.operation.filter(|begun| begun.replacement.is_some()).map(|begun| begun.target)
 }
 
 /// Ends an operation of which nothing must be undone.

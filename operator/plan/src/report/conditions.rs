@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    CauseOfOutage, Condition, ConditionStatus, HealingMode, MonClusterStatus, OperationKind, OperationResult,
+    Condition, ConditionStatus, HealingMode, HoldReason, MonClusterStatus, OperationKind, OperationResult,
     QuorumState, UpdateStrategy,
 };
 
@@ -11,7 +11,7 @@ use crate::decision::Reason;
 use crate::observation::{SupportFact, SupportState};
 use crate::placement;
 use crate::planner::Blocked;
-use crate::report::refusal;
+use crate::report::{is_ours, refusal, storage};
 use crate::view::View;
 
 /// A condition without its times.
@@ -28,19 +28,7 @@ pub(crate) fn conditions(
     status: &MonClusterStatus,
     blocked: Option<&Blocked>,
 ) -> Vec<Condition> {
-    let all = [
-        available(view, status),
-        ready(view, status, blocked),
-        progressing(view, status),
-        degraded(status),
-        fault_tolerant(status),
-        healing(view, blocked),
-        up_to_date(view, status),
-        topology(view),
-        clocks(view),
-        storage(view, status),
-        objects(view),
-    ];
+    let all = status.hibernated_since.map_or_else(|| running(view, status, blocked), |_| hibernated(view));
     let dated = |now: Now| {
         let before = view.seen.status.condition(now.kind).filter(|before| before.status == now.status);
         Condition {
@@ -53,6 +41,37 @@ pub(crate) fn conditions(
         }
     };
     all.into_iter().map(|now| doubted(now, blocked)).map(dated).collect()
+}
+
+fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Vec<Now> {
+    vec![
+        available(view, status),
+        ready(view, status, blocked),
+        progressing(view, status),
+        degraded(status),
+        fault_tolerant(status),
+        healing(view, blocked),
+        up_to_date(view, status),
+        topology(view),
+        clocks(view),
+        storage(view, status),
+        objects(view),
+    ]
+}
+
+/// The other conditions say nothing about monitors that are stopped.
+fn hibernated(view: &View<'_>) -> Vec<Now> {
+    let left = view.seen.stateful_sets.keys().chain(view.seen.pods.keys()).next();
+    let (reason, message) = match left {
+        None => ("Hibernated", "all monitors are stopped; unset spec.hibernate to start them".to_owned()),
+        Some(name) => ("Hibernating", format!("waiting for mon.{name} to stop")),
+    };
+    vec![
+        condition("Available", ConditionStatus::False, reason, message.clone()),
+        condition("Ready", ConditionStatus::False, reason, message.clone()),
+        condition("Hibernated", truth(left.is_none()), reason, message),
+        objects(view),
+    ]
 }
 
 /// With two leaders it is unknown which quorum has the clients' data.
@@ -140,10 +159,13 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
         ),
         QuorumState::Lost => condition(kind, ConditionStatus::False, "QuorumLost", "there is no quorum"),
         QuorumState::Degraded | QuorumState::AtRisk => {
+            let external =
+                view.voters.iter().filter(|name| view.is_external(name) && !view.in_quorum.contains(*name));
             let out: Vec<_> = status
                 .members
                 .iter()
                 .filter_map(|member| Some(format!("mon.{} ({})", member.name, member.out_cause?)))
+                .chain(external.map(|name| format!("mon.{name} (external)")))
                 .collect();
             condition(
                 kind,
@@ -152,20 +174,50 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
                 format!("out of quorum: {}{waits}", out.join(", ")),
             )
         }
-        QuorumState::Full if quorum.size != wanted => condition(
+        QuorumState::Full if status.rollout.hold.is_some() => {
+            let (reason, text) = held(status).unwrap_or_default();
+            condition(kind, ConditionStatus::False, reason, text)
+        }
+        QuorumState::Full
+            if status.replicas == wanted
+                && let Some(name) = view.missing_external() =>
+        {
+            let text = format!(
+                "spec.externalMembers names {name}, and no external monitor of that name is in the monmap"
+            );
+            condition(kind, ConditionStatus::False, "ExternalMemberMissing", format!("{text}{waits}"))
+        }
+        QuorumState::Full if status.replicas != wanted => condition(
             kind,
             ConditionStatus::False,
             "Scaling",
-            format!("{} of {wanted} monitors vote{waits}", quorum.size),
+            format!("{} of {wanted} monitors vote{waits}", status.replicas),
         ),
-        QuorumState::Full if status.updated_replicas < quorum.size => condition(
+        QuorumState::Full
+            if let Some(name) =
+                view.voters.iter().find(|name| !is_ours(view, name) && !view.is_external(name)) =>
+        {
+            let text =
+                format!("mon.{name} votes, and is neither a member nor in spec.externalMembers{waits}");
+            condition(kind, ConditionStatus::False, "Scaling", text)
+        }
+        QuorumState::Full if status.updated_replicas < status.replicas => condition(
             kind,
             ConditionStatus::False,
             "Updating",
-            format!("{} of {} monitors are as the spec says", status.updated_replicas, quorum.size),
+            format!(
+                "{} of {} monitors are as the spec says{waits}",
+                status.updated_replicas, status.replicas
+            ),
         ),
         QuorumState::Full if status.members.iter().any(|member| !view.is_exposed_as_wanted(&member.name)) => {
             let text = format!("network.expose has changed: members are replaced one by one{waits}");
+            condition(kind, ConditionStatus::False, "Updating", text)
+        }
+        QuorumState::Full if is_moving_volumes(view, status) => {
+            let text = format!(
+                "the storage class or access mode has changed: members are replaced one by one{waits}"
+            );
             condition(kind, ConditionStatus::False, "Updating", text)
         }
         // An operation may wait for permission, for example of a disruption budget.
@@ -173,10 +225,18 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
             let (reason, text) = refused.unwrap_or_default();
             condition(kind, ConditionStatus::False, reason, text)
         }
-        QuorumState::Full => {
-            condition(kind, ConditionStatus::True, "AllInQuorum", format!("{} in quorum", quorum.summary))
-        }
+        QuorumState::Full => match storage::not_expandable(view) {
+            Some((reason, text)) => condition(kind, ConditionStatus::False, reason, text),
+            None => {
+                condition(kind, ConditionStatus::True, "AllInQuorum", format!("{} in quorum", quorum.summary))
+            }
+        },
     }
+}
+
+fn is_moving_volumes(view: &View<'_>, status: &MonClusterStatus) -> bool {
+    status.rollout.moving_volumes
+        && view.voters.iter().any(|name| view.store(name).is_some_and(|it| it.outdated))
 }
 
 fn progressing(view: &View<'_>, status: &MonClusterStatus) -> Now {
@@ -253,7 +313,10 @@ fn planned(blocked: Option<&Blocked>, otherwise: &str) -> String {
 
 fn up_to_date(view: &View<'_>, status: &MonClusterStatus) -> Now {
     let kind = "UpToDate";
-    let (updated, size) = (status.updated_replicas, status.quorum.size);
+    if let Some((reason, text)) = held(status) {
+        return condition(kind, ConditionStatus::False, reason, text);
+    }
+    let (updated, size) = (status.updated_replicas, status.replicas);
     let message = format!("{updated} of {size} pods are as the spec says");
     let reason = match view.cluster.update().strategy {
         _ if size == 0 => return condition(kind, ConditionStatus::Unknown, "NoMembers", ""),
@@ -287,32 +350,24 @@ fn clocks(view: &View<'_>) -> Now {
 }
 
 fn storage(view: &View<'_>, status: &MonClusterStatus) -> Now {
-    let kind = "StorageHealthy";
-    let lost = status.members.iter().find(|member| {
-        matches!(member.out_cause, Some(CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt))
-    });
-    if let Some(member) = lost {
-        let message = format!("the store of mon.{} is lost", member.name);
-        return condition(kind, ConditionStatus::False, "StoreLost", message);
+    if let Some((reason, message)) = storage::problem(view, status) {
+        return condition(storage::CONDITION, ConditionStatus::False, reason, message);
     }
-    let checks = ["MON_DISK_CRIT", "MON_DISK_LOW", "MON_DISK_BIG"];
-    let full = view
-        .answers()
-        .find_map(|(_, answer)| checks.iter().find_map(|check| answer.health_checks.get(*check)));
-    if let Some(text) = full {
-        return condition(kind, ConditionStatus::False, "DiskSpace", text.clone());
-    }
-    let wanted = view.cluster.storage_bytes();
-    let small = status.members.iter().find(|member| {
-        view.store(&member.name).is_some_and(|claim| claim.bytes < wanted && !claim.expandable)
-    });
-    match small {
-        Some(member) => {
-            let message = format!("the storage class of mon.{} does not let its volume grow", member.name);
-            condition(kind, ConditionStatus::False, "NotExpandable", message)
+    let (reason, message) = storage::remark(view, status).unwrap_or_else(|| ("Healthy", String::new()));
+    condition(storage::CONDITION, ConditionStatus::True, reason, message)
+}
+
+/// The reason and message for a spec that is not being rolled out.
+fn held(status: &MonClusterStatus) -> Option<(&'static str, String)> {
+    let hold = status.rollout.hold.as_ref()?;
+    Some(match hold.reason {
+        HoldReason::Failed => {
+            ("RolledBack", format!("{}; correct the spec, or run kubectl moncluster retry", hold.message))
         }
-        None => condition(kind, ConditionStatus::True, "Healthy", ""),
-    }
+        HoldReason::HealingWithLastGood | HoldReason::HealingWithSpec => {
+            ("HealingFirst", hold.message.clone())
+        }
+    })
 }
 
 fn objects(view: &View<'_>) -> Now {

@@ -2,18 +2,31 @@
 
 use std::time::Duration;
 
+use moncluster_api::OperationKind;
+
+use crate::operation::is_voluntary;
 use crate::planner::{HOUR, Planner};
 
 /// Why no replacement may start now.
 pub(crate) fn why_not(p: &Planner<'_>) -> Option<String> {
+    over_limit(p).or_else(|| waits(p))
+}
+
+/// Why a lost member may not be replaced now. The backoff after a failed spec change does not delay healing.
+pub(crate) fn why_not_heal(p: &Planner<'_>) -> Option<String> {
+    let last =
+        p.status.history.iter().find(|it| matches!(it.kind, OperationKind::Add | OperationKind::Replace));
+    let was_healing = last.is_none_or(|it| it.kind == OperationKind::Replace && !is_voluntary(&it.reason));
+    over_limit(p).or_else(|| waits(p).filter(|_| was_healing))
+}
+
+fn over_limit(p: &Planner<'_>) -> Option<String> {
     let now = p.now();
     let healing = &p.status.healing;
     let recent = healing.replacements.iter().filter(|replaced| now.since(replaced.time) < HOUR).count();
     let most = p.view.cluster.healing().max_replacements_per_hour;
-    if recent as u64 >= u64::from(most) {
-        return Some(format!("{recent} of {most} replacements of this hour are used up"));
-    }
-    waits(p)
+    (recent as u64 >= u64::from(most))
+        .then(|| format!("{recent} of {most} replacements of this hour are used up"))
 }
 
 /// Why no newcomer may be created now.

@@ -12,7 +12,7 @@ use crate::planner::{Choice, Planner, Start};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
-    if p.view.state != QuorumState::Full {
+    if p.view.state != QuorumState::Full || p.view.cluster.is_fallback() {
         return None;
     }
     let name = next(p)?;

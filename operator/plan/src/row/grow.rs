@@ -11,7 +11,7 @@ use crate::planner::{Choice, Planner, Start};
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
     let wanted = p.view.cluster.replicas();
-    if p.view.state != QuorumState::Full || p.view.voters.len() as u32 >= wanted {
+    if p.view.state != QuorumState::Full || p.view.replicas() >= wanted {
         return None;
     }
     if let Some(why) = backoff::waits(p) {
@@ -27,7 +27,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.rest(Row::Grow));
     }
     let name = p.newcomer();
-    let text = format!("mon.{name} is to vote, too: {} members, {wanted} wanted", p.view.voters.len());
+    let text = format!("mon.{name} is to vote, too: {} members, {wanted} wanted", p.view.replicas());
     p.tell(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Add,

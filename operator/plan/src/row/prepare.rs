@@ -15,12 +15,16 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.act(Row::Prepare, Action::AddFinalizer));
     }
     if p.status.bootstrapped {
-        // While a member is out, the budget is what keeps a drain from taking another.
-        let kind = SupportKind::DisruptionBudget;
-        let differs =
-            due(p).any(|fact| fact.kind == kind && fact.state == SupportState::Differs && !fact.refused);
+        // While a member is out, the budget is what keeps a drain from taking another. Its next pod reads the options,
+        // which may have been corrected or rolled back.
         let is_urgent = matches!(p.view.state, QuorumState::Degraded | QuorumState::AtRisk);
-        return (differs && is_urgent).then(|| p.act(Row::Prepare, Action::ApplySupport { kind }));
+        let differs = |kind: &SupportKind| {
+            due(p).any(|fact| fact.kind == *kind && fact.state == SupportState::Differs && !fact.refused)
+        };
+        let budget = is_urgent.then_some(SupportKind::DisruptionBudget);
+        let options = (is_urgent || p.view.cluster.is_fallback()).then_some(SupportKind::MonConfig);
+        let kind = budget.into_iter().chain(options).find(differs)?;
+        return Some(p.act(Row::Prepare, Action::ApplySupport { kind }));
     }
     if let Some(action) = support(p) {
         return Some(p.act(Row::Prepare, action));

@@ -159,6 +159,9 @@ fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, N
 
 /// What a member lacks to continue.
 fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
+    if p.view.is_external(name) {
+        return Some("it is external and the operator cannot change its store");
+    }
     match cause(&p.view, p.status.member(name)?) {
         CauseOfOutage::VolumeLost => Some("its volume is lost"),
         CauseOfOutage::StoreCorrupt => Some("its store is damaged"),

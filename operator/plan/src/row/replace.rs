@@ -10,6 +10,7 @@ use crate::cause::{is_local, patience};
 use crate::decision::{Reason, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, Start};
+use crate::view::View;
 
 pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -19,17 +20,19 @@ pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 
 /// Begins a replacement, or reports what keeps it from beginning.
 pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage) -> Option<Choice> {
-    if let Some(why) = backoff::why_not(p) {
+    if let Some(why) = backoff::why_not_heal(p) {
         let text = format!("mon.{name} is due for replacement ({cause}), and {why}");
         p.block(Reason::CircuitOpen, Some(&name), text);
         return None;
     }
-    let at_home = is_local(cause) && placement::home_is_usable(&p.view, &name);
-    if !placement::has_spare(&p.view) && !at_home {
+    if !has_place(&p.view, &name, cause) {
         let advice = placement::advice(&p.view);
         let text = format!("mon.{name} is due for replacement ({cause}): {advice}");
         p.block(Reason::NoSpareNode, Some(&name), text);
-        return Some(p.rest(Row::NoSpareNode));
+        // A monitor that runs and does not join may only need the corrected spec.
+        let runs = matches!(cause, CauseOfOutage::Partitioned | CauseOfOutage::Electing);
+        let restart = runs.then(|| super::restart::decide(p)).flatten();
+        return restart.or_else(|| Some(p.rest(Row::NoSpareNode)));
     }
     if !p.can_begin() {
         return Some(p.rest(Row::Replace));
@@ -48,6 +51,11 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage)
         pod_uid: None,
     };
     Some(p.begin(Row::Replace, start))
+}
+
+/// Whether a node could take the replacement: a spare one, or the member's own if only its volume is lost.
+pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: CauseOfOutage) -> bool {
+    placement::has_spare(view) || is_local(cause) && placement::home_is_usable(view, name)
 }
 
 /// The member whose time is up. If there are several: the most certain death, then the longest outage.

@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
-use moncluster_api::{MemberName, OperationKind, Request, RequestResult, RequestStatus, Verb};
+use moncluster_api::{HoldReason, MemberName, OperationKind, Request, RequestResult, RequestStatus, Verb};
 
 use crate::decision::{Reason, Requeue, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, REQUESTED, Start};
+use crate::row::backoff;
 use crate::row::replace::REPLACE_MAX;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
@@ -32,6 +33,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let start = match &request.verb {
         Verb::Replace(name) => replace(p, name),
         Verb::StepDown => step_down(p),
+        Verb::Retry => return Some(retry(p, asked, text)),
     };
     Some(match start {
         Err(Refusal::NotKnown(_)) if p.now().since(asked) < NOT_KNOWN_MAX => return None,
@@ -75,9 +77,7 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
         return Err(Refusal::NotPossible("another member is out of quorum: it is healed first".into()));
     }
     if !placement::has_spare(view) {
-        return Err(Refusal::NotPossible(
-            "there is no spare node for a newcomer: add or uncordon one".into(),
-        ));
+        return Err(format!("there is no spare node for a newcomer: {}", placement::advice(view)).into());
     }
     p.count_replacement(name, REQUESTED);
     let newcomer = p.newcomer();
@@ -111,6 +111,17 @@ fn step_down(p: &mut Planner<'_>) -> Result<Start<'static>, Refusal> {
         within: STEP_DOWN_MAX,
         pod_uid: None,
     })
+}
+
+fn retry(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String) -> Choice {
+    if p.status.rollout.hold.take_if(|hold| hold.reason == HoldReason::Failed).is_none() {
+        return refuse(p, asked, request, "the spec is not rolled back".into());
+    }
+    backoff::succeeded(p);
+    let message = "the spec is rolled out again".to_owned();
+    p.tell(Reason::RolloutResumed, None, message.clone());
+    p.status.request = Some(RequestStatus { asked, request, result: RequestResult::Done, message });
+    Choice { row: Row::Request, action: None, requeue: Requeue::Now }
 }
 
 fn refuse(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String, why: String) -> Choice {

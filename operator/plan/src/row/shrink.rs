@@ -14,11 +14,11 @@ use crate::view::slack;
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
     let size = p.view.voters.len();
-    if size as u32 <= p.view.cluster.replicas() || size <= 1 || !p.can_begin() {
+    if p.view.replicas() <= p.view.cluster.replicas() || size <= 1 || !p.can_begin() {
         return None;
     }
     // `Row::UnknownMember` removes monitors that are not ours first, as soon as that is safe.
-    if p.view.voters.iter().any(|name| !is_ours(&p.view, name)) {
+    if p.view.voters.iter().any(|name| !is_ours(&p.view, name) && !p.view.is_external(name)) {
         return None;
     }
     let name = pick(p)?;
@@ -27,7 +27,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if !p.view.others_in_quorum(&name) || slack(live, size - 1) < 0 {
         return None;
     }
-    let text = format!("mon.{name} is to go: {size} members, {} wanted", p.view.cluster.replicas());
+    let text =
+        format!("mon.{name} is to go: {} members, {} wanted", p.view.replicas(), p.view.cluster.replicas());
     p.tell(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Remove,
@@ -42,7 +43,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 
 fn pick(p: &Planner<'_>) -> Option<MemberName> {
     let view = &p.view;
-    if let Some(out) = view.voters.iter().find(|name| !view.in_quorum.contains(name)) {
+    let own = || view.voters.iter().filter(|name| !view.is_external(name));
+    if let Some(out) = own().find(|name| !view.in_quorum.contains(name)) {
         return Some(out.clone());
     }
     if let Some(crowded) = placement::crowded(view) {
@@ -50,7 +52,7 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
     }
     let leader = view.leader();
     let young = |name: &&MemberName| (leader != Some(*name), name.index(), (*name).clone());
-    view.voters.iter().max_by_key(young).cloned()
+    own().max_by_key(young).cloned()
 }
 
 const REMOVE_MAX: Duration = Duration::from_secs(120);

@@ -9,6 +9,7 @@ use crate::action::{Action, MonitorCall, Verb};
 use crate::decision::{Reason, Requeue, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, removal_id, target};
+use crate::view::View;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let map = p.view.map?;
@@ -21,7 +22,11 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         gone.iter().for_each(|name| p.forget(name));
         return Some(Choice { row: Row::Sweep, action: None, requeue: Requeue::Now });
     }
-    if let Some(learner) = map.learners.iter().find(|learner| learner.name.index().is_some()) {
+    if let Some(learner) = map
+        .learners
+        .iter()
+        .find(|learner| learner.name.index().is_some() && !p.view.is_external(&learner.name))
+    {
         let (via, _) = p.view.speaker?;
         let action = Action::Monitor(MonitorCall {
             via: via.clone(),
@@ -56,9 +61,9 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
     let due = |until: Option<Moment>| until.is_none_or(|until| until <= p.now());
     // All members have all data. Keeping the volume of a former member matters less than replacing the next one that
     // fails.
-    let in_the_way = if placement::has_spare(&p.view) { None } else { placement::in_the_way(&p.view) };
+    let in_the_way = in_the_way(&p.view);
     let (member, claim) =
-        orphans.find(|(name, claim)| due(claim.retired_until) || in_the_way == Some(*name))?;
+        orphans.find(|(name, claim)| due(claim.retired_until) || in_the_way.as_ref() == Some(*name))?;
     let (member, target) = (member.clone(), target(&claim.uid, &claim.resource_version));
     let action = match claim.retired_until {
         None => Action::RetireClaim { member, target, until: p.now().after(keep) },
@@ -70,4 +75,16 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
         }
     };
     Some(p.act(Row::Sweep, action))
+}
+
+/// The retained claim that holds the only volume for a newcomer. A size or class that no member has yet may be a
+/// mistake, and is no reason to delete anything.
+fn in_the_way(view: &View<'_>) -> Option<MemberName> {
+    let find = |view: &View<'_>| placement::in_the_way(view).filter(|_| !placement::has_spare(view)).cloned();
+    let template = &view.cluster.spec().storage.volume_claim_template;
+    match view.seen.status.rollout.last_good.as_ref().is_some_and(|it| it.volume_claim_template != *template)
+    {
+        true => view.with_alternative(find).flatten(),
+        false => find(view),
+    }
 }

@@ -1,5 +1,5 @@
 //! `Row::UnknownMember`: a monitor votes that has no objects of this MonCluster. It is removed as soon as the quorum
-//! can do without it, because the operator could not heal it.
+//! can do without it, because the operator could not heal it, unless `spec.externalMembers` lists it.
 
 use std::time::Duration;
 
@@ -12,7 +12,16 @@ use crate::view::slack;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
-    let name = p.view.voters.iter().find(|name| !is_ours(&p.view, name))?.clone();
+    let name =
+        p.view.voters.iter().find(|name| !is_ours(&p.view, name) && !p.view.is_external(name))?.clone();
+    // A typo in the list must not cost a vote: the operator could not add the monitor again.
+    if let Some(listed) = p.view.missing_external() {
+        let text = format!(
+            "mon.{name} votes and is not in spec.externalMembers; it is kept because {listed} there may be a typo"
+        );
+        p.block(Reason::UnknownMember, Some(&name), text);
+        return None;
+    }
     let size = p.view.voters.len();
     let live = p.view.in_quorum.iter().filter(|voter| **voter != name).count();
     if size <= 1 || slack(live, size - 1) < 1 || !p.can_begin() {

@@ -52,4 +52,5 @@ expect:
     StorageHealthy: False NotExpandable
   events:
   - BootstrapSucceeded
+  - StorageUnhealthy
   requeue: now

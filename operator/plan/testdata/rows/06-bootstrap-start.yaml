@@ -38,6 +38,5 @@ expect:
     FaultTolerant: Unknown QuorumUnknown
     Progressing: True Bootstrap
     Ready: False Bootstrapping
-    StorageHealthy: False NotExpandable
     UpToDate: Unknown NoMembers
   requeue: 1s

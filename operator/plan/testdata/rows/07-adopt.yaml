@@ -31,7 +31,6 @@ expect:
     Degraded: Unknown QuorumUnknown
     FaultTolerant: Unknown QuorumUnknown
     Ready: Unknown QuorumUnknown
-    StorageHealthy: False NotExpandable
     UpToDate: Unknown NoMembers
   events:
   - Adopted

@@ -71,7 +71,6 @@ expect:
     FaultTolerant: False NoSlack
     Progressing: True Add
     Ready: False MembersOut
-    StorageHealthy: False NotExpandable
   events:
   - MemberOutOfQuorum
   - QuorumAtRisk

@@ -59,7 +59,6 @@ expect:
     FaultTolerant: False NoSlack
     Healing: False UnknownMember
     Ready: False MembersOut
-    UpToDate: False Updating
   events:
   - MemberOutOfQuorum
   - QuorumAtRisk

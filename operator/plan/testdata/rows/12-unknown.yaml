@@ -78,7 +78,6 @@ expect:
   conditions:
     Progressing: True Remove
     Ready: False Scaling
-    UpToDate: False Updating
   events:
   - UnknownMember
   requeue: now

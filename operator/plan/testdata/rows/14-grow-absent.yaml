@@ -37,7 +37,6 @@ expect:
     FaultTolerant: False NoSlack
     Progressing: True Add
     Ready: False MembersOut
-    UpToDate: False Updating
   events:
   - QuorumAtRisk
   requeue: 1s

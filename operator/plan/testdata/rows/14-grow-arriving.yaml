@@ -44,5 +44,4 @@ expect:
     FaultTolerant: False NoSlack
     Progressing: True Add
     Ready: False MembersOut
-    UpToDate: False Updating
   requeue: 1s

@@ -1,4 +1,4 @@
-about: People restart pods.
+about: The administrator deletes pods, so their templates must be current.
 base: three
 spec:
   update:
@@ -12,8 +12,16 @@ observation:
     c:
       revisionWanted: r2
 expect:
-  row: Idle
+  row: Restart
+  action:
+    do: applyStatefulSet
+    member: a
+    role: voter
+    fsid: 11111111-2222-3333-4444-555555555555
+    address: 10.0.0.1:3300
   conditions:
     Ready: False Updating
     UpToDate: False WaitingForDeletion
-  requeue: 5s
+  events:
+  - ObjectApplied
+  requeue: 1s

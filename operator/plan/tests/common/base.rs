@@ -44,6 +44,7 @@ pub(crate) fn empty() -> Observation {
         stateful_sets: BTreeMap::new(),
         pods: BTreeMap::new(),
         nodes: (1..=7).map(|n| (format!("n{n}"), node())).collect(),
+        alternative_nodes: BTreeMap::new(),
         addresses_refused: Vec::new(),
         claims_taken: Vec::new(),
         recoveries: Vec::new(),

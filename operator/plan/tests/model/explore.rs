@@ -38,6 +38,7 @@ pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_
         if next.is_empty() {
             // Nothing moves until time passes: nobody may be kept waiting who is to be replaced at once.
             assert_eq!(rules::neglected(&world), None, "kept waiting: {world:#?}");
+            assert_eq!(rules::stranded(&world), None, "left down by the spec: {world:#?}");
             match later(&world) {
                 Some(after) => next.push((after, struck)),
                 None => {
@@ -113,6 +114,10 @@ fn later(world: &World) -> Option<World> {
 
 /// Whether everything is as it was asked for; where the world does not allow that, the plan must at least rest.
 fn at_rest(world: &World) -> bool {
+    if world.hibernate {
+        assert!(world.pods.is_empty() && world.sets.is_empty(), "not hibernated: {world:#?}");
+        return false;
+    }
     let enough_nodes = world.nodes.values().filter(|node| node.alive).count() as u32 >= world.replicas;
     if world.can_recover() && enough_nodes {
         assert!(world.is_full(), "at rest, and not full: {world:#?}");
@@ -120,6 +125,7 @@ fn at_rest(world: &World) -> bool {
         let learners = world.map.as_ref().map_or(0, |map| map.learners.len());
         assert_eq!(learners, 0, "at rest with a learner: {world:#?}");
         assert_eq!(world.claims.len() as u32, world.replicas, "claims are left: {world:#?}");
+        rules::check_rollout(world);
     }
     world.is_full()
 }
@@ -134,6 +140,10 @@ fn what_matters(status: &MonClusterStatus) -> MonClusterStatus {
         finished.duration_seconds = 0;
     }
     status.recovery = None;
+    status.healing.no_spare_node = None;
+    if let Some(hold) = &mut status.rollout.hold {
+        hold.message.clear();
+    }
     status.ready_replicas = 0;
     status.updated_replicas = 0;
     status.replicas = 0;
@@ -183,6 +193,8 @@ fn key(world: &World, struck: usize) -> u128 {
         operation.step_time = relative(operation.step_time, 70);
         operation.deadline_time = relative(now, 0).after(operation.deadline_time.since(now));
     }
+    world.status.rollout.failing_since = world.status.rollout.failing_since.map(|at| relative(at, 130));
+    world.status.hibernated_since = world.status.hibernated_since.map(|at| relative(at, 0));
     for replaced in &mut world.status.healing.replacements {
         replaced.time = relative(replaced.time, 3700);
     }

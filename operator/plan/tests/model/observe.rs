@@ -8,22 +8,38 @@ use moncluster_plan::{
     MonState, NodeFact, Observation, PodFact, PodPhase, Probe, ServiceFact, StatefulSetFact, Voter,
 };
 
+use crate::edit::Edit;
 use crate::world::{Map, World};
 
 pub(crate) fn cluster(world: &World) -> ValidatedCluster {
-    let spec = MonClusterSpec {
+    let mut spec = MonClusterSpec {
         replicas: world.replicas,
         allow_even_replicas: true,
         allow_single: true,
+        hibernate: world.hibernate,
         ..MonClusterSpec::default()
     };
+    world.edit.apply(&mut spec);
     let mut cluster = MonCluster::new("c", spec);
     cluster.metadata.namespace = Some("ceph".into());
-    cluster.metadata.generation = Some(i64::from(world.revision));
+    cluster.metadata.generation = Some(i64::from(world.generation));
     ValidatedCluster::try_from(&cluster).unwrap()
 }
 
+/// What the controller builds objects from.
+pub(crate) fn edit_in_effect(world: &World) -> Edit {
+    Edit::of(cluster(world).effective(&world.status).spec())
+}
+
+fn nodes(world: &World, cluster: &ValidatedCluster) -> BTreeMap<String, NodeFact> {
+    let edit = Edit::of(cluster.spec());
+    let fact = |name: &str, ready| NodeFact { ready, fits: edit.allows(name), ..NodeFact::default() };
+    world.nodes.iter().map(|(name, node)| (name.clone(), fact(name, node.alive))).collect()
+}
+
 pub(crate) fn observe(world: &World) -> Observation {
+    let cluster = cluster(world).effective(&world.status);
+    let edit = Edit::of(cluster.spec());
     Observation {
         now: world.now,
         fresh: Fresh {
@@ -50,7 +66,7 @@ pub(crate) fn observe(world: &World) -> Observation {
                 (name.clone(), ServiceFact { uid, ip: Some(ip.clone()), ..ServiceFact::default() })
             })
             .collect(),
-        claims: world.claims.iter().map(|(name, claim)| (name.clone(), claim_fact(claim))).collect(),
+        claims: world.claims.iter().map(|(name, claim)| (name.clone(), claim_fact(claim, edit))).collect(),
         stateful_sets: world
             .sets
             .iter()
@@ -59,8 +75,8 @@ pub(crate) fn observe(world: &World) -> Observation {
                     uid: set.uid.clone(),
                     resource_version: String::new(),
                     role: set.role,
-                    revision: set.revision.to_string(),
-                    revision_wanted: world.revision.to_string(),
+                    revision: format!("{:?}", set.revision),
+                    revision_wanted: format!("{:?}", (world.revision, edit.of_pod())),
                     replicas: 1,
                     configured: true,
                     deleting: false,
@@ -69,13 +85,8 @@ pub(crate) fn observe(world: &World) -> Observation {
             })
             .collect(),
         pods: world.pods.keys().map(|name| (name.clone(), pod_fact(world, name))).collect(),
-        nodes: world
-            .nodes
-            .iter()
-            .map(|(name, node)| {
-                (name.clone(), NodeFact { ready: node.alive, fits: true, ..NodeFact::default() })
-            })
-            .collect(),
+        nodes: nodes(world, &cluster),
+        alternative_nodes: cluster.alternative().map(|other| nodes(world, other)).unwrap_or_default(),
         addresses_refused: Vec::new(),
         claims_taken: Vec::new(),
         recoveries: Vec::new(),
@@ -83,7 +94,7 @@ pub(crate) fn observe(world: &World) -> Observation {
     }
 }
 
-fn claim_fact(claim: &crate::world::Claim) -> ClaimFact {
+fn claim_fact(claim: &crate::world::Claim, wanted: Edit) -> ClaimFact {
     ClaimFact {
         uid: claim.uid.clone(),
         phase: match (claim.lost, &claim.node) {
@@ -94,7 +105,8 @@ fn claim_fact(claim: &crate::world::Claim) -> ClaimFact {
         fsid: Some(claim.fsid.clone()),
         address: Some(claim.address.clone()),
         retired_until: claim.retired_until,
-        bytes: 10 << 30,
+        bytes: if claim.edit == Edit::HugeVolume { 100 << 30 } else { 10 << 30 },
+        outdated: claim.edit.of_class() != wanted.of_class(),
         nodes: claim.node.clone().map(|node| vec![node]),
         ..ClaimFact::default()
     }
@@ -112,7 +124,8 @@ fn pod_fact(world: &World, name: &MemberName) -> PodFact {
         unschedulable: world.is_unschedulable(name),
         container: if runs { ContainerState::Running } else { ContainerState::Waiting },
         exit_code: pod.failed.then_some(20),
-        revision: pod.revision.to_string(),
+        start_error: (pod.node.is_some() && pod.revision.1 == Edit::BadImage).then(|| "ErrImagePull".into()),
+        revision: format!("{:?}", pod.revision),
         ..PodFact::default()
     }
 }

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use moncluster_api::{MemberName, OperationKind};
-use moncluster_plan::{Action, Decision, Verb};
+use moncluster_api::{ConditionStatus, MemberName, OperationKind};
+use moncluster_plan::{Action, Decision, Verb, plan};
 
+use crate::edit::Edit;
+use crate::observe::{cluster, edit_in_effect, observe};
 use crate::world::World;
 
 /// Checks one decision that is about to be executed, and what it did.
@@ -15,6 +17,10 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
     let votes = |name: &_| before.map.as_ref().is_some_and(|map| map.voters.contains_key(name));
     let operation = decision.status.operation.as_ref();
 
+    if decision.status.hibernated_since.is_some() {
+        assert!(before.hibernate && matches!(action, Action::DeleteStatefulSet { .. }), "{}", said());
+        return;
+    }
     // I4, and the promise: never below majority by our own act. One or two monitors have no slack to spend: a change
     // of their pods that was asked for is an outage.
     let asked = operation.is_some_and(|o| o.kind == OperationKind::Restart) && voters(before) <= 2;
@@ -54,6 +60,10 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
         }
         Action::DeletePod { member, .. } | Action::EvictPod { member, .. } => {
             assert!(operation.is_some() || !before.runs(member), "{}", said());
+            // I13: a monitor that runs is stopped only if the placement lets it return.
+            let home = before.claims.get(member).and_then(|claim| claim.node.as_ref());
+            let returns = home.is_none_or(|home| before.sets[member].revision.1.allows(home));
+            assert!(returns || !before.runs(member), "{}", said());
         }
         // I6: the world itself refuses a second claim of one name. I9: a store is made where there is no cluster.
         Action::CreateClaim { member, .. } => assert!(!votes(member), "{}", said()),
@@ -91,4 +101,31 @@ pub(crate) fn neglected(world: &World) -> Option<MemberName> {
         claim.is_none_or(|claim| claim.node.as_ref().is_some_and(|node| !world.nodes.contains_key(node)))
     };
     map.voters.keys().find(is_lost).cloned()
+}
+
+/// I13: a voter that is down because of an edit which is no longer in effect, or which nobody is timing.
+pub(crate) fn stranded(world: &World) -> Option<MemberName> {
+    let map = world.map.as_ref().filter(|_| world.has_quorum())?;
+    let is_timed = world.status.rollout.failing_since.is_some();
+    let is_stranded = |name: &&MemberName| {
+        let home = world.claims.get(*name).filter(|claim| !claim.lost).and_then(|claim| claim.node.as_ref());
+        let is_up = home.and_then(|home| world.nodes.get(home)).is_some_and(|node| node.alive);
+        let edit = world.pods.get(*name).map_or(Edit::None, |pod| pod.revision.1);
+        is_up && !world.runs(name) && edit != Edit::None && (edit != edit_in_effect(world) || !is_timed)
+    };
+    map.voters.keys().find(is_stranded).cloned()
+}
+
+/// At rest, an edit that works has reached every member, and one that does not work is reported.
+pub(crate) fn check_rollout(world: &World) {
+    let works = matches!(world.edit, Edit::None | Edit::WithoutN2 | Edit::OtherClass);
+    let ready = plan(&cluster(world), &observe(world)).status.condition("Ready").unwrap().status;
+    let follows = |name: &MemberName| {
+        world.pods[name].revision.1 == world.edit.of_pod()
+            && world.claims[name].edit.of_class() == world.edit.of_class()
+    };
+    let is_applied = world.live().iter().all(follows) && world.edit.binds();
+    assert_eq!(ready == ConditionStatus::True, is_applied, "{world:#?}");
+    let allowed = world.nodes.iter().filter(|(name, node)| node.alive && world.edit.allows(name)).count();
+    assert!(is_applied || !works || allowed <= world.replicas as usize, "not rolled out: {world:#?}");
 }

@@ -5,11 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use moncluster_api::{MemberName, Moment, MonClusterStatus};
 use moncluster_plan::{Action, Role, Verb};
 
+use crate::edit::Edit;
+use crate::observe::edit_in_effect;
+
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct World {
     pub(crate) now: Moment,
     pub(crate) replicas: u32,
     pub(crate) revision: u32,
+    pub(crate) edit: Edit,
+    pub(crate) generation: u32,
+    pub(crate) hibernate: bool,
     pub(crate) request: Option<String>,
     pub(crate) status: MonClusterStatus,
     pub(crate) finalizer: bool,
@@ -43,13 +49,14 @@ pub(crate) struct Claim {
     pub(crate) lost: bool,
     /// Whether a store was ever made or synced on it.
     pub(crate) has_store: bool,
+    pub(crate) edit: Edit,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Set {
     pub(crate) uid: String,
     pub(crate) role: Role,
-    pub(crate) revision: u32,
+    pub(crate) revision: (u32, Edit),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,7 +64,7 @@ pub(crate) struct Pod {
     pub(crate) uid: String,
     pub(crate) node: Option<String>,
     pub(crate) role: Role,
-    pub(crate) revision: u32,
+    pub(crate) revision: (u32, Edit),
     pub(crate) started: bool,
     pub(crate) deleting: bool,
     /// The store was missing where there had to be one.
@@ -80,6 +87,10 @@ pub(crate) enum Fault {
     DeletePod,
     DeleteStatefulSet,
     DeleteService,
+    /// The edit of the spec is taken back.
+    Revert,
+    /// `spec.hibernate` is set, or unset.
+    ToggleHibernation,
 }
 
 impl World {
@@ -88,6 +99,9 @@ impl World {
             now: Moment::from_unix_seconds(1_800_000_000),
             replicas,
             revision: 1,
+            edit: Edit::None,
+            generation: 1,
+            hibernate: false,
             request: None,
             status: MonClusterStatus::default(),
             finalizer: false,
@@ -106,6 +120,11 @@ impl World {
 
     pub(crate) fn ask(&mut self, verb: &str) {
         self.request = Some(format!("{verb}:{}", self.now));
+    }
+
+    pub(crate) fn change(&mut self, edit: Edit) {
+        self.edit = edit;
+        self.generation += 1;
     }
 
     /// Whether a monitor's process runs.
@@ -212,9 +231,14 @@ impl World {
             self.pods.iter().filter(|(_, pod)| pod.node.is_none()).map(|(name, _)| name.clone()).collect();
         for name in waiting {
             let Some(claim) = self.claims.get(&name).filter(|claim| !claim.lost) else { continue };
+            let (_, edit) = self.pods[&name].revision;
+            if edit == Edit::HugeRequests || !claim.edit.binds() {
+                continue;
+            }
             let taken: BTreeSet<_> = self.pods.values().filter_map(|pod| pod.node.clone()).collect();
             let fits = |node: &&String| {
                 self.nodes[*node].alive
+                    && edit.allows(node)
                     && !taken.contains(*node)
                     && claim.node.as_ref().is_none_or(|tied| tied == *node)
             };
@@ -239,7 +263,7 @@ impl World {
         let ready = self.pods.iter().find(|(name, pod)| {
             let alive = pod.node.as_ref().and_then(|node| self.nodes.get(node)).is_some_and(|n| n.alive);
             let claim = self.claims.get(*name).is_some_and(|claim| !claim.lost);
-            alive && claim && !pod.started && !pod.failed && !pod.deleting
+            alive && claim && !pod.started && !pod.failed && !pod.deleting && pod.revision.1 != Edit::BadImage
         });
         let Some((name, role)) = ready.map(|(name, pod)| (name.clone(), pod.role)) else { return false };
         let claim = self.claims.get_mut(&name).unwrap();
@@ -326,6 +350,12 @@ impl World {
                     });
                 }
             }
+            Fault::ToggleHibernation => each(&|world| {
+                world.hibernate = !world.hibernate;
+                world.generation += 1;
+            }),
+            Fault::Revert if self.edit == Edit::None => {}
+            Fault::Revert => each(&|world| world.change(Edit::None)),
             Fault::DeleteService => {
                 for name in self.services.keys() {
                     each(&|world| {
@@ -361,6 +391,7 @@ impl World {
                     retired_until: None,
                     lost: false,
                     has_store: false,
+                    edit: edit_in_effect(self),
                 };
                 self.claims.insert(member.clone(), claim);
             }
@@ -380,7 +411,8 @@ impl World {
                 }
             }
             Action::ApplyStatefulSet { member, role, .. } => {
-                let (uid, revision, role) = (format!("set-{member}"), self.revision, *role);
+                let (uid, revision, role) =
+                    (format!("set-{member}"), (self.revision, edit_in_effect(self).of_pod()), *role);
                 let set = self.sets.entry(member.clone()).or_insert(Set { uid, role, revision });
                 set.role = role;
                 set.revision = revision;

@@ -1,0 +1,57 @@
+//! `Row::Migrate`: a member cannot follow the spec by a restart. Either its volume is on a node that the spec excludes,
+//! or the storage class has changed. It keeps running until a newcomer has taken its place.
+
+use moncluster_api::{MemberName, OperationKind, QuorumState, UpdateStrategy};
+
+use super::backoff;
+use super::replace::REPLACE_MAX;
+use crate::decision::{Reason, Row};
+use crate::operation::MIGRATE;
+use crate::placement;
+use crate::planner::{Choice, Planner, Start};
+use crate::report::is_updated;
+
+pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
+    p.view.map?;
+    if p.view.state != QuorumState::Full {
+        return None;
+    }
+    let due = p.view.voters.iter().filter_map(|name| Some((name.clone(), reason(p, name)?)));
+    let (name, why) = due.min_by_key(|(name, _)| p.view.leader() == Some(name))?;
+    // The administrator asked for these replacements, so they do not count against the hourly limit.
+    if backoff::waits(p).is_some() || !p.can_begin() {
+        return None;
+    }
+    if !placement::has_spare(&p.view) {
+        let advice = placement::advice(&p.view);
+        let text = format!("mon.{name} keeps running until it can be replaced ({why}): {advice}");
+        p.block(Reason::NoSpareNode, Some(&name), text);
+        return None;
+    }
+    let newcomer = p.newcomer();
+    p.tell(Reason::ReplaceStarted, Some(&name), format!("mon.{newcomer} is to replace mon.{name}: {why}"));
+    let start = Start {
+        kind: OperationKind::Replace,
+        target: name,
+        replacement: Some(newcomer),
+        reason: MIGRATE,
+        within: REPLACE_MAX,
+        pod_uid: None,
+    };
+    Some(p.begin(Row::Migrate, start))
+}
+
+/// Why a member must be replaced to follow the spec. A pod that matches the spec stays, even if its node's labels or
+/// taints have changed under it.
+pub(crate) fn reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
+    let view = &p.view;
+    if view.cluster.is_fallback() || view.cluster.update().strategy == UpdateStrategy::OnDelete {
+        return None;
+    }
+    if view.store(name)?.outdated && p.status.rollout.moving_volumes {
+        return Some("its PVC has another storage class or access mode than the spec says");
+    }
+    let is_outdated = view.seen.stateful_sets.contains_key(name) && !is_updated(view, name);
+    (is_outdated && placement::must_move(view, name))
+        .then_some("spec.placement excludes the node of its volume")
+}
