@@ -44,6 +44,7 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
     (&["log last", "config log", "config-key ls", "config-key list"], "it has a history with times"),
     (&["osd getmap"], "it is binary, with times"),
     (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
+    (&["auth dump-keys"], "it has the rotating secrets, and ceph-mon prints caps with their length prefix"),
     (&["config help"], "help texts are our own"),
     (&["df", "osd last-stat-seq"], "it has statistics that change over time"),
 ];

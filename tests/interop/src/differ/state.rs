@@ -127,7 +127,11 @@ fn strip(json: Value) -> Value {
                     || key.ends_with("_epoch")
                     || key.ends_with("_stamp")
             };
-            let kept = members.into_iter().filter(|(key, _)| !varies(key));
+            // We do not compute the size-optimal score that `read_ratio` selects.
+            let has_own_score =
+                members.get("options").is_some_and(|options| !options["read_ratio"].is_null());
+            let is_compared = |key: &str| !varies(key) && (key != "read_balance" || !has_own_score);
+            let kept = members.into_iter().filter(|(key, _)| is_compared(key));
             // An MDS is listed under its global id.
             let named = |(key, value): (String, Value)| match key.starts_with("gid_") {
                 true => (format!("mds.{}", value["name"].as_str().unwrap_or_default()), strip(value)),

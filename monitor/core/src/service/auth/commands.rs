@@ -154,8 +154,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn rotate(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, mut auth) = existing(round, call)?;
     let kind = key_kind(round, call)?;
+    let (name, mut auth) = existing(round, call)?;
     auth.key = keys::generate(round, kind).key;
     auth.pending_key = None;
     let output = render::keyring(call.arguments.format(), &name, &auth);

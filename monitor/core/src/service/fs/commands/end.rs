@@ -81,6 +81,9 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(fs) = edit_fs(round, id) {
         *fs = new;
     }
+    if let Some(fs) = edit(round).filesystems.get_mut(&id) {
+        fs.mirror = Default::default();
+    }
     Ok(done(round, ""))
 }
 

@@ -75,6 +75,11 @@ fn call_it(round: &mut Round<'_>, id: FsId, name: &str) {
 }
 
 fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    confirmed(
+        call,
+        "This is a potentially disruptive operation, client's cephx credentials may need to be reauthorized to access the \
+         file systems and its pools. Add --yes-i-really-mean-it if you are sure you wish to continue.",
+    )?;
     let names = [text(call, "fs1_name"), text(call, "fs2_name")];
     let ids = ["fs1_id", "fs2_id"].map(|name| call.arguments.int(name).unwrap_or(-1));
     let map = current(round);
@@ -92,11 +97,6 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::ENOENT, text));
     };
     names.into_iter().try_for_each(|name| may_change(&call.requester, name))?;
-    confirmed(
-        call,
-        "This is a potentially disruptive operation, client's cephx credentials may need to be reauthorized to access the \
-         file systems and its pools. Add --yes-i-really-mean-it if you are sure you wish to continue.",
-    )?;
     let real = [first, second].map(|id| i64::from(id.0));
     let wrong = match [ids[0] == real[0], ids[1] == real[1]] {
         [true, true] => None,

@@ -106,6 +106,8 @@ fn class_of(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         let id = osd_number(word).map_err(bad)?;
         all.push((id, crush.class_of(id).unwrap_or_default()));
     }
+    all.sort_unstable();
+    all.dedup();
     let known = || all.iter().filter(|(_, class)| !class.is_empty());
     let text = || match all.as_slice() {
         [(_, class)] if !class.is_empty() => format!("{class}\n"),

@@ -152,11 +152,8 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
 
 /// A number for a client's own snapshot. The first that a pool gives is 2: it had a snapshot of nothing before.
 fn new_unmanaged(pool: &mut Pool, epoch: mon_types::id::MapEpoch) -> Bytes {
-    if !pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
-        pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
-        pool.snap_seq = pool.snap_seq.max(1);
-    }
-    pool.snap_seq += 1;
+    pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
+    pool.snap_seq = pool.snap_seq.max(1) + 1;
     pool.snap_epoch = epoch;
     pool.snap_seq.to_bytes()
 }

@@ -51,10 +51,12 @@ impl Wanted {
     }
 
     fn has(&self, osd: Option<&Osd>) -> bool {
-        let Some(osd) = osd.filter(|osd| osd.exists()) else { return self.is_everything() };
-        self.is_up.is_none_or(|up| up == osd.is_up())
-            && self.is_in.is_none_or(|inside| inside == osd.is_in())
-            && (!self.is_destroyed || osd.state.contains(OsdState::DESTROYED))
+        // Any one of the states is enough. A CRUSH device without an OSD counts as down and out.
+        let osd = osd.filter(|osd| osd.exists());
+        self.is_everything()
+            || self.is_up == Some(osd.is_some_and(Osd::is_up))
+            || self.is_in == Some(osd.is_some_and(Osd::is_in))
+            || (self.is_destroyed && osd.is_some_and(|osd| osd.state.contains(OsdState::DESTROYED)))
     }
 }
 
