@@ -49,6 +49,11 @@ fn tiers_change_modes_under_the_same_conditions() {
     replay(recordings!("tiers"));
 }
 
+#[test]
+fn file_systems_accept_the_same_pools() {
+    replay(recordings!("cephfs"));
+}
+
 fn replay(recordings: [(Release, &[u8]); 3]) {
     let mut differences = Vec::new();
     for (release, packed) in recordings {
