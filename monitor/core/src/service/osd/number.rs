@@ -45,6 +45,9 @@ pub(super) fn size<T: TryFrom<i128>>(release: Release, text: &str) -> Result<T, 
     if unit.len() > 2 {
         return Err(format!("{IEC}: illegal prefix (length > 2)"));
     }
+    if release >= Release::Tentacle && unit.len() == 2 && !unit.ends_with('i') {
+        return Err(format!("{IEC}: illegal prefix '{unit}'"));
+    }
     let power = match unit.chars().next() {
         None | Some('B') => 0,
         Some(prefix) => power(prefix).ok_or_else(|| match release >= Release::Tentacle {
@@ -81,4 +84,19 @@ fn scale<T: TryFrom<i128>>(parser: &str, number: &str, factor: i128) -> Result<T
         (true, true) => format!("{parser}: value seems to be too small"),
         (false, _) => format!("{parser}: value seems to be too large"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tentacle_checks_both_letters_of_a_unit() {
+        assert_eq!(size::<u64>(Release::Reef, "4Kx"), Ok(4096));
+        assert_eq!(size::<u64>(Release::Tentacle, "4KiB"), Ok(4096));
+        assert_eq!(
+            size::<u64>(Release::Tentacle, "0.5").unwrap_err(),
+            "strict_iecstrtoll: illegal prefix '.5'"
+        );
+    }
 }
