@@ -8,7 +8,7 @@ mod settings;
 use std::time::Duration;
 
 pub use self::identity::Identity;
-pub use self::options::{is_read, normal_value};
+pub use self::options::{default_value, is_read, normal_value};
 pub use self::settings::{HistoryLimits, ManagerTimes, Settings};
 
 /// The settings of the core.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_core::config::{default_value, is_read, normal_value};
 use mon_core::effect::CommandReply;
 use serde_json::{Map, Value, json};
 
@@ -21,10 +22,12 @@ pub(crate) struct OptionCommands {
     /// From the start of the process.
     started: Options,
     /// Changes since then.
-    given: BTreeMap<&'static str, String>,
+    given: BTreeMap<String, String>,
     /// The values of the configuration database for options that can change at run time.
     database: BTreeMap<String, String>,
-    /// All three together.
+    /// The database's values for options that services read. The core applies these itself.
+    database_of_services: BTreeMap<String, String>,
+    /// `started`, `database` and `given` together.
     options: Options,
     foreground: bool,
     logs: Logs,
@@ -41,12 +44,23 @@ const EINVAL: i32 = -22;
 impl OptionCommands {
     /// With the options that the monitor was started with.
     pub(crate) fn new(options: Options, foreground: bool, logs: Logs, apply: Apply) -> Self {
-        let (given, database) = (BTreeMap::new(), BTreeMap::new());
-        Self { started: options.clone(), given, database, options, foreground, logs, apply }
+        let [given, database, database_of_services] = Default::default();
+        Self {
+            started: options.clone(),
+            given,
+            database,
+            database_of_services,
+            options,
+            foreground,
+            logs,
+            apply,
+        }
     }
 
     /// Applies what `ceph config set` has stored. Files, the command line and `ceph tell` take precedence, as in Ceph.
     pub(crate) fn apply_database(&mut self, mut database: BTreeMap<String, String>) {
+        self.database_of_services = database.clone();
+        self.database_of_services.retain(|name, _| is_read(name));
         database.retain(|name, _| Spec::named(name).is_some_and(|spec| spec.is_live && spec.from_ceph));
         if database == self.database {
             return;
@@ -65,7 +79,7 @@ impl OptionCommands {
         self.options = settings.options;
     }
 
-    fn layered(&self, given: &BTreeMap<&'static str, String>) -> Options {
+    fn layered(&self, given: &BTreeMap<String, String>) -> Options {
         let mut options = self.started.clone();
         for (name, value) in &self.database {
             options.set(name, value.as_str(), Source::Database);
@@ -96,6 +110,10 @@ impl OptionCommands {
             _ => {
                 let name =
                     named.ok_or_else(|| refused(EINVAL, format!("name an option: {command} OPTION")))?;
+                let name = normal_name(&name);
+                if command == "config get" && Spec::named(&name).is_none() && is_read(&name) {
+                    return Ok(json!({ &name: self.service_option(&name)? }));
+                }
                 let option = self.find(&name)?;
                 Ok(match command {
                     "config get" => json!({ option.spec.name: option.value }),
@@ -140,14 +158,15 @@ impl OptionCommands {
     /// Sets an option, or restores its earlier value.
     fn set(&mut self, name: &str, value: Option<String>) -> Result<String, CommandReply> {
         let name = normal_name(name);
-        let Some(spec) = Spec::named(&name) else {
+        let spec = Spec::named(&name);
+        if spec.is_none() && !is_read(&name) {
             // Accepted without effect, as runbooks raise the debug levels of all daemons alike.
             return match is_without_effect(&name) {
                 true => Ok(format!("{name} has no effect on this monitor ")),
                 false => Err(refused(ENOENT, format!("there is no option '{name}'"))),
             };
-        };
-        if !spec.is_live {
+        }
+        if spec.is_some_and(|spec| !spec.is_live) {
             let message = format!(
                 "{name} is read at the start: change the configuration, then start mon.{} again",
                 self.options.who().id
@@ -155,19 +174,35 @@ impl OptionCommands {
             return Err(refused(EPERM, message));
         }
         let mut given = self.given.clone();
-        match value {
-            Some(value) => given.insert(spec.name, value),
-            None => given.remove(spec.name),
+        match &value {
+            Some(value) => given.insert(name.clone(), value.clone()),
+            None => given.remove(&name),
         };
-        let options = self.layered(&given);
-        let invalid = |error: &dyn std::fmt::Display| refused(EINVAL, error.to_string());
-        let settings = Settings::from_options(&options, self.foreground).map_err(|error| invalid(&error))?;
-        self.logs.change(&settings.log).map_err(|error| invalid(&error))?;
+        let settings = self.settings(&self.layered(&given))?;
+        if let (None, Some(value)) = (spec, &value) {
+            normal_value(settings.release, &name, value)
+                .map_err(|why| refused(EINVAL, format!("{name}: {why}")))?;
+        }
+        self.logs.change(&settings.log).map_err(|error| refused(EINVAL, error.to_string()))?;
         (self.apply)(&settings);
         (self.given, self.options) = (given, settings.options);
-        let shown = self.options.text(spec.name).unwrap_or_default();
-        tracing::info!("{} = '{shown}', as asked", spec.name);
-        Ok(format!("{} = '{shown}' ", spec.name))
+        let shown = match spec {
+            Some(spec) => self.options.text(spec.name).unwrap_or_default(),
+            None => self.service_option(&name)?,
+        };
+        tracing::info!("{name} = '{shown}', as asked");
+        Ok(format!("{name} = '{shown}' "))
+    }
+
+    fn settings(&self, options: &Options) -> Result<Settings, CommandReply> {
+        Settings::from_options(options, self.foreground).map_err(|error| refused(EINVAL, error.to_string()))
+    }
+
+    /// The value in effect of an option that services read, such as `mon_allow_pool_delete`.
+    fn service_option(&self, name: &str) -> Result<String, CommandReply> {
+        let settings = self.settings(&self.options)?;
+        let set = settings.of_services.get(name).or_else(|| self.database_of_services.get(name)).cloned();
+        Ok(set.or_else(|| default_value(settings.release, name)).unwrap_or_default())
     }
 
     fn find(&self, name: &str) -> Result<Shown, CommandReply> {
@@ -290,6 +325,25 @@ mod tests {
         assert_eq!(ask("config diff get", &[("var", "mon_lease")]), Ok(diff));
         let help = ask("config help", &[("var", "mon_lease")]).unwrap();
         assert_eq!((&help["option"]["default"], &help["option"]["type"]), (&json!("5"), &json!("secs")));
+    }
+
+    #[test]
+    fn injectargs_reaches_the_options_of_services() {
+        let (applied, seen) = std::sync::mpsc::channel();
+        let mut commands = commands();
+        commands.apply = Box::new(move |settings| applied.send(settings.of_services.clone()).unwrap());
+        commands.apply_database([("mon_allow_pool_delete".into(), "true".into())].into());
+        let get = |commands: &OptionCommands| {
+            show(commands, "config get", &[("var", "mon_allow_pool_delete")]).unwrap()["mon_allow_pool_delete"].clone()
+        };
+        assert_eq!(get(&commands), "true");
+        let mut inject = |words| commands.change("injectargs", &arguments(&[("injected_args", words)]));
+        assert_eq!(inject("--mon-osd-down-out-interval=soon").map_err(|reply| reply.code), Err(EINVAL));
+        inject("--no-mon-allow-pool-delete").unwrap();
+        assert_eq!(seen.try_iter().last(), Some([("mon_allow_pool_delete".into(), "false".into())].into()));
+        assert_eq!(get(&commands), "false");
+        commands.change("config unset", &arguments(&[("var", "mon_allow_pool_delete")])).unwrap();
+        assert_eq!((seen.try_iter().last(), get(&commands)), (Some(BTreeMap::new()), json!("true")));
     }
 
     #[test]

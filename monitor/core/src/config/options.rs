@@ -118,6 +118,12 @@ pub fn is_read(name: &str) -> bool {
     READ.binary_search(&name).is_ok()
 }
 
+/// An option's default in a release.
+#[must_use]
+pub fn default_value(release: Release, name: &str) -> Option<String> {
+    Table::of(release).find(name).map(|spec| spec.default_for(false))
+}
+
 /// A value as the services read it: `5 min` is 300 for them.
 ///
 /// # Errors

@@ -400,7 +400,6 @@ const WITHOUT_EFFECT: &[&str] = &[
     "log_flush_on_exit",
     "host",
     "mon_addr",
-    "mon_allow_pool_delete",
     "ms_client_mode",
     "ms_cluster_mode",
     "ms_mon_client_mode",
