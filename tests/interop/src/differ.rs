@@ -101,7 +101,7 @@ fn explore(
     coverage: &mut Coverage,
 ) -> Result<Run> {
     let mut pair = Pair::start(setup)?;
-    let mut generator = Generator::new(seed, &pair.command_descriptions()?, only, setup.is_live)?;
+    let mut generator = Generator::new(seed, &pair.command_descriptions()?, only, setup)?;
     coverage.expect(generator.prefixes());
     let mut run = Run { steps: Vec::new(), differences: Vec::new(), remark: String::new() };
     for at in 0..steps {

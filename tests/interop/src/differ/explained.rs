@@ -70,8 +70,10 @@ fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
     table.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
 }
 
-pub(super) fn is_generated(prefix: &str) -> bool {
-    !is_listed(NOT_GENERATED, prefix)
+pub(super) fn is_generated(prefix: &str, release: u8) -> bool {
+    // ceph-mon 16 leaks the snapshot's clones, and we have them trimmed as later releases do.
+    let leaks = release == 16 && prefix == "osd pool rmsnap";
+    !leaks && !is_listed(NOT_GENERATED, prefix)
 }
 
 pub(super) fn has_own_output(prefix: &str) -> bool {

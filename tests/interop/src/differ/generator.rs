@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 
 use super::arguments::{Arguments, uuid};
-use super::pair::Pair;
+use super::pair::{Pair, Setup};
 use super::step::{ADMIN, Event, Step, USERS};
 use super::{explained, live};
 
@@ -37,10 +37,13 @@ pub(super) struct Generator {
 }
 
 impl Generator {
-    pub(super) fn new(seed: u32, descriptions: &Value, only: &[String], is_live: bool) -> Result<Self> {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed.into());
+    pub(super) fn new(seed: u32, descriptions: &Value, only: &[String], setup: Setup<'_>) -> Result<Self> {
+        let (mut rng, is_live) = (ChaCha8Rng::seed_from_u64(seed.into()), setup.is_live);
         let described = descriptions.as_object().context("the command table is not an object")?.values();
-        let is_wanted = |prefix: &str| only.is_empty() || only.iter().any(|start| prefix.starts_with(start));
+        let is_wanted = |prefix: &str| {
+            explained::is_generated(prefix, setup.stock.release)
+                && (only.is_empty() || only.iter().any(|start| prefix.starts_with(start)))
+        };
         let mut signatures: Vec<Signature> =
             described.filter_map(signature).filter(|command| is_wanted(&command.prefix)).collect();
         ensure!(!signatures.is_empty(), "no command starts with any of {only:?}");
@@ -111,7 +114,7 @@ fn signature(description: &Value) -> Option<Signature> {
         description["sig"].as_array()?.iter().partition(|part| part.is_string());
     let prefix = words.iter().filter_map(|word| word.as_str()).collect::<Vec<_>>().join(" ");
     let flags = description["flags"].as_u64()?;
-    if NOT_FOR_THE_QUORUM.iter().any(|mask| flags & mask == *mask) || !explained::is_generated(&prefix) {
+    if NOT_FOR_THE_QUORUM.iter().any(|mask| flags & mask == *mask) {
         return None;
     }
     let weight = match prefix.as_str() {

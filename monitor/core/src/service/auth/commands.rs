@@ -129,8 +129,12 @@ fn get_or_create(round: &mut Round<'_>, call: &Call, key_only: bool) -> Result<P
 }
 
 fn set_caps(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let given = given_caps(call)?;
+    // As in Ceph, an odd number of words is reported before a missing entity, and invalid caps after it.
+    if call.arguments.texts("caps").len() % 2 == 1 {
+        given_caps(call)?;
+    }
     let (name, mut auth) = existing(round, call)?;
+    let given = given_caps(call)?;
     auth.caps.clear();
     given.iter().for_each(|(service, text)| auth.set_caps(service, text));
     let said = format!("updated caps for {name}");

@@ -78,16 +78,16 @@ pub(crate) fn check(
             }
         }
     }
+    if !pool.snaps.is_empty() {
+        let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
+        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
+    }
     if pool.is_tier() {
         return invalid(format!(" pool '{name}' (id '{id}') is already in use as a cache tier."));
     }
     let applications = &pool.application_metadata;
     if !force && !applications.is_empty() && !applications.contains_key(APPLICATION.as_bytes()) {
         return invalid(format!(" pool '{name}' (id '{id}') has a non-CephFS application enabled."));
-    }
-    if !pool.snaps.is_empty() {
-        let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
-        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     let grows = pool.pg_autoscale_mode == AutoscaleMode::On && !pool.flags.contains(PoolFlags::BULK);
     Ok(match wanted {

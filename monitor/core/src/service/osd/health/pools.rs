@@ -15,6 +15,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let found = map.pools.iter().filter_map(|(id, pool)| Some((name(*id), about(pool)?)));
         found.map(|(name, about)| format!("pool '{name}' {about}")).collect()
     };
+    scrub_flags(checks, map);
     if options.hit_sets {
         let found = lines(&without_hit_set);
         add(checks, "CACHE_POOL_NO_HIT_SET", Severity::Warning, found, |count| {
@@ -95,6 +96,24 @@ fn full(pool: &Pool) -> Option<&'static str> {
         () if pool.flags.contains(PoolFlags::FULL_QUOTA) => Some("is full (running out of quota)"),
         () if pool.flags.contains(PoolFlags::FULL) => Some("is full (no space)"),
         () => None,
+    }
+}
+
+/// A notice only: its severity is `HEALTH_OK`.
+fn scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
+    let flags = [(PoolFlags::NOSCRUB, "noscrub"), (PoolFlags::NODEEP_SCRUB, "nodeep-scrub")];
+    let mut detail = Vec::new();
+    for (id, pool) in map.pools.iter() {
+        let set = flags.iter().filter(|(flag, _)| pool.flags.contains(*flag));
+        detail.extend(set.map(|(_, name)| format!("Pool {} has {name} flag", map.name_of_pool(*id))));
+    }
+    let summary = |_| {
+        let set = flags.iter().filter(|(flag, _)| map.pools.values().any(|pool| pool.flags.contains(*flag)));
+        let names: Vec<&str> = set.map(|(_, name)| *name).collect();
+        format!("Some pool(s) have the {} flag(s) set", names.join(", "))
+    };
+    if let Some(check) = add(checks, "POOL_SCRUB_FLAGS", Severity::Ok, detail, summary) {
+        check.count = 0;
     }
 }
 

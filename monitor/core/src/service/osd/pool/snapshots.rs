@@ -44,8 +44,8 @@ pub(super) fn find(pool: &Pool, name: &str) -> Option<u64> {
 pub(super) fn take_out(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap: u64) {
     let epoch = round.next_osdmap().next.epoch;
     pool.snaps.remove(&snap);
-    // Before 18 a removed snapshot counted like a new one.
-    if round.identity.release <= Release::Quincy {
+    // Up to 18 a removal takes an id, too.
+    if round.identity.release <= Release::Reef {
         pool.snap_seq += 1;
     }
     pool.snap_epoch = epoch;
@@ -104,12 +104,7 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     let bound = |name: &str, default: u64| {
         call.arguments.int(name).map_or(default, |bound| u64::try_from(bound).unwrap_or_default())
     };
-    // Those that are still there end what is looked for.
-    let end = match round.identity.release {
-        Release::Tentacle => pool.snap_seq,
-        Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => pool.snap_seq + 1,
-    };
-    let (low, high) = (bound("lower_snapid_bound", 1).max(1), bound("upper_snapid_bound", end));
+    let (low, high) = (bound("lower_snapid_bound", 1).max(1), bound("upper_snapid_bound", pool.snap_seq));
     if low > high {
         return Err(refused(Errno::ENOENT, "error, lower bound can't be higher than higher bound"));
     }
