@@ -230,13 +230,18 @@ mod tests {
     async fn a_later_connection_from_the_same_port_is_not_the_client() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = listener.local_addr().unwrap();
-        let first = TcpStream::connect(server).await.unwrap();
+        // An address of its own: on 127.0.0.1, other tests' connections may share the port.
+        let first = TcpSocket::new_v4().unwrap();
+        first.bind(([127, 0, 77, 9], 0).into()).unwrap();
+        let first = first.connect(server).await.unwrap();
         let port = first.local_addr().unwrap();
         let (_reset, earlier) = accept(&listener).await;
         rustix::net::sockopt::set_socket_linger(&first, Some(std::time::Duration::ZERO)).unwrap();
         drop(first);
         let second = TcpSocket::new_v4().unwrap();
-        second.bind(port).unwrap();
+        // A child process that another test is starting holds the first socket until its exec.
+        let timeout = std::time::Duration::from_secs(30);
+        moncluster_wait::until("the port to be free", timeout, || Ok(second.bind(port).ok())).unwrap();
         let _second = second.connect(server).await.unwrap();
         let (_stream, later) = accept(&listener).await;
         assert!(later.uid().await.is_ok());

@@ -36,6 +36,8 @@ const VARYING: &[&str] = &[
     "pending_key",
     "public_addr",
     "public_addrs",
+    "qdb_cluster",
+    "qdb_leader",
     "stamp",
     "state_seq",
     "timestamp",

@@ -119,3 +119,17 @@ fn prior_version_sees_an_edit_of_the_same_round() {
     assert_eq!(world.reply_to(stale).map(|reply| reply.code), Some(-1));
     assert!(world.services.osdmap().crush.item_named("r").is_some());
 }
+
+#[test]
+fn current_clients_do_not_keep_require_min_compat_client_from_rising() {
+    let mut world = World::of_release(mon_types::release::Release::Pacific);
+    world.open_session(1, "client.admin", "allow *");
+    do_all(&mut world, &[json!({"prefix": "osd set-require-min-compat-client", "version": "octopus"})]);
+}
+
+#[test]
+fn a_blocklist_range_cannot_cover_every_address() {
+    let mut world = World::new();
+    let add = |addr| json!({"prefix": "osd blocklist", "range": "range", "blocklistop": "add", "addr": addr});
+    assert_eq!(["0.0.0.0/0", "192.0.2.0:0/24"].map(|addr| world.run(&add(addr)).code), [-22, 0]);
+}

@@ -51,6 +51,10 @@ pub(crate) fn check(
     if let Some(text) = owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay) {
         return invalid(text);
     }
+    if !pool.snaps.is_empty() {
+        let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
+        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
+    }
     if pool.kind == PoolType::Erasure {
         let whose = format!("pool '{name}' (id '{id}') is an erasure-coded pool");
         if wanted == Use::Metadata {
@@ -77,10 +81,6 @@ pub(crate) fn check(
                 ));
             }
         }
-    }
-    if !pool.snaps.is_empty() {
-        let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
-        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     if pool.is_tier() {
         return invalid(format!(" pool '{name}' (id '{id}') is already in use as a cache tier."));

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use mon_osdmap::{Incremental, OsdMap, features};
+use mon_osdmap::{Incremental, OsdMap};
 use mon_types::caps::Access;
 use mon_types::encode::Decode;
 use mon_types::features::Features;
@@ -147,7 +147,7 @@ fn empty(view: &View<'_>) -> MOSDMap {
 /// A whole map in bytes, for readers with these features.
 pub(super) fn full_map(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
     let stored = view.store.read(Osd::NAME, &format!("full_{epoch}"))?;
-    if reads_all(reader)
+    if reads_all(view, reader)
         && let Some(stored) = stored
     {
         return Ok(stored);
@@ -156,7 +156,7 @@ pub(super) fn full_map(view: &View<'_>, reader: Features, epoch: Version) -> Res
 }
 
 fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
-    if let Some(step) = view.maps.osd.recent.find(epoch).filter(|_| reads_all(reader)) {
+    if let Some(step) = view.maps.osd.recent.find(epoch).filter(|_| reads_all(view, reader)) {
         return Ok(step);
     }
     let key = epoch.to_string();
@@ -164,7 +164,7 @@ fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Byte
         let what = format!("{}/{key}", Osd::NAME);
         return Err(StoreError::Damaged { what, why: "it is missing".into() }.into());
     };
-    if reads_all(reader) {
+    if reads_all(view, reader) {
         return Ok(stored);
     }
     let undecodable = |error| StoreError::undecodable(Osd::NAME, &key, &error);
@@ -172,9 +172,9 @@ fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Byte
     Ok(inc.to_bytes_for(reader).map_err(undecodable)?.into())
 }
 
-/// Whether maps can be handed out as they are stored.
-fn reads_all(reader: Features) -> bool {
-    reader.contains(features::SIGNIFICANT)
+/// Whether maps can be handed out as they are stored. No map is encoded with more features than the newest.
+fn reads_all(view: &View<'_>, reader: Features) -> bool {
+    reader.contains(view.maps.osd.map.encode_features())
 }
 
 /// The map of an epoch that is kept, for commands that look back.

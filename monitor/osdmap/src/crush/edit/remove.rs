@@ -116,7 +116,10 @@ impl CrushMap {
         let dropped = unheld == Unheld::Dropped;
         if dropped {
             self.drop_bucket(item);
-            self.item_classes.remove(&item);
+            // As in Ceph, a device that was unlinked before, and so has no name, keeps its class.
+            if item < 0 || self.names.contains_key(&item) {
+                self.item_classes.remove(&item);
+            }
         }
         if dropped || item >= 0 {
             self.names.remove(&item);

@@ -63,7 +63,8 @@ fn network(text: &str) -> Result<Whom, Failure> {
     // `osd blocklist ls` prints a range with port 0.
     let with_port = ip.parse::<std::net::SocketAddr>().ok().filter(|socket| socket.port() == 0);
     let ip = with_port.map(|socket| socket.ip()).or_else(|| ip.parse().ok()).ok_or_else(none)?;
-    let bits: u32 = bits.parse().map_err(|_| none())?;
+    // A prefix length of 0 would blocklist every client.
+    let bits = bits.parse::<u32>().ok().filter(|bits| *bits > 0).ok_or_else(none)?;
     if bits > if ip.is_ipv4() { 32 } else { 128 } {
         return Err(refused("Too many bits in range for that protocol!".into()));
     }

@@ -85,10 +85,12 @@ fn set_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 /// Rejects a release that would cut off clients of any monitor in the quorum.
 fn check_connected(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Failure> {
     let by = round.identity.release;
+    // Feature bits do not tell all releases apart: even the newest clients may look like luminous.
+    let needed = release.min(Features::all(by).release_shown(by));
     let connected = round.live.cluster.combined(round, round.sessions);
     let clients = connected.groups().filter(|(kind, ..)| *kind == EntityType::Client);
     let shown = clients.map(|(_, features, count)| (features.release_shown(by), count));
-    let (older, counts): (Vec<_>, Vec<u64>) = shown.filter(|(shown, _)| *shown < release).unzip();
+    let (older, counts): (Vec<_>, Vec<u64>) = shown.filter(|(shown, _)| *shown < needed).unzip();
     let Some(oldest) = older.iter().min() else { return Ok(()) };
     let text = format!(
         "cannot set require_min_compat_client to {release}: {} connected client(s) look like {oldest}; add \
