@@ -27,7 +27,7 @@ pub(super) fn settings() -> String {
 }
 
 /// Starts the daemons of both clusters, and creates the pool `p0` and a file system.
-pub(super) fn deploy(mut sides: [&mut Side; 2]) -> Result<()> {
+pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
     for side in &mut sides {
         for (name, value) in
             [("mgr/balancer/active", "false"), ("mgr/devicehealth/enable_monitoring", "false")]
@@ -50,10 +50,11 @@ pub(super) fn deploy(mut sides: [&mut Side; 2]) -> Result<()> {
         }
         side.daemons.new_metadata_server(&side.cluster, "m")?;
     }
+    // The manager creates a pool of its own once there are enough OSDs; Ceph 16 only with device monitoring on.
+    let pools = if release > 16 { 4 } else { 3 };
     for side in sides {
-        // The manager creates a pool of its own once there are enough OSDs.
         wait::until("the manager's pool", PATIENCE, || {
-            Ok((status(side)?["pgmap"]["num_pools"] == 4).then_some(()))
+            Ok((status(side)?["pgmap"]["num_pools"] == pools).then_some(()))
         })?;
     }
     Ok(())

@@ -78,7 +78,7 @@ impl Pair {
         let (stock, ours) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
         let mut pair = Self { ours, stock, is_live: setup.is_live };
         if setup.is_live {
-            live::deploy([&mut pair.stock, &mut pair.ours])?;
+            live::deploy([&mut pair.stock, &mut pair.ours], setup.stock.release)?;
         }
         match pair.settle()? {
             None => Ok(pair),

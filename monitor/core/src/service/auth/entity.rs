@@ -16,6 +16,8 @@ pub(super) fn named(round: &Round<'_>, call: &Call) -> Result<(EntityName, Optio
     let text = call.arguments.text("entity").unwrap_or_default();
     let name: EntityName =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, "bad entity name".to_owned()))?;
+    // An invalid key type is an error even if the entity exists and no key is generated.
+    requested_kind(call)?;
     let known = keys::find(round, &name);
     Ok((name, known))
 }
@@ -45,21 +47,21 @@ pub(super) fn given_caps(call: &Call) -> Result<BTreeMap<String, String>, Failur
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 
+/// The `key_type` argument.
+fn requested_kind(call: &Call) -> Result<Option<CryptoKind>, Failure> {
+    let Some(word) = call.arguments.text("key_type").filter(|word| !word.is_empty()) else { return Ok(None) };
+    match word.parse() {
+        Ok(CryptoKind::None) | Err(_) => {
+            Err(Failure::refused(Errno::EINVAL, format!("invalid key type: {word}: use aes or aes256k")))
+        }
+        Ok(kind) => Ok(Some(kind)),
+    }
+}
+
 /// The type of a new key: the requested one, or the preferred one of the policy.
 pub(super) fn key_kind(round: &Round<'_>, call: &Call) -> Result<CryptoKind, Failure> {
     let policy = policy(round);
-    let kind = match call.arguments.text("key_type") {
-        None | Some("") => policy.preferred.0,
-        Some(word) => match word.parse() {
-            Ok(CryptoKind::None) | Err(_) => {
-                return Err(Failure::refused(
-                    Errno::EINVAL,
-                    format!("invalid key type: {word}: use aes or aes256k"),
-                ));
-            }
-            Ok(kind) => kind,
-        },
-    };
+    let kind = requested_kind(call)?.unwrap_or(policy.preferred.0);
     if !policy.allows(kind) && !round.settings.allow_insecure_key {
         let text = format!("keys of type {kind} are not allowed: see 'mon set auth_allowed_ciphers'");
         return Err(Failure::refused(Errno::EINVAL, text));

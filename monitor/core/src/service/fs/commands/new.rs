@@ -130,7 +130,13 @@ fn number(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> 
 /// What is to be set from the start: `set VARIABLE VALUE ...`.
 fn settings(call: &Call) -> Result<Vec<(&str, &str)>, Failure> {
     let words = call.arguments.texts("set");
-    let words = words.strip_prefix(&["set"]).unwrap_or(&words);
+    let words = match words.as_slice() {
+        [] => &[],
+        ["set", pairs @ ..] => pairs,
+        [word, ..] => {
+            return Err(refused(Errno::EINVAL, format!("invalid command: expected 'set', not '{word}'")));
+        }
+    };
     if !words.len().is_multiple_of(2) {
         let text = format!("incomplete list of key-val pairs provided {}", words.len());
         return Err(refused(Errno::EINVAL, text));
