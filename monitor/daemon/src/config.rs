@@ -1,6 +1,6 @@
 //! What the daemon is told: options from all sources, read into [`Settings`].
 
-mod address;
+pub(crate) mod address;
 mod auth;
 mod cluster_log;
 #[cfg(test)]

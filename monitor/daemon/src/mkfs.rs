@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn who_is_in_the_first_monmap() {
         let hosts = ("mon_host", "10.0.0.1,10.0.0.2");
-        let (a, b) = ("v2:10.0.0.1:3300/0", "v2:10.0.0.2:3300/0");
+        let (a, b) = ("[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]");
         let given = [hosts, ("mon_initial_members", "a,b"), ("public_addr", "10.0.0.1")];
         assert_eq!(members("a", &given), [format!("a {a}"), format!("noname-b {b}")]);
         let given = [("mon_host", "10.0.0.2"), given[1], given[2]];
@@ -238,7 +238,7 @@ mod tests {
         assert_eq!(members("c", &[]), Vec::<String>::new());
         let given =
             [("public_network", "127.0.0.0/8"), ("mon_host", "127.0.0.1"), ("mon_initial_members", "a")];
-        assert_eq!(members("a", &given), ["a v2:127.0.0.1:3300/0"]);
+        assert_eq!(members("a", &given), ["a [v2:127.0.0.1:3300/0,v1:127.0.0.1:6789/0]"]);
     }
 
     #[test]

@@ -3,8 +3,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use mon_types::addr::{AddrVec, PORT_MSGR2};
+use mon_types::addr::AddrVec;
 
+use crate::config::address::default_addrs;
 use crate::config::{Settings, Whereabouts};
 use crate::exit::{Exit, Failed};
 use crate::interfaces::{self, Interface};
@@ -59,7 +60,7 @@ fn in_network(whereabouts: &Whereabouts, interfaces: &[Interface]) -> Result<Add
     };
     // The port may be another than the usual one.
     let listed = mon_host.iter().find(|addrs| addrs.msgr2_socket().is_some_and(|socket| socket.ip() == *ip));
-    Ok(listed.cloned().unwrap_or_else(|| AddrVec::msgr2((*ip, PORT_MSGR2).into())))
+    Ok(listed.cloned().unwrap_or_else(|| default_addrs(*ip, whereabouts.bind_msgr1)))
 }
 
 /// Whether an address is this host's: one can bind a port of it.
@@ -81,6 +82,10 @@ mod tests {
         Settings::from_options(&options, true).unwrap()
     }
 
+    fn both(ip: &str) -> String {
+        format!("[v2:{ip}:3300/0,v1:{ip}:6789/0]")
+    }
+
     /// Held against stock 16, 18 and 20, which log the address that they pick.
     #[test]
     fn the_first_address_in_the_first_network_that_has_one() {
@@ -97,14 +102,11 @@ mod tests {
             found.map(|addrs| addrs.to_string()).map_err(|failed| failed.message)
         };
         let network = |text| ("public_network", text);
-        assert_eq!(picked(&[network("192.0.2.0/24")]), Ok("v2:192.0.2.1:3300/0".into()));
-        assert_eq!(
-            picked(&[network("172.16.0.0/12, 192.0.2.0/24,10.0.0.0/8")]),
-            Ok("v2:192.0.2.1:3300/0".into())
-        );
-        assert_eq!(picked(&[network("fd00::/64")]), Ok("v2:[fd00::1]:3300/0".into()));
+        assert_eq!(picked(&[network("192.0.2.0/24")]), Ok(both("192.0.2.1")));
+        assert_eq!(picked(&[network("172.16.0.0/12, 192.0.2.0/24,10.0.0.0/8")]), Ok(both("192.0.2.1")));
+        assert_eq!(picked(&[network("fd00::/64")]), Ok(both("[fd00::1]")));
         let on_eth1 = ("public_network_interface", "eth1");
-        assert_eq!(picked(&[network("0.0.0.0/0"), on_eth1]), Ok("v2:192.0.2.1:3300/0".into()));
+        assert_eq!(picked(&[network("0.0.0.0/0"), on_eth1]), Ok(both("192.0.2.1")));
         let port = ("mon_host", "10.1.0.1:4300,192.0.2.1");
         assert_eq!(picked(&[network("10.0.0.0/8"), port]), Ok("v2:10.1.0.1:4300/0".into()));
         let error = picked(&[network("172.16.0.0/12")]).unwrap_err();
@@ -119,12 +121,14 @@ mod tests {
         let public = ("public_addr", "10.0.0.9");
         let network = ("public_network", "127.0.0.0/8");
         assert_eq!(found(&[]), Err(Exit::Address));
-        assert_eq!(found(&[public, network]), Ok("v2:10.0.0.9:3300/0".into()));
-        assert_eq!(found(&[network]), Ok("v2:127.0.0.1:3300/0".into()));
+        assert_eq!(found(&[public, network]), Ok(both("10.0.0.9")));
+        assert_eq!(found(&[network]), Ok(both("127.0.0.1")));
+        let no_msgr1 = ("ms_bind_msgr1", "false");
+        assert_eq!(found(&[public, no_msgr1]), Ok("v2:10.0.0.9:3300/0".into()));
+        assert_eq!(found(&[network, no_msgr1]), Ok("v2:127.0.0.1:3300/0".into()));
         assert_eq!(found(&[("mon_host", "192.0.2.1,127.0.0.1:3311")]), Ok("v2:127.0.0.1:3311/0".into()));
         // Old guides have the port of msgr1; nonces are for clients.
-        let both = "[v2:10.0.0.9:3300/0,v1:10.0.0.9:6789/0]";
-        assert_eq!(found(&[("public_addr", "10.0.0.9:6789")]), Ok(both.into()));
-        assert_eq!(found(&[("public_addr", "10.0.0.9/24")]), Ok("v2:10.0.0.9:3300/0".into()));
+        assert_eq!(found(&[("public_addr", "10.0.0.9:6789")]), Ok(both("10.0.0.9")));
+        assert_eq!(found(&[("public_addr", "10.0.0.9/24")]), Ok(both("10.0.0.9")));
     }
 }

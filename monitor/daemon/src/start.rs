@@ -186,7 +186,7 @@ mod tests {
         let mut monmap = MonMap::default();
         let public = ("public_addr", "10.0.0.9");
         assert_eq!(addrs(&[], &monmap), Err(Exit::Address));
-        assert_eq!(addrs(&[public], &monmap), Ok("v2:10.0.0.9:3300/0".into()));
+        assert_eq!(addrs(&[public], &monmap), Ok("[v2:10.0.0.9:3300/0,v1:10.0.0.9:6789/0]".into()));
         monmap.add(MonInfo::new("a", AddrVec::msgr2("10.0.0.1:3300".parse().unwrap()))).unwrap();
         assert_eq!(addrs(&[public], &monmap), Ok("v2:10.0.0.1:3300/0".into()));
     }

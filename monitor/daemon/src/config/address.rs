@@ -18,9 +18,17 @@ const LEGACY_PORT: u16 = 6789;
 #[error("'{0}' is not an address: use IP, IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]")]
 pub(crate) struct BadAddress(String);
 
-/// One monitor's addresses. Of a name it is the first. A port of 6789 without `v2:` means msgr1, as in Ceph.
-pub(crate) fn parse_addrs(text: &str) -> Result<AddrVec, BadAddress> {
-    match parse_entries(text)?.as_slice() {
+/// The addresses of a monitor of which only the IP is known: msgr2 and, if wanted, msgr1, at their default ports.
+pub(crate) fn default_addrs(ip: IpAddr, with_msgr1: bool) -> AddrVec {
+    let legacy = EntityAddr { kind: AddrType::Legacy, nonce: 0, socket: Some((ip, LEGACY_PORT).into()) };
+    let msgr2 = EntityAddr::msgr2((ip, MSGR2_PORT).into());
+    AddrVec([msgr2].into_iter().chain(with_msgr1.then_some(legacy)).collect())
+}
+
+/// One monitor's addresses. Of a name it is the first. As in Ceph, a port of 6789 without `v2:` means msgr1, and an IP or
+/// name without protocol and port means the [`default_addrs`].
+pub(crate) fn parse_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
+    match parse_entries(text, with_msgr1)?.as_slice() {
         [one] => one.first().cloned().ok_or_else(|| BadAddress(text.into())),
         _ => Err(BadAddress(text.into())),
     }
@@ -28,12 +36,12 @@ pub(crate) fn parse_addrs(text: &str) -> Result<AddrVec, BadAddress> {
 
 /// The addresses of several monitors, separated by commas, semicolons or spaces; a bracket holds one monitor's. A name
 /// stands for a monitor at each of its addresses, as that of a headless service does.
-pub(crate) fn parse_list(text: &str) -> Result<Vec<AddrVec>, BadAddress> {
-    Ok(parse_entries(text)?.concat())
+pub(crate) fn parse_list(text: &str, with_msgr1: bool) -> Result<Vec<AddrVec>, BadAddress> {
+    Ok(parse_entries(text, with_msgr1)?.concat())
 }
 
 /// What stands between the separators, each with the monitors that it means.
-fn parse_entries(text: &str) -> Result<Vec<Vec<AddrVec>>, BadAddress> {
+fn parse_entries(text: &str, with_msgr1: bool) -> Result<Vec<Vec<AddrVec>>, BadAddress> {
     let mut found = Vec::new();
     let mut rest = text.trim_start_matches(is_separator);
     while !rest.is_empty() {
@@ -47,12 +55,25 @@ fn parse_entries(text: &str) -> Result<Vec<Vec<AddrVec>>, BadAddress> {
             rest = after;
         } else {
             let end = rest.find(is_separator).unwrap_or(rest.len());
-            found.push(parse_one(&rest[..end])?.into_iter().map(|addr| AddrVec([addr].into())).collect());
+            let entry = &rest[..end];
+            let monitor = |addr: EntityAddr| match addr.socket {
+                Some(socket) if is_host_only(entry) => default_addrs(socket.ip(), with_msgr1),
+                _ => AddrVec([addr].into()),
+            };
+            found.push(parse_one(entry)?.into_iter().map(monitor).collect());
             rest = &rest[end..];
         }
         rest = rest.trim_start_matches(is_separator);
     }
     Ok(found)
+}
+
+/// Whether an entry names neither a protocol nor a port.
+fn is_host_only(entry: &str) -> bool {
+    let place = entry.strip_prefix("any:").unwrap_or(entry);
+    let place = place.split_once('/').map_or(place, |(place, _)| place);
+    !starts_with_type(place)
+        && (!place.contains(':') || place.ends_with(']') || place.parse::<IpAddr>().is_ok())
 }
 
 fn is_separator(character: char) -> bool {
@@ -132,7 +153,7 @@ mod tests {
     use super::*;
 
     fn shown(text: &str) -> Vec<String> {
-        parse_list(text).unwrap().iter().map(ToString::to_string).collect()
+        parse_list(text, false).unwrap().iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -151,6 +172,21 @@ mod tests {
     }
 
     #[test]
+    fn a_host_without_protocol_and_port_has_msgr1_too() {
+        let addrs = |text| parse_addrs(text, true).unwrap().to_string();
+        for text in ["10.0.0.1", "any:10.0.0.1", "10.0.0.1/24"] {
+            assert_eq!(addrs(text), "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "{text}");
+        }
+        for text in ["fd00::1", "[fd00::1]"] {
+            assert_eq!(addrs(text), "[v2:[fd00::1]:3300/0,v1:[fd00::1]:6789/0]", "{text}");
+        }
+        for text in ["10.0.0.1:3300", "v2:10.0.0.1", "[v2:10.0.0.1]"] {
+            assert_eq!(addrs(text), "v2:10.0.0.1:3300/0", "{text}");
+        }
+        assert_eq!(addrs("[fd00::1]:3300"), "v2:[fd00::1]:3300/0");
+    }
+
+    #[test]
     fn a_name_that_is_found_twice_is_not_two_monitors() {
         let found =
             |texts: &[&str]| -> Vec<SocketAddr> { texts.iter().map(|text| text.parse().unwrap()).collect() };
@@ -162,9 +198,9 @@ mod tests {
     #[test]
     fn what_is_no_address() {
         for text in ["v2:", "[v2:10.0.0.1:3300", "10.0.0.1:port", "v2:10.0.0.1:3300/x", "[fd00::1", ":3300"] {
-            assert!(parse_list(text).is_err(), "{text}");
+            assert!(parse_list(text, true).is_err(), "{text}");
         }
-        assert!(parse_addrs("10.0.0.1,10.0.0.2").is_err());
-        assert!(parse_addrs("").is_err());
+        assert!(parse_addrs("10.0.0.1,10.0.0.2", true).is_err());
+        assert!(parse_addrs("", true).is_err());
     }
 }

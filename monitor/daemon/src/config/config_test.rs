@@ -52,7 +52,7 @@ fn a_monitor_that_mon_host_names_twice_is_one() {
 fn who_speaks_msgr1_alone_is_named() {
     let settings = settings(&[("mon_host", "10.0.0.1,10.0.0.2:6789,v1:10.0.0.3:6790")]).unwrap();
     let hosts: Vec<_> = settings.whereabouts.mon_host.iter().map(ToString::to_string).collect();
-    assert_eq!(hosts, ["v2:10.0.0.1:3300/0", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]);
+    assert_eq!(hosts, ["[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]);
     let warnings = settings.warnings;
     assert_eq!(warnings.len(), 1);
     assert!(warnings[0].contains("v1:10.0.0.3:6790"), "{warnings:?}");

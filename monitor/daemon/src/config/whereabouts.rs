@@ -31,15 +31,18 @@ pub(crate) struct Whereabouts {
 impl Whereabouts {
     /// Reads the options; what is odd about them goes to the warnings.
     pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, BadValue> {
+        let bind_msgr1 = options.boolean("ms_bind_msgr1")?;
+        let own_addrs = |text: &str| own_addrs(text, bind_msgr1);
         let public_addrs = match options.parse_optional("public_addrv", own_addrs)? {
             Some(addrs) => Some(addrs),
             None => options.parse_optional("public_addr", own_addrs)?,
         };
-        let mut mon_host = options.parse_optional("mon_host", parse_list)?.unwrap_or_default();
+        let mut mon_host =
+            options.parse_optional("mon_host", |text| parse_list(text, bind_msgr1))?.unwrap_or_default();
         let mut named = Vec::new();
         if mon_host.is_empty() {
             for (name, addr) in options.mon_addrs() {
-                let addrs = parse_addrs(addr).map_err(|error| BadValue {
+                let addrs = parse_addrs(addr, bind_msgr1).map_err(|error| BadValue {
                     option: "mon_addr".into(),
                     value: addr.into(),
                     origin: format!("section mon.{name}"),
@@ -71,9 +74,9 @@ impl Whereabouts {
         Ok(Self {
             public_addrs,
             bind_addr: options
-                .parse_optional("public_bind_addr", parse_addrs)?
+                .parse_optional("public_bind_addr", |text| parse_addrs(text, false))?
                 .and_then(|addrs| addrs.0.first().and_then(|addr| addr.socket)),
-            bind_msgr1: options.boolean("ms_bind_msgr1")?,
+            bind_msgr1,
             public_networks: options.parse_optional("public_network", parse_networks)?.unwrap_or_default(),
             public_interfaces: list(options.text("public_network_interface")),
             mon_host,
@@ -101,8 +104,8 @@ fn reached(addrs: &AddrVec) -> Option<AddrVec> {
 }
 
 /// Monitors have no nonces, and one that is told its msgr1 port listens at that of msgr2.
-fn own_addrs(text: &str) -> Result<AddrVec, BadAddress> {
-    let addrs = parse_addrs(text)?;
+fn own_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
+    let addrs = parse_addrs(text, with_msgr1)?;
     let addrs = AddrVec(addrs.0.iter().map(|addr| EntityAddr { nonce: 0, ..*addr }).collect());
     Ok(reached(&addrs).unwrap_or(addrs))
 }
