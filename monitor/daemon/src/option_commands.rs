@@ -183,7 +183,7 @@ impl OptionCommands {
             normal_value(settings.release, &name, value)
                 .map_err(|why| refused(EINVAL, format!("{name}: {why}")))?;
         }
-        self.logs.change(&settings.log).map_err(|error| refused(EINVAL, error.to_string()))?;
+        self.logs.change(&settings.log).map_err(|error| refused(EINVAL, error))?;
         (self.apply)(&settings);
         (self.given, self.options) = (given, settings.options);
         let shown = match spec {
