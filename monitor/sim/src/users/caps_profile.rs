@@ -52,7 +52,7 @@ impl CapsProfile {
     pub fn permits(self, op: &UserOp) -> bool {
         match (self, op) {
             (Self::Admin, _)
-            | (_, UserOp::MapVersion)
+            | (Self::Reader, UserOp::MapVersion)
             | (Self::Keeper, UserOp::Kv { .. } | UserOp::Get { .. }) => true,
             (Self::OneKey, UserOp::Get { key } | UserOp::Kv { key, action: Action::Write(_), .. }) => {
                 *key == Key(0)

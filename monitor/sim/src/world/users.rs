@@ -198,8 +198,8 @@ impl<P: Process> World<P> {
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         asked.sent = self.now;
         let message = Envelope { tid: asked.tid, message: asked.message.clone() }.into();
-        // Log entries without the right to write them are silently ignored.
-        if asked.op != UserOp::Log || this.profile.permits(&asked.op) {
+        // Log entries and version requests without the caps for them get no reply; one would be a violation.
+        if !matches!(asked.op, UserOp::Log | UserOp::MapVersion) || this.profile.permits(&asked.op) {
             this.open.insert(asked.tid, asked);
         }
         self.say(user, Event::from_client(session, message, Release::Tentacle));
