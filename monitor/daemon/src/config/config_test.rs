@@ -130,7 +130,10 @@ fn monitors_are_found_in_their_sections_too() {
             .map(|(name, addrs)| format!("{name} {addrs}"))
             .collect::<Vec<_>>()
     };
-    assert_eq!(read(&[]), ["a [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "b v2:10.0.0.2:3300/0"]);
+    assert_eq!(
+        read(&[]),
+        ["a [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "b [v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]
+    );
     assert_eq!(read(&[("mon_host", "10.0.0.9")]), Vec::<String>::new(), "mon_host goes before them");
 }
 
