@@ -137,5 +137,6 @@ fn flags<'a>(
     names: &std::collections::BTreeMap<i32, String>,
 ) -> Value {
     let name = |id: &i32| names.get(id).cloned().unwrap_or_else(|| id.to_string());
-    entries.map(|(id, set)| (name(id), set.names().collect())).collect::<Map<_, _>>().into()
+    let sorted = |set: &OsdState| Value::from_iter(std::collections::BTreeSet::from_iter(set.names()));
+    entries.map(|(id, set)| (name(id), sorted(set))).collect::<Map<_, _>>().into()
 }
