@@ -50,7 +50,7 @@ fn sites(checks: &mut HealthCheckMap, map: &OsdMap) {
 fn flagged(map: &OsdMap) -> Vec<String> {
     let crush = &map.crush;
     let set = |state: OsdState| {
-        let single = [OsdState::NOUP, OsdState::NODOWN, OsdState::NOIN, OsdState::NOOUT];
+        let single = [OsdState::NODOWN, OsdState::NOIN, OsdState::NOOUT, OsdState::NOUP];
         let set = single.into_iter().filter(|flag| state.contains(*flag));
         set.flat_map(OsdState::names).collect::<Vec<_>>().join(",")
     };
