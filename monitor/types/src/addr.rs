@@ -85,6 +85,13 @@ impl AddrVec {
         Self([EntityAddr::msgr2(socket)].into())
     }
 
+    /// A monitor's msgr2 and msgr1 addresses at the default ports.
+    #[must_use]
+    pub fn at_default_ports(ip: IpAddr) -> Self {
+        let at = |kind, port| EntityAddr { kind, nonce: 0, socket: Some((ip, port).into()) };
+        Self([at(AddrType::Msgr2, PORT_MSGR2), at(AddrType::Legacy, PORT_LEGACY)].into())
+    }
+
     /// The socket of the first msgr2 address.
     #[must_use]
     pub fn msgr2_socket(&self) -> Option<SocketAddr> {
@@ -169,8 +176,7 @@ impl FromStr for AddrVec {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let list = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         if let Ok(ip) = list.unwrap_or(text).parse::<IpAddr>() {
-            let at = |kind, port| EntityAddr { kind, nonce: 0, socket: Some((ip, port).into()) };
-            return Ok(Self([at(AddrType::Msgr2, PORT_MSGR2), at(AddrType::Legacy, PORT_LEGACY)].into()));
+            return Ok(Self::at_default_ports(ip));
         }
         match list {
             Some(list) if list.starts_with('v') => {

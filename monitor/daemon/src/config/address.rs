@@ -8,10 +8,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 
-use mon_types::addr::{AddrType, AddrVec, EntityAddr};
-
-pub(crate) const MSGR2_PORT: u16 = 3300;
-const LEGACY_PORT: u16 = 6789;
+use mon_types::addr::{AddrType, AddrVec, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 
 /// Text that is no address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -20,9 +17,7 @@ pub(crate) struct BadAddress(String);
 
 /// The addresses of a monitor of which only the IP is known: msgr2 and, if wanted, msgr1, at their default ports.
 pub(crate) fn default_addrs(ip: IpAddr, with_msgr1: bool) -> AddrVec {
-    let legacy = EntityAddr { kind: AddrType::Legacy, nonce: 0, socket: Some((ip, LEGACY_PORT).into()) };
-    let msgr2 = EntityAddr::msgr2((ip, MSGR2_PORT).into());
-    AddrVec([msgr2].into_iter().chain(with_msgr1.then_some(legacy)).collect())
+    if with_msgr1 { AddrVec::at_default_ports(ip) } else { AddrVec::msgr2((ip, PORT_MSGR2).into()) }
 }
 
 /// One monitor's addresses. Of a name it is the first. As in Ceph, a port of 6789 without `v2:` means msgr1, and an IP or
@@ -111,10 +106,10 @@ fn parse_one(text: &str) -> Result<Vec<EntityAddr>, BadAddress> {
         Some((place, nonce)) => (place, nonce.parse().map_err(|_| bad())?),
         None => (rest, 0),
     };
-    let default_port = if kind == Some(AddrType::Legacy) { LEGACY_PORT } else { MSGR2_PORT };
+    let default_port = if kind == Some(AddrType::Legacy) { PORT_LEGACY } else { PORT_MSGR2 };
     let sockets = sockets_of(place, default_port).ok_or_else(bad)?;
     let addr = |socket: SocketAddr| {
-        let by_port = if socket.port() == LEGACY_PORT { AddrType::Legacy } else { AddrType::Msgr2 };
+        let by_port = if socket.port() == PORT_LEGACY { AddrType::Legacy } else { AddrType::Msgr2 };
         EntityAddr { kind: kind.unwrap_or(by_port), nonce, socket: Some(socket) }
     };
     Ok(sockets.into_iter().map(addr).collect())

@@ -179,3 +179,17 @@ fn an_unknown_message_type_is_counted_and_warned_of_once() {
     let warnings = world.effects.iter().filter(|effect| matches!(effect, Effect::Log(Level::Warn, _)));
     assert_eq!((warnings.count(), world.services.counters["unhandled_messages"]), (2, 3));
 }
+
+#[test]
+fn group_flags_are_listed_in_alphabetical_order() {
+    let mut world = with_data();
+    do_all(
+        &mut world,
+        &[json!({"prefix": "osd set-group", "flags": "noup,noin,nodown,noout", "who": ["default"]})],
+    );
+    let dumped = world.json(json!({"prefix": "osd dump"}));
+    assert_eq!(dumped["crush_node_flags"]["default"], json!(["nodown", "noin", "noout", "noup"]));
+    let health = world.json(json!({"prefix": "health", "detail": "detail"}));
+    let line = &health["checks"]["OSD_FLAGS"]["detail"][0]["message"];
+    assert_eq!(line, "root default has flags nodown,noin,noout,noup");
+}
