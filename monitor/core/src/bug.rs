@@ -192,15 +192,15 @@ bugs! {
     LeaseByWallClock,
     /// `paxos/lease_wait.rs`: a new leader does not wait for members that may still read under an old lease.
     OldLeasesIgnored,
-    /// `service/osd/failure.rs`: a report from before an OSD's last boot marks it down again.
+    /// `service/osd/daemons/failure.rs`: a report from before an OSD's last boot marks it down again.
     OldReportCounts,
-    /// `service/osd/failure.rs`: one peer that misses an OSD marks it down.
+    /// `service/osd/daemons/failure.rs`: one peer that misses an OSD marks it down.
     OneReporterSuffices,
-    /// `service/osd/seal.rs`: the whole map lacks what sealing adds to the step that leads to it.
+    /// `service/osd/epoch/seal.rs`: the whole map lacks what sealing adds to the step that leads to it.
     MapWithoutCleanup,
     /// `service/osd/pool/create.rs`: a pool of the same round does not count as existing.
     PendingPoolUnseen,
-    /// `service/osd/load.rs`: a monitor that starts does not read which groups are still to be made.
+    /// `service/osd/epoch/load.rs`: a monitor that starts does not read which groups are still to be made.
     CreatingGroupsLost,
     /// `service/mgr/failover.rs`: a manager that is replaced may go on writing.
     ManagerNotBlocklisted,

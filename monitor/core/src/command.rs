@@ -5,6 +5,7 @@ pub(crate) mod columns;
 pub(crate) mod format;
 pub(crate) mod lenient;
 pub mod parsed;
+pub mod reply;
 pub mod sent;
 pub mod signature;
 pub mod socket;

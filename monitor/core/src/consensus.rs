@@ -23,7 +23,6 @@ mod peer_liveness;
 mod ping;
 mod probe;
 mod quorum;
-mod role;
 mod route;
 mod scrub;
 mod settings;
@@ -58,8 +57,9 @@ use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
 use crate::quorum::{ConsensusCommand, QuorumView, ReadId};
 
-pub use self::{role::Role, timecheck::ClockReport};
+pub use self::timecheck::ClockReport;
 pub use crate::quorum::Outcome;
+pub use crate::role::Role;
 pub(crate) use leaving::{Leaving, MapHandover};
 pub(crate) use step_down::{Stepping, Then};
 

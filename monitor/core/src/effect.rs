@@ -14,16 +14,14 @@ use mon_types::id::{GlobalId, Rank};
 use mon_types::kv::Transaction;
 use mon_types::kv_delta::StoredKvDelta;
 use mon_types::log::StoredLog;
-use mon_types::message::{Envelope, MCommandReply};
-use mon_types::release::ReleaseNumber;
+use mon_types::message::Envelope;
 
-use crate::event::{RequestId, SessionId};
+pub use crate::command::reply::CommandReply;
+pub use crate::halt::Halt;
+pub use crate::ids::WriteId;
+use crate::ids::{RequestId, SessionId};
 use crate::job::Job;
 use crate::status::Status;
-
-/// Number of a write; it rises with each.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct WriteId(pub u64);
 
 // Messages are boxed: they are large, and an effect is moved several times.
 #[derive(Debug, Clone)]
@@ -111,24 +109,6 @@ pub enum Asker {
     },
 }
 
-/// What a command returns.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CommandReply {
-    /// 0 or a negative errno.
-    pub code: i32,
-    /// A line for people: stderr of the CLI.
-    pub message: String,
-    /// Stdout of the CLI.
-    pub output: Bytes,
-}
-
-impl From<CommandReply> for MCommandReply {
-    fn from(reply: CommandReply) -> Self {
-        let CommandReply { code, message, output } = reply;
-        Self { code, message, output }
-    }
-}
-
 /// What a version of the key/value service has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KvVersion {
@@ -166,41 +146,6 @@ pub enum Level {
     Warn,
     /// Needs attention.
     Error,
-}
-
-/// Why the process must stop. Each reason has an exit code (docs/exit-codes.md).
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Halt {
-    #[error("terminated as asked")]
-    Terminated,
-    /// This monitor was in the monmap, and is no more.
-    #[error("this monitor was removed from the monmap; wipe its data directory before using the name again")]
-    Removed,
-    #[error("{0}")]
-    StoreDamaged(#[from] mon_types::kv::StoreError),
-    /// The cluster has been raised to a release that this one is too old for.
-    #[error("the cluster requires features that this release lacks: {0}; run a newer release")]
-    FeaturesMissing(String),
-    /// This monitor has learned the cluster's release, and must not go on with the one that it presents.
-    #[error(
-        "the cluster is at release {0}, which does not fit the one that this monitor presents; check mon_release"
-    )]
-    ReleaseMismatch(ReleaseNumber),
-    /// This monitor was never in a quorum, and has the address of another one.
-    #[error(
-        "the address {addrs} belongs to mon.{holder} in the monmap, but this is mon.{name}: start it as `{holder}`; or \
-         run `ceph mon rm {holder}`, then make this monitor again with mkfs and the new monmap"
-    )]
-    AddressOfAnother {
-        /// This monitor's name.
-        name: String,
-        /// The monitor that has the address.
-        holder: String,
-        addrs: AddrVec,
-    },
-    /// The program contradicts itself. To continue could return wrong data.
-    #[error("broken invariant: {0}; please report it with the log")]
-    Invariant(String),
 }
 
 /// Collects effects, and numbers the writes.

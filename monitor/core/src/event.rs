@@ -14,17 +14,10 @@ use mon_types::release::Release;
 
 use crate::command::parsed::Parsed;
 use crate::config::Config;
-use crate::effect::WriteId;
+use crate::ids::WriteId;
+pub use crate::ids::{RequestId, SessionId};
 use crate::job::Computed;
-
-/// Number of a client's session. The daemon gives it, and never twice while the process lives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SessionId(pub u64);
-
-/// Number of a request that comes from inside the process, by which the daemon finds the task that waits for the
-/// answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestId(pub u64);
+pub use crate::status::DiskUse;
 
 #[derive(Debug, Clone)]
 pub enum Event {
@@ -140,14 +133,4 @@ pub struct Caller {
     /// The entity's name without `client.`.
     pub name: String,
     pub ip: IpAddr,
-}
-
-/// The state of the disk under the store.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
-pub struct DiskUse {
-    pub bytes_total: u64,
-    /// Free for this process.
-    pub bytes_available: u64,
-    /// Taken by the store.
-    pub bytes_store: u64,
 }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use mon_osdmap::placement::GroupsByOsd;
 use mon_types::kv::Transaction;
 
-use crate::effect::{CommandReply, Halt};
+use crate::command::reply::CommandReply;
+use crate::halt::Halt;
 
 /// A pure function with its arguments.
 #[derive(Clone)]

@@ -6,8 +6,11 @@ pub mod monitor;
 
 pub mod effect;
 pub mod event;
+mod halt;
+mod ids;
 pub mod job;
 pub mod quorum;
+mod role;
 
 pub mod consensus;
 pub mod operations;

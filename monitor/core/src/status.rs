@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use mon_types::id::{Epoch, Fsid, MapEpoch, Pn, Rank, Version};
 use serde::Serialize;
 
-use crate::consensus::Role;
-use crate::event::DiskUse;
+use crate::role::Role;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Status {
@@ -92,4 +91,14 @@ pub struct Health {
     pub checks: BTreeMap<String, String>,
     /// Severity of each check, as in `status`.
     pub severities: BTreeMap<String, &'static str>,
+}
+
+/// The state of the disk under the store.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
+pub struct DiskUse {
+    pub bytes_total: u64,
+    /// Free for this process.
+    pub bytes_available: u64,
+    /// Taken by the store.
+    pub bytes_store: u64,
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::arguments::Arguments;
 use super::xml_names;
-use crate::effect::CommandReply;
+use crate::command::reply::CommandReply;
 
 /// Layout of XML.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

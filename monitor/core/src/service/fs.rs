@@ -36,7 +36,7 @@ use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
-pub(crate) use self::pending::{exists, uses_pool};
+pub(crate) use self::pending::exists;
 
 use super::command::Command;
 use super::request::{Answer, Prepared, Requester};

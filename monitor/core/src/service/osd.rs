@@ -9,35 +9,20 @@
 //! What maps are, and how one follows from another, is the library `mon-osdmap`. All operations of a round change the same
 //! [`Incremental`], each seeing what those before it did; `seal` makes the next epoch of it.
 
-mod beacon;
-mod boot;
 pub(crate) mod cephfs;
-mod clean;
 mod commands;
-mod creating;
 mod crush;
-mod down_out;
+mod daemons;
+mod epoch;
 mod erasure;
-mod failure;
-mod first;
 mod fullness;
 mod health;
-mod last_epoch_clean;
-mod load;
-mod metadata;
 mod number;
-mod pending;
-mod pg_temp;
+mod pg;
 mod pool;
-mod prime;
-mod prune;
 mod query;
-mod recent;
-mod seal;
-mod share;
 mod snaps;
 mod stretch;
-mod trim;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -51,10 +36,13 @@ use mon_types::kv::Transaction;
 use mon_types::message::Message;
 use mon_types::metadata::Metadata;
 
-use self::beacon::Beacon;
-use self::creating::Creating;
-use self::failure::Reports;
-use self::last_epoch_clean::LastEpochClean;
+use self::daemons::beacon::Beacon;
+use self::daemons::failure::Reports;
+use self::daemons::{beacon, boot, down_out, failure};
+use self::epoch::{load, recent, seal, share, trim};
+use self::pg::creating::Creating;
+use self::pg::last_epoch_clean::LastEpochClean;
+use self::pg::{creating, pg_temp, prime};
 use super::command::Command;
 use super::request::{Answer, Prepared, Requester};
 use super::topic::Topic;
@@ -65,12 +53,12 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::turn_away;
-pub(crate) use self::prime::take_index;
-pub(crate) use self::prune::pinned_epochs;
+pub(crate) use self::epoch::prune::pinned_epochs;
+pub(crate) use self::epoch::share::maps_from;
+pub(crate) use self::epoch::trim::clean_epochs;
+pub(crate) use self::pg::prime::take_index;
 pub(crate) use self::query::{all_metadata, counts, hosts, summary, summary_json};
-pub(crate) use self::share::maps_from;
 pub(crate) use self::stretch::osds_elsewhere;
-pub(crate) use self::trim::clean_epochs;
 
 /// The service.
 pub(crate) struct Osd;

@@ -52,11 +52,12 @@ pub(super) fn done(round: &mut Round<'_>, text: impl Into<String>) -> Prepared {
     Prepared::changed(CommandReply::done(text))
 }
 
-/// The name of a file system that keeps something in a pool.
-pub(crate) fn uses_pool<'a>(round: &'a Round<'_>, pool: PoolId) -> Option<&'a str> {
-    let uses = |fs: &&MdsMap| fs.metadata_pool == pool || fs.data_pools.contains(&pool);
-    let all = current(round).filesystems.values().map(|fs| &fs.mds_map);
-    all.clone().find(uses).map(|fs| fs.fs_name.as_str())
+impl Round<'_> {
+    /// Whether a file system has the pool as its metadata pool or as a data pool, changes of this round included.
+    pub(crate) fn is_cephfs_pool(&self, pool: PoolId) -> bool {
+        let uses = |fs: &MdsMap| fs.metadata_pool == pool || fs.data_pools.contains(&pool);
+        current(self).filesystems.values().any(|fs| uses(&fs.mds_map))
+    }
 }
 
 /// Whether there is a file system of that name.

@@ -5,8 +5,8 @@ use mon_osdmap::PoolId;
 use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use mon_types::release::Release;
 
-use super::pending::announce;
 use crate::service::Round;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Errno, Failure};
 
 /// What a pool is for.

@@ -25,10 +25,10 @@ use bytes::Bytes;
 use mon_osdmap::crush::{CrushMap, EditError};
 use serde_json::Value;
 
-use super::pending::set_crush;
 use crate::command::arguments::Format;
 use crate::command::format::json as to_json;
 use crate::service::Round;
+use crate::service::osd::epoch::pending::set_crush;
 use crate::service::request::{Call, Errno, Failure};
 
 /// JSON whichever format is asked for. Stock ends what is for people twice.

@@ -18,10 +18,10 @@ use serde_json::json;
 
 pub(super) use self::code::{Code, Placement};
 use self::profile::Profile;
-use super::pending::{announce, changed};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
+use crate::service::osd::epoch::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 

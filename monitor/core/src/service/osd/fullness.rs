@@ -7,7 +7,7 @@ use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::pending::announce;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::{Round, View, log};
 
 /// Devices by how full they are, worst first, and what that makes of pools.

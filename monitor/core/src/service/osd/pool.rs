@@ -28,8 +28,8 @@ pub(super) use self::tier::COMMANDS as TIER;
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::Pool;
 
-use super::pending::changed;
 use crate::service::Round;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 fn refused(errno: Errno, text: impl Into<String>) -> Failure {

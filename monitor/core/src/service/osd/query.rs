@@ -18,8 +18,8 @@ pub(crate) use self::overview::{summary, summary_json};
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::id::Version;
 
-use super::share;
 use crate::service::Read;
+use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
 /// The map that a command asks about: that of an epoch, or the newest.

@@ -17,8 +17,8 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::{StoreError, Transaction};
 use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MRemoveSnaps};
 
-use super::pending::announce;
 use crate::effect::Halt;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View};
 

@@ -21,7 +21,7 @@ pub(super) use self::commands::COMMANDS;
 pub(super) use self::pools::COMMANDS as POOLS;
 pub(crate) use self::sessions::osds_elsewhere;
 
-use super::pending::announce;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Errno, Failure};
 use crate::service::{Round, View, log, monmap};
 

@@ -9,7 +9,7 @@ use crate::command::arguments::Format;
 use crate::command::stamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
-use crate::service::osd::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

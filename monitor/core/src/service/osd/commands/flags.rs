@@ -9,7 +9,7 @@ use super::parse_osd;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

@@ -10,7 +10,7 @@ use super::{Named, existing_osd, named, needs_firefly};
 use crate::command::lenient;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, log};
 

@@ -20,7 +20,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::auth::daemons::{self, Daemon};
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::{announce, changed, changed_with, set_crush};
+use crate::service::osd::epoch::pending::{announce, changed, changed_with, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
 

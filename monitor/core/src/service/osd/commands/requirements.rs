@@ -7,7 +7,7 @@ use mon_types::release::{Release, ReleaseNumber};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

@@ -8,7 +8,7 @@ use super::{existing_osd, group, needs_firefly, no_such_osd};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

@@ -7,7 +7,7 @@ use super::temporary::{check_count, check_exists, ids, shown};
 use super::{existing_osd, group};
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

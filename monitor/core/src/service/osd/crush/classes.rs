@@ -11,7 +11,7 @@ use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::osd::commands::{is_wildcard, osd_number};
-use crate::service::osd::pending::{changed, set_crush};
+use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

@@ -5,8 +5,8 @@ use mon_types::release::Release;
 
 use super::check_clients;
 use crate::service::Round;
+use crate::service::osd::epoch::pending::set_crush;
 use crate::service::osd::erasure::{Placement, code};
-use crate::service::osd::pending::set_crush;
 use crate::service::request::{Errno, Failure};
 
 /// Adds the rule that an erasure-code profile describes to the next map, and returns its ID.

@@ -9,7 +9,7 @@ use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::commands::osd;
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

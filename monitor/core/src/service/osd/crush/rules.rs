@@ -8,8 +8,8 @@ use super::{always_json, edit, erasure};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
+use crate::service::osd::epoch::pending::changed;
 use crate::service::osd::erasure::{DEFAULT, restore_default};
-use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

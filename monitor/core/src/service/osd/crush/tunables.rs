@@ -7,7 +7,7 @@ use super::{always_json, check_clients, edit};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::pending::{changed, set_crush};
+use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

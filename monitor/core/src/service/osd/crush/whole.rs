@@ -9,8 +9,8 @@ use mon_types::release::Release;
 use super::check_clients;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
-use crate::service::osd::pending::{changed, set_crush};
-use crate::service::osd::share;
+use crate::service::osd::epoch::pending::{changed, set_crush};
+use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

@@ -13,7 +13,7 @@ use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::crush::add_erasure_rule;
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::osd::{erasure, stretch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 

@@ -7,8 +7,8 @@ use mon_types::release::Release;
 use super::options::switch;
 use super::refused;
 use crate::service::Round;
+use crate::service::osd::daemons::metadata;
 use crate::service::osd::erasure::code;
-use crate::service::osd::metadata;
 use crate::service::request::{Errno, Failure};
 
 /// The number of PGs whose OSDs are checked for BlueStore, as in Ceph. Other OSDs can join the pool later anyway.

@@ -14,10 +14,10 @@ use super::remove::{check, take_out as remove_pool};
 use super::snapshots::{find, removed, take_out};
 use super::{snapshots, store};
 use crate::effect::Halt;
-use crate::service::osd::pending::announce;
+use crate::service::Round;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::osd::snaps::is_removed;
 use crate::service::request::{Answer, Errno, Failure, Prepared, Requester};
-use crate::service::{Round, fs};
 
 const CREATE: u32 = 0x01;
 const DELETE: u32 = 0x02;
@@ -116,7 +116,7 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
         CREATE_SNAP if pool.tier_of.0 >= 0 => return Err(refused(Errno::EINVAL)),
         CREATE_SNAP if find(&pool, &asked.name).is_some() => return Ok(Done::Already),
         // The MDS assigns snapshot ids in these pools. Deleting one snapshot would trim another with the same id.
-        CREATE_SNAP | CREATE_UNMANAGED_SNAP if fs::uses_pool(round, id).is_some() => {
+        CREATE_SNAP | CREATE_UNMANAGED_SNAP if round.is_cephfs_pool(id) => {
             return Err(refused(Errno::EOPNOTSUPP));
         }
         CREATE_SNAP => snapshots::add(&mut pool, &asked.name, round.now.wall, epoch),

@@ -7,10 +7,10 @@ use mon_types::release::Release;
 use super::create::{check_name, refuse_hidden};
 use super::{refused, unrecognized};
 use crate::effect::CommandReply;
+use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::{changed, set_crush};
+use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Round, fs};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd pool rm", "remove a pool with all of its data: name it twice", remove),
@@ -46,7 +46,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 /// Whether a pool may be removed.
 pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(), Failure> {
     let may_delete = round.is_on("mon_allow_pool_delete");
-    let is_used = fs::uses_pool(round, id).is_some();
+    let is_used = round.is_cephfs_pool(id);
     let map = round.next_osdmap();
     let pool = map.pool(id).ok_or_else(|| unrecognized(name))?;
     if is_used {

@@ -12,9 +12,9 @@ use super::variables::{FLAGS, OF_CACHES};
 use super::{erasure_coded, named, refused, stored_as_change};
 use crate::service::Round;
 use crate::service::command::{Command, write};
+use crate::service::osd::epoch::pending::changed;
 use crate::service::osd::erasure::code;
 use crate::service::osd::number::{count, float, integer, size};
-use crate::service::osd::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] =

@@ -8,10 +8,10 @@ use mon_types::time::UTime;
 
 use super::{named, refused, stored};
 use crate::effect::CommandReply;
+use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::snaps::purged_run;
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Round, fs};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd pool mksnap", "make a snapshot of a pool", make),
@@ -73,7 +73,7 @@ fn make(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EINVAL, format!("pool {name} is a cache tier")));
     }
     // Snapshots of directories and of whole pools cannot be told apart.
-    if fs::uses_pool(round, id).is_some() {
+    if round.is_cephfs_pool(id) {
         return Err(refused(Errno::EOPNOTSUPP, "(95) Operation not supported"));
     }
     let epoch = round.next_osdmap().next.epoch;

@@ -6,10 +6,10 @@ use mon_types::pgmap::ObjectSum;
 
 use super::{named, refused, store};
 use crate::effect::CommandReply;
+use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Round, fs};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd tier add", "put a pool in front of another one, as its cache", add),
@@ -55,7 +55,7 @@ fn check_become_tier(
             return invalid(format!("pool '{name}' is a crimson pool, tiering features are not supported"));
         }
     }
-    if fs::uses_pool(round, tier.0).is_some() {
+    if round.is_cephfs_pool(tier.0) {
         return Err(refused(Errno::EBUSY, format!("pool '{tier_name}' is in use by CephFS")));
     }
     if base.1.tiers.contains(&tier.0) {
@@ -108,7 +108,7 @@ fn check_remove_tier(
     base: &Named,
     tier: Option<&Pool>,
 ) -> Result<(), Failure> {
-    if fs::uses_pool(round, base.0).is_none() {
+    if !round.is_cephfs_pool(base.0) {
         return Ok(());
     }
     if base.1.kind == PoolType::Erasure && !base.1.flags.contains(PoolFlags::EC_OVERWRITES) {

@@ -11,7 +11,7 @@ use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
 use crate::service::command::{Command, Xml, long, read};
-use crate::service::osd::share;
+use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

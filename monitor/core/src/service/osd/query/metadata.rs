@@ -11,7 +11,7 @@ use crate::command::columns::{Columns, Side};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
-use crate::service::osd::metadata::of;
+use crate::service::osd::daemons::metadata::of;
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, View};
 

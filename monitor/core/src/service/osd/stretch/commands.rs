@@ -10,7 +10,7 @@ use mon_types::monmap::ElectionStrategy;
 use super::{heal, recover};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::osd::pending::changed;
+use crate::service::osd::epoch::pending::changed;
 use crate::service::osd::pool::default_rule;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, monmap};

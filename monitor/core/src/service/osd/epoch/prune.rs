@@ -9,8 +9,8 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
 
-use super::{Osd, load};
 use crate::effect::Halt;
+use crate::service::osd::{Osd, epoch::load};
 use crate::service::versions::stored_optional;
 use crate::service::{Service, View};
 
@@ -28,7 +28,11 @@ pub(crate) fn pinned_epochs(view: &View<'_>) -> Result<BTreeSet<u64>, Halt> {
 }
 
 /// Prunes some more of the maps before an epoch, if there are enough of them.
-pub(super) fn prune(view: &View<'_>, before: u64, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn prune(
+    view: &View<'_>,
+    before: u64,
+    value: &mut Transaction,
+) -> Result<(), Halt> {
     let option = |name| u64::try_from(view.number(name)).unwrap_or_default();
     let (least, interval) = (option("mon_osdmap_full_prune_min"), option("mon_osdmap_full_prune_interval"));
     let first = view.maps.osd.versions.first.0;
@@ -55,7 +59,11 @@ pub(super) fn prune(view: &View<'_>, before: u64, value: &mut Transaction) -> Re
 }
 
 /// The maps before `first` are trimmed: it becomes the first pin, and gets its whole map back.
-pub(super) fn trimmed(view: &View<'_>, first: u64, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn trimmed(
+    view: &View<'_>,
+    first: u64,
+    value: &mut Transaction,
+) -> Result<(), Halt> {
     let mut all = pinned_epochs(view)?;
     let Some(last) = all.last().copied() else { return Ok(()) };
     let mut pinned = all.split_off(&first);

@@ -11,46 +11,50 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFull};
 use mon_types::time::UTime;
 
-use super::down_out;
-use super::pending::{announce, changed_for};
+use crate::service::osd::daemons::down_out;
+use crate::service::osd::epoch::pending::{announce, changed_for};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Here, Round, log};
 
 /// The latest sign of life.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Beacon {
+pub(in crate::service::osd) struct Beacon {
     /// Monotonic time.
     at: Duration,
     /// How long until the next.
     interval: Duration,
     /// The newest map that it has; unknown before its first beacon to this leader.
-    pub(super) epoch: Option<MapEpoch>,
+    pub(in crate::service::osd) epoch: Option<MapEpoch>,
 }
 
 /// The OSD that a message comes from, up or not, if it has the caps of one.
-pub(super) fn osd_of(requester: &Requester) -> Option<OsdId> {
+pub(in crate::service::osd) fn osd_of(requester: &Requester) -> Option<OsdId> {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::EXECUTE);
     requester.entity.id.parse().ok().filter(|_| is_osd).map(OsdId)
 }
 
 /// The OSD that a message comes from, if the map has it up at the sender's address.
-pub(super) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
+pub(in crate::service::osd) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
     osd_of(requester).filter(|id| map.is_up(*id) && is_at(map, *id, requester))
 }
 
 /// Whether the sender is the process that the OSD last booted with.
-pub(super) fn is_at(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
+pub(in crate::service::osd) fn is_at(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
     map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs)
 }
 
 /// Answers a message without a [`sender`]. An OSD that was marked down while it lived may have no peer left to tell it so,
 /// and boots again only when it has seen that map.
-pub(super) fn tell_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
+pub(in crate::service::osd) fn tell_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::READ);
     Prepared::Unchanged(if is_osd && has < map.epoch { Answer::OsdMaps(has.next()) } else { Answer::Nothing })
 }
 
-pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, message: &MOSDBeacon) -> Prepared {
+pub(in crate::service::osd) fn beacon(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDBeacon,
+) -> Prepared {
     let epoch = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
     let Some(id) = sender(round.osdmap(), requester) else {
         return tell_if_down(round.osdmap(), requester, epoch);
@@ -74,7 +78,11 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, message: &MOS
     Prepared::Changed(Answer::Nothing)
 }
 
-pub(super) fn alive(round: &mut Round<'_>, requester: &Requester, message: &MOSDAlive) -> Prepared {
+pub(in crate::service::osd) fn alive(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDAlive,
+) -> Prepared {
     let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
     // It has the map already that says of it what it wants.
     let has = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
@@ -89,7 +97,11 @@ pub(super) fn alive(round: &mut Round<'_>, requester: &Requester, message: &MOSD
 
 /// A starting OSD sends this while it is still down, and boots only once the map agrees. Only a process that the map has
 /// replaced or marked down is ignored.
-pub(super) fn full(round: &mut Round<'_>, requester: &Requester, message: &MOSDFull) -> Prepared {
+pub(in crate::service::osd) fn full(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDFull,
+) -> Prepared {
     let map = round.osdmap();
     let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_at(map, *id, requester);
     let Some(id) = osd_of(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
@@ -103,7 +115,7 @@ pub(super) fn full(round: &mut Round<'_>, requester: &Requester, message: &MOSDF
 }
 
 /// Updates what this monitor remembers of OSDs and PGs to a new map.
-pub(super) fn map_changed(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     let map = &here.view.maps.osd.map;
     down_out::map_changed(here);
     here.live.osd.last_epoch_clean.map_changed(map);
@@ -112,7 +124,7 @@ pub(super) fn map_changed(here: &mut Here<'_>) {
 }
 
 /// What the leader does by itself: OSDs that are silent go down, those that stay down go out, clients are let in again.
-pub(super) fn upkeep(round: &mut Round<'_>) {
+pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     mark_silent_down(round);
     down_out::upkeep(round);
     expire_blocklist(round);
@@ -131,17 +143,21 @@ fn mark_silent_down(round: &mut Round<'_>) {
         }
     }
     for id in silent {
-        if super::failure::can_go_down(round, id) {
+        if crate::service::osd::daemons::failure::can_go_down(round, id) {
             let secs = timeout.as_secs();
             let text = format!("osd.{id} marked down after no beacon for {secs} seconds");
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-            super::failure::mark_down(round, id);
+            crate::service::osd::daemons::failure::mark_down(round, id);
         }
     }
 }
 
 /// How many seconds an OSD is likely to be away though it lives.
-pub(super) fn laggy_secs(round: &Round<'_>, osd: &mon_osdmap::osd::Osd, away: Duration) -> f64 {
+pub(in crate::service::osd) fn laggy_secs(
+    round: &Round<'_>,
+    osd: &mon_osdmap::osd::Osd,
+    away: Duration,
+) -> f64 {
     let half_life = round.number("mon_osd_laggy_halflife").max(1) as f64;
     let decay = 0.5f64.powf(away.as_secs_f64() / half_life);
     let probability = f64::from(osd.xinfo.laggy_probability.to_f32());

@@ -14,12 +14,12 @@ use crate::service::versions::stored_optional;
 const PREFIX: &str = "osd_metadata";
 
 /// What an OSD told when it booted last; none before that.
-pub(super) fn of(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
+pub(in crate::service::osd) fn of(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
     stored_optional(view.store, PREFIX, &id.to_string())
 }
 
 /// Puts what is new into a value, and removes that of OSDs which are gone.
-pub(super) fn store(changes: &BTreeMap<OsdId, Option<Metadata>>, value: &mut Transaction) {
+pub(in crate::service::osd) fn store(changes: &BTreeMap<OsdId, Option<Metadata>>, value: &mut Transaction) {
     for (id, metadata) in changes {
         match metadata {
             Some(metadata) => value.put(PREFIX, id.to_string(), metadata.to_bytes()),

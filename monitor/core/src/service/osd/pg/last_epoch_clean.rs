@@ -7,11 +7,11 @@ use mon_types::id::MapEpoch;
 
 /// By pool, then by PG; 0 for a PG that no OSD has reported. A PG's epoch only grows, so an old report stays a safe bound.
 #[derive(Debug, Default)]
-pub(super) struct LastEpochClean(BTreeMap<PoolId, Vec<MapEpoch>>);
+pub(in crate::service::osd) struct LastEpochClean(BTreeMap<PoolId, Vec<MapEpoch>>);
 
 impl LastEpochClean {
     /// Notes that these PGs were clean in `epoch` or later.
-    pub(super) fn report(&mut self, map: &OsdMap, pgs: &[PgId], epoch: MapEpoch) {
+    pub(in crate::service::osd) fn report(&mut self, map: &OsdMap, pgs: &[PgId], epoch: MapEpoch) {
         for pg in pgs {
             let Some(pool) = map.pool(pg.pool) else { continue };
             let epochs = self.0.entry(pg.pool).or_default();
@@ -23,14 +23,17 @@ impl LastEpochClean {
     }
 
     /// Forgets deleted pools and merged PGs. PGs from a split are unknown until they are reported.
-    pub(super) fn map_changed(&mut self, map: &OsdMap) {
+    pub(in crate::service::osd) fn map_changed(&mut self, map: &OsdMap) {
         self.0.retain(|id, epochs| {
             map.pool(*id).inspect(|pool| epochs.resize(pool.pg_num as usize, MapEpoch(0))).is_some()
         });
     }
 
     /// The oldest epoch among the PGs of each pool.
-    pub(super) fn floors<'a>(&'a self, map: &'a OsdMap) -> impl Iterator<Item = (PoolId, MapEpoch)> + 'a {
+    pub(in crate::service::osd) fn floors<'a>(
+        &'a self,
+        map: &'a OsdMap,
+    ) -> impl Iterator<Item = (PoolId, MapEpoch)> + 'a {
         map.pools.iter().map(|(id, _)| {
             let oldest = self.0.get(id).and_then(|epochs| epochs.iter().min());
             (*id, oldest.copied().unwrap_or_default())

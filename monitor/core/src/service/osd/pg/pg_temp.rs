@@ -4,13 +4,17 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use mon_types::caps::Access;
 use mon_types::message::{MOSDPGReadyToMerge, MOSDPGTemp};
 
-use super::beacon::sender;
-use super::pending::changed_for;
 use crate::service::Round;
+use crate::service::osd::daemons::beacon::sender;
+use crate::service::osd::epoch::pending::changed_for;
 use crate::service::request::{Answer, Prepared, Requester};
 
 /// Others are to serve groups until those that should have the data.
-pub(super) fn wish(round: &mut Round<'_>, requester: &Requester, message: &MOSDPGTemp) -> Prepared {
+pub(in crate::service::osd) fn wish(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDPGTemp,
+) -> Prepared {
     let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
     let from = message.map_epoch.next();
     let map = round.osdmap();
@@ -45,7 +49,7 @@ pub(super) fn wish(round: &mut Round<'_>, requester: &Requester, message: &MOSDP
 }
 
 /// A group has stopped so that its neighbour can take it in; or could not, and the merge is called off.
-pub(super) fn ready_to_merge(
+pub(in crate::service::osd) fn ready_to_merge(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDPGReadyToMerge,
@@ -88,7 +92,7 @@ pub(super) fn ready_to_merge(
 
 /// Reorders the `pg_temp` entries of pools for which this epoch enables `allow_ec_optimizations`: see
 /// [`Pool::pg_temp_of`](mon_osdmap::pool::Pool::pg_temp_of).
-pub(super) fn reorder(base: &OsdMap, inc: &mut Incremental) {
+pub(in crate::service::osd) fn reorder(base: &OsdMap, inc: &mut Incremental) {
     for (id, pool) in inc.new_pools.iter().filter(|(_, pool)| pool.nonprimary_shards != 0) {
         if base.pool(*id).is_some_and(|before| before.nonprimary_shards == 0) {
             for (pg, osds) in base.pg_temp.iter().filter(|(pg, _)| pg.pool == *id) {

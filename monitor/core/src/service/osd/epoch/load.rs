@@ -7,15 +7,15 @@ use mon_types::encode::Decode;
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
-use super::recent::RecentSteps;
-use super::{Committed, Osd};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::Service;
+use crate::service::osd::epoch::recent::RecentSteps;
+use crate::service::osd::{Committed, Osd};
 use crate::service::versions::{Versions, stored, stored_optional};
 
-pub(super) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;
     if versions == map.versions {
         return Ok(false);
@@ -71,7 +71,7 @@ fn follow(
 
 /// The whole map of an epoch. That of the newest is always stored; of old ones some are pruned, and made again from the
 /// one before.
-pub(super) fn full(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
+pub(in crate::service::osd) fn full(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
     let first = store.read_version(Osd::NAME, crate::service::versions::FIRST_COMMITTED)?;
     let mut base = epoch;
     let mut map = loop {
@@ -100,8 +100,8 @@ pub(super) fn full(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
     Ok(map)
 }
 
-pub(super) const FULL_LATEST: &str = "full_latest";
-pub(super) const CREATING_PREFIX: &str = "osd_pg_creating";
-pub(super) const CREATING_KEY: &str = "creating";
+pub(in crate::service::osd) const FULL_LATEST: &str = "full_latest";
+pub(in crate::service::osd) const CREATING_PREFIX: &str = "osd_pg_creating";
+pub(in crate::service::osd) const CREATING_KEY: &str = "creating";
 /// From further behind a whole map is read sooner.
 const FOLLOWED_MAX: u64 = 100;

@@ -12,21 +12,25 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::osd::FailureFlags;
 use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 
-use super::beacon::{is_at, laggy_secs, osd_of, sender, tell_if_down};
-use super::boot::has_flag;
-use super::pending::{announce, changed_for};
 use crate::bug::{self, Bug};
+use crate::service::osd::daemons::beacon::{is_at, laggy_secs, osd_of, sender, tell_if_down};
+use crate::service::osd::daemons::boot::has_flag;
+use crate::service::osd::epoch::pending::{announce, changed_for};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
 /// The peers that say that an OSD does not answer, and since when, by our monotonic clock.
 #[derive(Debug, Default)]
-pub(super) struct Reports(BTreeMap<OsdId, Duration>);
+pub(in crate::service::osd) struct Reports(BTreeMap<OsdId, Duration>);
 
 /// How long after the grace period a report still counts (`osd_heartbeat_stale`).
 const REPORT_STALE_AFTER: Duration = Duration::from_secs(600);
 
-pub(super) fn report(round: &mut Round<'_>, requester: &Requester, message: &MOSDFailure) -> Prepared {
+pub(in crate::service::osd) fn report(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDFailure,
+) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
     // An OSD that was marked down itself may still cancel its reports.
     let is_cancel = !message.flags.contains(FailureFlags::FAILED);
@@ -136,7 +140,7 @@ fn location(map: &OsdMap, id: OsdId) -> String {
 }
 
 /// An OSD that goes down for the first time in 48 half-lives no longer counts as laggy.
-pub(super) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
+pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
     let threshold = view.number("mon_osd_laggy_halflife").saturating_mul(48);
     for (id, _) in inc.new_state.iter().filter(|(_, change)| change.contains(OsdState::UP)) {
         let Some(known) = view.maps.osd.map.osd(*id).map(|osd| osd.xinfo) else { continue };
@@ -152,7 +156,7 @@ pub(super) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
 }
 
 /// Looks again at what was reported: time alone may be enough now.
-pub(super) fn upkeep(round: &mut Round<'_>) {
+pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     // A reporter that has died or started again never takes its report back.
     let (now, kept) =
         (round.now.mono, round.seconds("osd_heartbeat_grace").saturating_add(REPORT_STALE_AFTER));
@@ -170,7 +174,7 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
 
 /// Whether an OSD is up, and nothing keeps it so: no flag, and not that hardly any would be left, when it is more likely that
 /// we are the ones who are cut off.
-pub(super) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
+pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
     let least = round.fraction("mon_osd_min_up_ratio");
     let (all, up) = round
         .osdmap()
@@ -185,7 +189,7 @@ pub(super) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
         && f64::from(up) / f64::from(all.max(1)) >= least
 }
 
-pub(super) fn mark_down(round: &mut Round<'_>, id: OsdId) {
+pub(in crate::service::osd) fn mark_down(round: &mut Round<'_>, id: OsdId) {
     if round.next_osdmap().change_state(id, OsdState::default(), OsdState::UP) {
         round.live.osd.reports.remove(&id);
         announce(round);
@@ -204,7 +208,7 @@ fn mark_dead(round: &mut Round<'_>, id: OsdId) {
 }
 
 /// An OSD stops, and waits for the answer so that its clients go elsewhere at once.
-pub(super) fn mark_me_down(
+pub(in crate::service::osd) fn mark_me_down(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDMarkMeDown,
@@ -242,7 +246,7 @@ pub(super) fn mark_me_down(
     Prepared::Changed(answer())
 }
 
-pub(super) fn mark_me_dead(
+pub(in crate::service::osd) fn mark_me_dead(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDMarkMeDead,

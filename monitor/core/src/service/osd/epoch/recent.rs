@@ -10,7 +10,7 @@ const BYTES_MAX: usize = 16 << 20;
 
 /// Consecutive epochs, as they are stored.
 #[derive(Debug, Default, Clone)]
-pub(super) struct RecentSteps {
+pub(in crate::service::osd) struct RecentSteps {
     newest_first: VecDeque<Bytes>,
     newest: Version,
     bytes: usize,
@@ -18,7 +18,7 @@ pub(super) struct RecentSteps {
 
 impl RecentSteps {
     /// Adds the step that follows the newest.
-    pub(super) fn push(&mut self, epoch: Version, step: Bytes) {
+    pub(in crate::service::osd) fn push(&mut self, epoch: Version, step: Bytes) {
         self.newest = epoch;
         self.bytes += step.len();
         self.newest_first.push_front(step);
@@ -27,7 +27,7 @@ impl RecentSteps {
         }
     }
 
-    pub(super) fn find(&self, epoch: Version) -> Option<Bytes> {
+    pub(in crate::service::osd) fn find(&self, epoch: Version) -> Option<Bytes> {
         self.newest_first.get(usize::try_from(self.newest.0.checked_sub(epoch.0)?).ok()?).cloned()
     }
 }

@@ -4,12 +4,12 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
 use serde_json::{Value, json};
 
-use super::{Osd, prune};
 use crate::effect::Halt;
+use crate::service::osd::{Osd, epoch::prune};
 use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
 
-pub(super) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     // Not with every value: there may be thousands of OSDs to ask.
     if !round.next.osd.is_due && !round.next.osd.has_upkeep {
         return Ok(());

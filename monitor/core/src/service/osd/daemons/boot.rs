@@ -13,11 +13,15 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::MOSDBoot;
 use mon_types::release::ReleaseNumber;
 
-use super::pending::changed_for;
+use crate::service::osd::epoch::pending::changed_for;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, log};
 
-pub(super) fn boot(round: &mut Round<'_>, requester: &Requester, message: &MOSDBoot) -> Prepared {
+pub(in crate::service::osd) fn boot(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDBoot,
+) -> Prepared {
     let block = &message.superblock;
     let id = block.whoami;
     let sender = requester.entity.kind == EntityType::Osd && requester.entity.id == id.to_string();
@@ -99,7 +103,13 @@ fn may_come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> bool {
 }
 
 /// Whether a flag holds for an OSD: for the whole cluster, its own, its class's, or that of a bucket around it.
-pub(super) fn has_flag(map: &Pending<'_>, id: OsdId, osd: &Osd, all: MapFlags, own: OsdState) -> bool {
+pub(in crate::service::osd) fn has_flag(
+    map: &Pending<'_>,
+    id: OsdId,
+    osd: &Osd,
+    all: MapFlags,
+    own: OsdState,
+) -> bool {
     if map.flags().contains(all) || osd.state.contains(own) {
         return true;
     }

@@ -11,14 +11,14 @@ use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::StoreError;
 use mon_types::message::{MMonGetOSDMap, MOSDMap, Message};
 
-use super::{Osd, load};
 use crate::effect::Halt;
+use crate::service::osd::{Osd, epoch::load};
 use crate::service::request::Requester;
 use crate::service::session::Session;
 use crate::service::topic::Topic;
 use crate::service::{Service, View};
 
-pub(super) const OSDMAP: Topic = Topic {
+pub(in crate::service::osd) const OSDMAP: Topic = Topic {
     name: "osdmap",
     allows: |requester, _| requester.may("osd", Access::READ),
     versions: |maps| Some(maps.osd.versions),
@@ -95,7 +95,11 @@ fn steps(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, V
 }
 
 /// The answer to somebody who asks for ranges.
-pub(super) fn ranges(view: &View<'_>, requester: &Requester, asked: &MMonGetOSDMap) -> Result<Message, Halt> {
+pub(in crate::service::osd) fn ranges(
+    view: &View<'_>,
+    requester: &Requester,
+    asked: &MMonGetOSDMap,
+) -> Result<Message, Halt> {
     let reader = Features(requester.features);
     let versions = view.maps.osd.versions;
     let mut message = empty(view);
@@ -145,7 +149,11 @@ fn empty(view: &View<'_>) -> MOSDMap {
 }
 
 /// A whole map in bytes, for readers with these features.
-pub(super) fn full_map(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+pub(in crate::service::osd) fn full_map(
+    view: &View<'_>,
+    reader: Features,
+    epoch: Version,
+) -> Result<Bytes, Halt> {
     let stored = view.store.read(Osd::NAME, &format!("full_{epoch}"))?;
     if reads_all(view, reader)
         && let Some(stored) = stored
@@ -178,7 +186,7 @@ fn reads_all(view: &View<'_>, reader: Features) -> bool {
 }
 
 /// The map of an epoch that is kept, for commands that look back.
-pub(super) fn map_at(view: &View<'_>, epoch: Version) -> Result<Option<OsdMap>, Halt> {
+pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result<Option<OsdMap>, Halt> {
     let versions = view.maps.osd.versions;
     if epoch == versions.last {
         return Ok(Some(view.maps.osd.map.clone()));

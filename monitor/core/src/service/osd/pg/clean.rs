@@ -6,7 +6,7 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
 /// Removes `pg_temp` entries that are over: the pool or group is gone, none of them is up, or it is
 /// what the map says anyway.
-pub(super) fn temps(next: &OsdMap, inc: &mut Incremental) {
+pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
     if next.pg_temp.is_empty() && next.primary_temp.is_empty() {
         return;
     }

@@ -9,22 +9,22 @@ use mon_osdmap::{OsdId, OsdMap};
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::beacon::laggy_secs;
-use super::boot::has_flag;
-use super::pending::announce;
+use crate::service::osd::daemons::beacon::laggy_secs;
+use crate::service::osd::daemons::boot::has_flag;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::{Here, Round, log};
 
 /// Since when an OSD is down and in.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Timer {
+pub(in crate::service::osd) struct Timer {
     /// The epoch that marked it down. A monitor that skips epochs sees by this that the OSD was up in between.
     down_at: MapEpoch,
     /// Our monotonic time: the map's stamps come from another clock.
-    pub(super) since: Duration,
+    pub(in crate::service::osd) since: Duration,
 }
 
 /// Starts a timer for each OSD that is down and in, and stops the others.
-pub(super) fn map_changed(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     let timers = std::mem::take(&mut here.live.osd.down_since);
     let down = here.view.maps.osd.map.existing().filter(|(_, osd)| !osd.is_up() && osd.is_in());
     let timers = down.map(|(id, osd)| {
@@ -35,7 +35,7 @@ pub(super) fn map_changed(here: &mut Here<'_>) {
 }
 
 /// Marks out the OSDs whose time is up, unless `noout` or `mon_osd_min_in_ratio` forbids it.
-pub(super) fn upkeep(round: &mut Round<'_>) {
+pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     if round.live.osd.down_since.is_empty() {
         return;
     }

@@ -22,8 +22,8 @@ use mon_types::message::{MOSDPGCreate2, MOSDPGCreated, Message};
 use mon_types::time::UTime;
 
 use self::history::{History, Interval, PastIntervals};
-use super::pending::announce;
 use crate::effect::Halt;
+use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::session::Session;
 use crate::service::topic::Topic;
@@ -69,7 +69,7 @@ struct Group {
 const LISTED_MAX: usize = 4_096;
 const LISTED_PER_POOL_MIN: u64 = 32;
 
-pub(super) const TOPIC: Topic = Topic {
+pub(in crate::service::osd) const TOPIC: Topic = Topic {
     name: "osd_pg_creates",
     allows: |requester, _| requester.may("osd", Access::WRITE),
     versions: |maps| Some(maps.osd.versions),
@@ -81,7 +81,7 @@ pub(super) const TOPIC: Topic = Topic {
 impl Creating {
     /// The list after a change of the map. Pools that have all of their groups lose their mark in it. In a new term all
     /// groups are placed again: another leader's list may be an epoch behind.
-    pub(super) fn advance(
+    pub(in crate::service::osd) fn advance(
         &self,
         before: &OsdMap,
         next: &OsdMap,
@@ -169,13 +169,13 @@ impl Creating {
     }
 
     /// Whether a group is still to be made.
-    pub(super) fn has(&self, pg: PgId) -> bool {
+    pub(in crate::service::osd) fn has(&self, pg: PgId) -> bool {
         self.groups.contains_key(&pg)
             || self.queue.get(&pg.pool).is_some_and(|queued| u64::from(pg.seed) >= queued.start)
     }
 
     /// From which map on OSDs need to know how the groups moved that are still to be made.
-    pub(super) fn oldest(&self) -> Option<MapEpoch> {
+    pub(in crate::service::osd) fn oldest(&self) -> Option<MapEpoch> {
         self.groups.values().map(|group| group.create_epoch).min()
     }
 }
@@ -255,7 +255,11 @@ fn as_is(value: &impl Encode) -> Result<Versioned, Halt> {
 }
 
 /// An OSD has made a group.
-pub(super) fn created(round: &mut Round<'_>, requester: &Requester, message: &MOSDPGCreated) -> Prepared {
+pub(in crate::service::osd) fn created(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    message: &MOSDPGCreated,
+) -> Prepared {
     let is_known = round.maps.osd.creating.has(message.pg) && !round.next.osd.created.contains(&message.pg);
     if !is_known || !requester.may("osd", Access::EXECUTE) {
         return Prepared::Unchanged(Answer::Nothing);
@@ -303,9 +307,9 @@ mod tests {
     #[test]
     fn the_list_is_written_as_stock_monitors_write_it() {
         for stored in [
-            &include_bytes!("../../../testdata/osd/creating-16")[..],
-            include_bytes!("../../../testdata/osd/creating-18"),
-            include_bytes!("../../../testdata/osd/creating-20"),
+            &include_bytes!("../../../../testdata/osd/creating-16")[..],
+            include_bytes!("../../../../testdata/osd/creating-18"),
+            include_bytes!("../../../../testdata/osd/creating-20"),
         ] {
             let list = Creating::from_bytes(stored).unwrap();
             assert!(!list.groups.is_empty());

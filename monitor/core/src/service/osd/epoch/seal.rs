@@ -11,11 +11,14 @@ use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
 
-use super::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
-use super::{Committed, Osd, clean, failure, first, fullness, metadata, pg_temp, prime, snaps};
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::job::Job;
+use crate::service::osd::epoch::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
+use crate::service::osd::{
+    Committed, Osd, daemons::failure, daemons::metadata, epoch::first, fullness, pg::clean, pg::pg_temp,
+    pg::prime, snaps,
+};
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
 
@@ -32,7 +35,7 @@ struct Draft {
     is_new_term: bool,
 }
 
-pub(super) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     let base = &round.view.maps.osd;
     if base.versions.last.0 == 0 {
         let inc = first::first(round)?;
@@ -143,7 +146,7 @@ fn store(value: &mut Transaction, mut inc: Incremental, map: &OsdMap) -> Result<
 }
 
 /// What daemons compare their own map with.
-pub(super) fn checksum(full: &[u8]) -> Result<u32, Halt> {
+pub(in crate::service::osd) fn checksum(full: &[u8]) -> Result<u32, Halt> {
     OsdMap::full_crc(full).ok_or_else(|| Halt::Invariant("an osdmap without a checksum".into()))
 }
 

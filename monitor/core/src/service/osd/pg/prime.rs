@@ -10,24 +10,24 @@ use std::sync::Arc;
 use mon_osdmap::placement::GroupsByOsd;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
-use super::creating::Creating;
 use crate::effect::Effect;
 use crate::job::{Computed, Job};
+use crate::service::osd::pg::creating::Creating;
 use crate::service::{Here, Live};
 
 /// Groups that are looked at for one map: writes wait meanwhile. For the others their OSDs ask.
 const GROUPS_MAX: usize = 4_096;
-pub(super) const OPTION: &str = "mon_osd_prime_pg_temp";
+pub(in crate::service::osd) const OPTION: &str = "mon_osd_prime_pg_temp";
 
 /// Tells the leader of a large cluster which groups to look at. Nothing is wrong if it is missing or old.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Index {
+pub(in crate::service::osd) struct Index {
     groups: Option<Arc<GroupsByOsd>>,
     is_computing: bool,
 }
 
 /// Has all groups placed by a job, if they have moved since the last one.
-pub(super) fn renew_index(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
     let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
     if !here.view.we_lead() || !here.view.is_on(OPTION) || all_groups(map).nth(GROUPS_MAX).is_none() {
         index.groups = None;
@@ -43,7 +43,13 @@ pub(crate) fn take_index(live: &mut Live, groups: Arc<GroupsByOsd>) {
 }
 
 /// `next` is what the change makes of the map so far.
-pub(super) fn temps(base: &OsdMap, next: &OsdMap, creating: &Creating, index: &Index, inc: &mut Incremental) {
+pub(in crate::service::osd) fn temps(
+    base: &OsdMap,
+    next: &OsdMap,
+    creating: &Creating,
+    index: &Index,
+    inc: &mut Incremental,
+) {
     if inc.crush.is_empty() && inc.new_up_client.is_empty() && inc.new_weight.is_empty() {
         return;
     }

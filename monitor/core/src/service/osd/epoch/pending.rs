@@ -30,13 +30,13 @@ impl<'a> Round<'a> {
 }
 
 /// Sets the next CRUSH map, which makes an epoch even where it is the same.
-pub(super) fn set_crush(round: &mut Round<'_>, crush: CrushMap) {
+pub(in crate::service::osd) fn set_crush(round: &mut Round<'_>, crush: CrushMap) {
     round.next.osd.crush = Some(crush.into());
     announce(round);
 }
 
 /// There will be a next epoch, whatever is in it.
-pub(super) fn announce(round: &mut Round<'_>) {
+pub(in crate::service::osd) fn announce(round: &mut Round<'_>) {
     if round.next.osd.inc.is_none() {
         let _ = round.next_osdmap();
     }
@@ -44,12 +44,12 @@ pub(super) fn announce(round: &mut Round<'_>) {
 }
 
 /// A command that changed the next map, with its answer.
-pub(super) fn changed(round: &mut Round<'_>, message: impl Into<String>) -> Prepared {
+pub(in crate::service::osd) fn changed(round: &mut Round<'_>, message: impl Into<String>) -> Prepared {
     changed_with(round, message, Bytes::new())
 }
 
 /// The same with output.
-pub(super) fn changed_with(
+pub(in crate::service::osd) fn changed_with(
     round: &mut Round<'_>,
     message: impl Into<String>,
     output: impl Into<Bytes>,
@@ -59,7 +59,7 @@ pub(super) fn changed_with(
 }
 
 /// A message that changed the next map: its sender is told of that from an epoch on.
-pub(super) fn changed_for(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
+pub(in crate::service::osd) fn changed_for(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
     announce(round);
     Prepared::Changed(Answer::OsdMaps(from))
 }

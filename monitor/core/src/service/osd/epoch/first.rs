@@ -8,13 +8,13 @@ use mon_osdmap::{Incremental, OsdMap, Text};
 use mon_types::id::MapEpoch;
 use mon_types::release::{Release, ReleaseNumber};
 
-use super::erasure;
-use super::seal::checksum;
 use crate::effect::Halt;
 use crate::service::Round;
+use crate::service::osd::epoch::seal::checksum;
+use crate::service::osd::erasure;
 
 /// Epoch 1, as stock monitors of our release make it.
-pub(super) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
+pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
     let release = round.identity.release;
     let sizes = if release >= Release::Quincy { [1, 100] } else { [1, 10] };
     let domain = i32::try_from(round.number("osd_crush_chooseleaf_type")).unwrap_or(HOST);
@@ -37,9 +37,10 @@ pub(super) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
         require_min_compat_client: LUMINOUS,
         ..OsdMap::default()
     };
-    map.full_ratio = super::fullness::configured_ratio(round, "mon_osd_full_ratio");
-    map.backfillfull_ratio = super::fullness::configured_ratio(round, "mon_osd_backfillfull_ratio");
-    map.nearfull_ratio = super::fullness::configured_ratio(round, "mon_osd_nearfull_ratio");
+    map.full_ratio = crate::service::osd::fullness::configured_ratio(round, "mon_osd_full_ratio");
+    map.backfillfull_ratio =
+        crate::service::osd::fullness::configured_ratio(round, "mon_osd_backfillfull_ratio");
+    map.nearfull_ratio = crate::service::osd::fullness::configured_ratio(round, "mon_osd_nearfull_ratio");
     let profile =
         erasure::initial_profile(&round.view).map(|profile| (Text::from(erasure::DEFAULT), profile));
     map.erasure_code_profiles = Arc::new(profile.into_iter().collect());

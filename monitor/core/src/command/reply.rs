@@ -1,0 +1,22 @@
+//! The result of a command.
+
+use bytes::Bytes;
+use mon_types::message::MCommandReply;
+
+/// What a command returns.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct CommandReply {
+    /// 0 or a negative errno.
+    pub code: i32,
+    /// A line for people: stderr of the CLI.
+    pub message: String,
+    /// Stdout of the CLI.
+    pub output: Bytes,
+}
+
+impl From<CommandReply> for MCommandReply {
+    fn from(reply: CommandReply) -> Self {
+        let CommandReply { code, message, output } = reply;
+        Self { code, message, output }
+    }
+}
