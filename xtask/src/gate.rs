@@ -19,7 +19,7 @@ use crate::sim::{self, Effort};
 use crate::{crds, interop, k8s, native, nemesis, room, tidy};
 
 /// The crates that link RocksDB; left out where it cannot be installed.
-const NATIVE: [&str; 3] = ["mon-rocksdb", "mon-daemon", "mon-nemesis"];
+const NATIVE: [&str; 4] = ["mon-rocksdb", "mon-lib-daemon", "mon-daemon", "mon-nemesis"];
 /// What runs beside the lints: built before them, and by one command, as cargo does one thing at a time.
 const PROGRAMS: [&str; 6] =
     ["mon", "mon-interop", "mon-nemesis", "moncluster-k8s", "moncluster-operator", "kubectl-moncluster"];

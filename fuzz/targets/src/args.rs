@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::config::options::{Options, Source, Who};
 
 #[allow(dead_code, reason = "the daemon uses more of it")]
-#[path = "../../../monitor/daemon/src/args/ceph_mon.rs"]
+#[path = "../../../monitor/cli/src/args/ceph_mon.rs"]
 pub(crate) mod ceph_mon;
 
 /// What the command line asks for.

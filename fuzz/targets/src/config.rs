@@ -1,5 +1,5 @@
 //! The daemon's options, by its own code.
-#![allow(dead_code, reason = "the daemon uses more of it")]
+#![allow(dead_code, unreachable_pub, reason = "the daemon uses more of it")]
 
 pub(crate) use crate::conf::ceph_conf;
 

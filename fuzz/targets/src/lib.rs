@@ -5,6 +5,13 @@
 //! Decoders have to give a value or an error, and a value must survive being encoded and decoded again.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a target fails by panicking")]
 
+#[cfg(not(test))]
+extern crate self as mon_daemon;
+#[cfg(not(test))]
+mod startup {
+    pub(crate) use crate::exit;
+}
+
 // Files of the daemon, without its tests: those run there.
 #[cfg(not(test))]
 mod args;

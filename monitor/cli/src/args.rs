@@ -10,13 +10,13 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand};
 
 use crate::bench::BenchArgs;
-use crate::config::ceph_conf::CephConf;
-use crate::config::options::{Options, Source, Who};
-use crate::config::spec::{Kind, Spec};
-use crate::config::table::TABLE;
-use crate::config::yaml::YamlConf;
 use crate::ctl::Ctl;
-use crate::exit::Failed;
+use mon_daemon::config::ceph_conf::CephConf;
+use mon_daemon::config::options::{Options, Source, Who};
+use mon_daemon::config::spec::{Kind, Spec};
+use mon_daemon::config::table::TABLE;
+use mon_daemon::config::yaml::YamlConf;
+use mon_daemon::startup::exit::Failed;
 
 /// What the command line of `ceph-mon` asks for.
 #[derive(Debug)]
@@ -232,7 +232,7 @@ impl MonitorArgs {
         let from_yaml = |key| yaml.as_ref().and_then(|yaml: &YamlConf| yaml.name_key(key)).map(str::to_owned);
         let Some(id) = self.name.or_else(|| from_yaml("name")) else {
             let message = "which monitor? give its name with --name NAME, or as 'name' in the configuration";
-            return Err(Failed::new(crate::exit::Exit::Usage, message));
+            return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
         };
         let cluster = self.cluster.or_else(|| from_yaml("cluster")).unwrap_or_else(|| "ceph".into());
         let (command_line, environment): (Vec<_>, Vec<_>) =
@@ -384,6 +384,6 @@ mod tests {
                 spec.meaning()
             ));
         }
-        crate::docs::check("configuration.md", &table);
+        mon_daemon::docs::check("configuration.md", &table);
     }
 }

@@ -26,7 +26,7 @@ use self::args::{
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
-use crate::exit::Failed;
+use mon_daemon::startup::exit::Failed;
 
 /// Why there is no measurement.
 #[derive(Debug, thiserror::Error)]
@@ -119,7 +119,7 @@ impl Keeper {
 /// # Errors
 /// Whatever kept it from measuring.
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
-    crate::host::allow_many_connections();
+    mon_daemon::startup::host::allow_many_connections();
     match args.what {
         What::Failover(FailoverArgs { cluster, .. }) | What::Osds(OsdsArgs { cluster, .. })
             if cluster.peer == Some(Peer::Etcd) =>

@@ -12,12 +12,21 @@ use mon_types::release::Release;
 
 use crate::args::{Action, Cli, Command, Job, ceph_mon};
 use crate::bench::{self, BenchArgs};
-use crate::config::Settings;
-use crate::config::options::Options;
+use crate::ctl;
 use crate::ctl::CtlError;
-use crate::exit::{Exit, Failed};
-use crate::mkfs::Made;
-use crate::{check, ctl, detach, dev, host, mkfs, monmap_store, release, run, user};
+use crate::dev;
+use mon_daemon::config::Settings;
+use mon_daemon::config::options::Options;
+use mon_daemon::offline::mkfs;
+use mon_daemon::offline::mkfs::Made;
+use mon_daemon::offline::monmap_store;
+use mon_daemon::startup::check;
+use mon_daemon::startup::detach;
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::startup::host;
+use mon_daemon::startup::release;
+use mon_daemon::startup::run;
+use mon_daemon::startup::user;
 
 /// Reads the command line of this process and does what it says.
 pub(crate) fn main() -> Result<Exit, Failed> {

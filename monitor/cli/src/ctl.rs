@@ -11,8 +11,6 @@ use std::io::Write;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-#[cfg(test)]
-pub(crate) use client::http_agent;
 pub(crate) use client::{Client, CtlError};
 
 /// Where the endpoint is and how to show what it says.

@@ -1,58 +1,14 @@
-//! The monitor daemon and its command line.
-//!
-//! [`args`] parses the command line, [`config`] the options. [`run`] starts a monitor: its centre is [`engine`], the
-//! event loop around the core. [`mkfs`] and [`monmap_store`] work on the data directory of a stopped monitor.
+//! The `mon` binary: the daemon's command line, the client commands ([`ctl`]), [`dev`] clusters and [`bench`](mod@bench).
 
 mod args;
-mod config;
-
-mod alarm;
-mod clock;
-mod net;
-mod queue;
-mod requests;
-
-mod asok;
 mod bench;
-mod ctl;
-mod feed;
-mod handle;
-mod http;
-mod latency;
-#[cfg(test)]
-mod testing;
-
-mod check;
-mod exit;
-mod host;
-mod interfaces;
-mod keyring_file;
-mod logging;
-mod mkfs;
-mod monmap_store;
-mod own_address;
-mod panics;
-mod release;
-mod start;
-mod user;
-
-mod cluster_log;
-mod detach;
-mod endpoints;
-mod engine;
-mod jobs;
-mod option_commands;
-mod polling;
-mod process;
-mod run;
-mod storage;
-
 mod command;
+mod ctl;
 mod dev;
-#[cfg(test)]
-mod docs;
 
 use std::process::ExitCode;
+
+use mon_daemon::startup::panics;
 
 /// A write makes many small allocations. This allocator hands out what its thread has just freed, which is still in the processor's
 /// cache. `.cargo/config.toml` has its settings.

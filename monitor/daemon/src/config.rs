@@ -1,18 +1,18 @@
 //! What the daemon is told: options from all sources, read into [`Settings`].
 
-pub(crate) mod address;
+pub mod address;
 mod auth;
 mod cluster_log;
 #[cfg(test)]
 mod config_test;
 mod network;
-pub(crate) mod options;
-pub(crate) mod spec;
-pub(crate) mod table;
+pub mod options;
+pub mod spec;
+pub mod table;
 mod values;
 mod whereabouts;
 mod words;
-pub(crate) mod yaml;
+pub mod yaml;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The file format is the clients', too.
-pub(crate) use mon_client::ceph_conf;
+pub use mon_client::ceph_conf;
 use mon_core::config::Config as CoreConfig;
 use mon_core::config::{HistoryLimits, ManagerTimes};
 use mon_store::DiskLimits;
@@ -31,120 +31,120 @@ use mon_types::release::Release;
 use mon_wire::auth::Mode;
 use mon_wire::limits::Limits;
 
-pub(crate) use crate::config::auth::AuthSettings;
-pub(crate) use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
+pub use crate::config::auth::AuthSettings;
+pub use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
 use crate::config::options::{BadValue, Options};
-pub(crate) use crate::config::whereabouts::Whereabouts;
+pub use crate::config::whereabouts::Whereabouts;
 use crate::config::words::{list, parse_cipher_policy, parse_debug_level, parse_modes, parse_pairs};
 
 /// Everything that the run loop needs to know, checked.
 #[derive(Debug, Clone)]
-pub(crate) struct Settings {
+pub struct Settings {
     /// The monitor's name without `mon.`.
-    pub(crate) name: String,
+    pub name: String,
     /// The cluster that it must be; none: the one of the store.
-    pub(crate) fsid: Option<Fsid>,
+    pub fsid: Option<Fsid>,
     /// The data directory.
-    pub(crate) data: PathBuf,
+    pub data: PathBuf,
     /// The keyring with the key of `mon.`.
-    pub(crate) keyring: PathBuf,
+    pub keyring: PathBuf,
     /// That key itself, for mkfs where there is no keyring.
-    pub(crate) key: Option<CryptoKey>,
-    pub(crate) whereabouts: Whereabouts,
+    pub key: Option<CryptoKey>,
+    pub whereabouts: Whereabouts,
     /// Names of the first quorum.
-    pub(crate) mon_initial_members: Vec<String>,
+    pub mon_initial_members: Vec<String>,
     /// Whether a start makes the data directory where there is none.
-    pub(crate) mkfs_if_empty: bool,
+    pub mkfs_if_empty: bool,
     /// `key=value` pairs.
-    pub(crate) crush_location: Vec<(String, String)>,
-    /// The release to present. If `mon_release` is unset this is the newest, until [`crate::release::resolve`] has read the store.
-    pub(crate) release: Release,
+    pub crush_location: Vec<(String, String)>,
+    /// The release to present. If `mon_release` is unset this is the newest, until [`crate::startup::release::resolve`] has read the store.
+    pub release: Release,
     /// What is set of Ceph's options that services read.
-    pub(crate) of_services: BTreeMap<String, String>,
+    pub of_services: BTreeMap<String, String>,
     /// The cipher policy of a new cluster.
-    pub(crate) ciphers: CipherPolicy,
+    pub ciphers: CipherPolicy,
     /// Timeouts and limits of the core.
-    pub(crate) core: CoreConfig,
-    pub(crate) auth: AuthSettings,
-    pub(crate) modes: ModeSettings,
-    pub(crate) limits: LimitSettings,
-    pub(crate) disk: DiskLimits,
-    pub(crate) http: HttpSettings,
-    pub(crate) log: LogSettings,
-    pub(crate) process: ProcessSettings,
+    pub core: CoreConfig,
+    pub auth: AuthSettings,
+    pub modes: ModeSettings,
+    pub limits: LimitSettings,
+    pub disk: DiskLimits,
+    pub http: HttpSettings,
+    pub log: LogSettings,
+    pub process: ProcessSettings,
     /// The options that all this was read from.
-    pub(crate) options: Options,
+    pub options: Options,
     /// What the operator should know about the configuration.
-    pub(crate) warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Connection modes, best first.
 #[derive(Debug, Clone)]
-pub(crate) struct ModeSettings {
+pub struct ModeSettings {
     /// Among monitors, when they connect to us.
-    pub(crate) cluster: Vec<Mode>,
+    pub cluster: Vec<Mode>,
     /// Clients, when they connect to us.
-    pub(crate) service: Vec<Mode>,
+    pub service: Vec<Mode>,
 }
 
 /// What others may take of us.
 #[derive(Debug, Clone)]
-pub(crate) struct LimitSettings {
+pub struct LimitSettings {
     /// Sessions of clients.
-    pub(crate) client: Limits,
+    pub client: Limits,
     /// Sessions of monitors.
-    pub(crate) peer: Limits,
+    pub peer: Limits,
     /// A client that is silent for this long is forgotten.
-    pub(crate) session_timeout: Duration,
+    pub session_timeout: Duration,
     /// Largest value of a config-key in bytes.
-    pub(crate) config_key_bytes_max: usize,
+    pub config_key_bytes_max: usize,
     /// Most bytes that all clients together may make us keep.
-    pub(crate) client_bytes_max: usize,
+    pub client_bytes_max: usize,
     /// What is remembered of operations that ended.
-    pub(crate) history: HistoryLimits,
+    pub history: HistoryLimits,
     /// When managers count as failed.
-    pub(crate) manager: ManagerTimes,
+    pub manager: ManagerTimes,
 }
 
 /// The HTTP endpoint.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpSettings {
+pub struct HttpSettings {
     /// None: no endpoint.
-    pub(crate) listen: Option<SocketAddr>,
+    pub listen: Option<SocketAddr>,
     /// Certificate chain and key.
-    pub(crate) tls: Option<(PathBuf, PathBuf)>,
-    pub(crate) token_file: Option<PathBuf>,
+    pub tls: Option<(PathBuf, PathBuf)>,
+    pub token_file: Option<PathBuf>,
     /// Where to write its address.
-    pub(crate) address_file: Option<PathBuf>,
-    pub(crate) connections_max: usize,
+    pub address_file: Option<PathBuf>,
+    pub connections_max: usize,
     /// How long a client may take.
-    pub(crate) patience: Duration,
+    pub patience: Duration,
 }
 
 /// What is logged, and where.
 #[derive(Debug, Clone)]
-pub(crate) struct LogSettings {
-    pub(crate) file: Option<PathBuf>,
-    pub(crate) to_stderr: bool,
+pub struct LogSettings {
+    pub file: Option<PathBuf>,
+    pub to_stderr: bool,
     /// A filter of tracing-subscriber.
-    pub(crate) filter: String,
-    pub(crate) json: bool,
-    pub(crate) cluster: ClusterLogSettings,
+    pub filter: String,
+    pub json: bool,
+    pub cluster: ClusterLogSettings,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct ProcessSettings {
+pub struct ProcessSettings {
     /// Stay in the foreground.
-    pub(crate) foreground: bool,
-    pub(crate) user: Option<String>,
-    pub(crate) group: Option<String>,
-    pub(crate) user_match_path: Option<PathBuf>,
-    pub(crate) pid_file: Option<PathBuf>,
-    pub(crate) admin_socket: Option<PathBuf>,
+    pub foreground: bool,
+    pub user: Option<String>,
+    pub group: Option<String>,
+    pub user_match_path: Option<PathBuf>,
+    pub pid_file: Option<PathBuf>,
+    pub admin_socket: Option<PathBuf>,
     /// For the core and the connections; 0: as suits the machine.
-    pub(crate) threads: u8,
-    /// See [`crate::polling`].
-    pub(crate) poll_time: Duration,
+    pub threads: u8,
+    /// See [`crate::engine::polling`].
+    pub poll_time: Duration,
 }
 
 impl Settings {
@@ -153,7 +153,7 @@ impl Settings {
     ///
     /// # Errors
     /// The first value that is not what its option needs.
-    pub(crate) fn from_options(options: &Options, foreground: bool) -> Result<Self, BadValue> {
+    pub fn from_options(options: &Options, foreground: bool) -> Result<Self, BadValue> {
         let mut options = options.clone();
         let mut ignored = Vec::new();
         loop {

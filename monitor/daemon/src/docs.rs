@@ -1,10 +1,11 @@
 //! Holds the tables in docs/ to what the code says.
+#![allow(clippy::unwrap_used, reason = "only tests call this")]
 
 const START: &str = "<!-- generated: start -->\n";
 const END: &str = "<!-- generated: end -->\n";
 
 /// Compares the generated part of a file in docs/ with `table`; rewrites it when `MON_UPDATE_DOCS` is set.
-pub(crate) fn check(file: &str, table: &str) {
+pub fn check(file: &str, table: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file);
     let text = std::fs::read_to_string(&path).unwrap();
     let (head, rest) = text.split_once(START).unwrap();

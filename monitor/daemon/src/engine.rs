@@ -6,6 +6,18 @@
 //!    +-- Persisted <-- store writer            +-- opens when a write is persisted
 //! ```
 
+pub(crate) mod alarm;
+pub(crate) mod clock;
+pub(crate) mod cluster_log;
+pub(crate) mod feed;
+pub mod handle;
+pub(crate) mod jobs;
+pub(crate) mod latency;
+pub(crate) mod polling;
+pub(crate) mod queue;
+pub(crate) mod requests;
+pub(crate) mod storage;
+
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -21,46 +33,46 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
-use crate::clock::Clock;
-use crate::cluster_log::ClusterLogQueue;
-use crate::feed::Feed;
-use crate::jobs::Jobs;
-use crate::latency::Latencies;
+use crate::admin::process::{self, Process, Readings};
+use crate::engine::clock::Clock;
+use crate::engine::cluster_log::ClusterLogQueue;
+use crate::engine::feed::Feed;
+use crate::engine::jobs::Jobs;
+use crate::engine::latency::Latencies;
+use crate::engine::polling::Polling;
+use crate::engine::queue::EventReceiver;
+use crate::engine::requests::Requests;
+use crate::engine::storage::Storage;
 use crate::net::NetHandle;
-use crate::polling::Polling;
-use crate::process::{self, Process, Readings};
-use crate::queue::EventReceiver;
-use crate::requests::Requests;
-use crate::storage::Storage;
 
 /// The core, and everything that carries out its effects.
-pub(crate) struct Engine {
-    pub(crate) monitor: Monitor,
-    pub(crate) storage: Storage,
-    pub(crate) jobs: Jobs,
-    pub(crate) net: NetHandle,
-    pub(crate) requests: Requests,
-    pub(crate) clock: Clock,
-    pub(crate) outlets: Outlets,
-    pub(crate) latencies: Latencies,
-    pub(crate) polling: Polling,
-    pub(crate) process: Process,
-    pub(crate) durability: DurabilityQueue,
-    pub(crate) halt: Option<Halt>,
+pub struct Engine {
+    pub monitor: Monitor,
+    pub storage: Storage,
+    pub jobs: Jobs,
+    pub net: NetHandle,
+    pub requests: Requests,
+    pub clock: Clock,
+    pub outlets: Outlets,
+    pub latencies: Latencies,
+    pub polling: Polling,
+    pub process: Process,
+    pub durability: DurabilityQueue,
+    pub halt: Option<Halt>,
 }
 
 /// Snapshots and streams that the core publishes for the rest of the process.
-pub(crate) struct Outlets {
-    pub(crate) auth: Arc<ArcSwap<AuthView>>,
-    pub(crate) status: watch::Sender<Arc<Status>>,
-    pub(crate) kv: Arc<Feed<KvVersion>>,
-    pub(crate) log: Arc<Feed<LogEntry>>,
-    pub(crate) log_file: ClusterLogQueue,
+pub struct Outlets {
+    pub auth: Arc<ArcSwap<AuthView>>,
+    pub status: watch::Sender<Arc<Status>>,
+    pub kv: Arc<Feed<KvVersion>>,
+    pub log: Arc<Feed<LogEntry>>,
+    pub log_file: ClusterLogQueue,
 }
 
 impl Engine {
     /// Runs until the core halts. When this returns, all earlier effects are carried out and written.
-    pub(crate) async fn run(mut self, mut events: EventReceiver) -> Halt {
+    pub async fn run(mut self, mut events: EventReceiver) -> Halt {
         let halt = self.run_until_halt(&mut events).await;
         drop(self.storage);
         halt

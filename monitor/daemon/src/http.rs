@@ -10,16 +10,16 @@
 //! (RFC 9457). One router serves everything and the OpenAPI document is generated from it.
 
 mod access;
-pub(crate) mod address_file;
+pub mod address_file;
 mod certificate;
 mod connection_limit;
 mod listen;
-pub(crate) mod metrics;
+pub mod metrics;
 mod peer;
 mod probes;
-pub(crate) mod problem;
+pub mod problem;
 mod v1;
-pub(crate) mod view;
+pub mod view;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -30,38 +30,38 @@ use axum::Router;
 use axum::middleware;
 use axum::routing::get;
 
-use crate::handle::CoreHandle;
+use crate::engine::handle::CoreHandle;
 use access::Access;
-pub(crate) use listen::{Listening, serve};
+pub use listen::{Listening, serve};
 use metrics::Metrics;
 
 /// Where and how to listen.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpConfig {
+pub struct HttpConfig {
     /// The address; port 0 takes any free one.
-    pub(crate) listen: SocketAddr,
+    pub listen: SocketAddr,
     /// Certificate and key; none for plain HTTP.
-    pub(crate) tls: Option<TlsFiles>,
+    pub tls: Option<TlsFiles>,
     /// A file whose first line is the token that `/v1` asks for.
-    pub(crate) token_file: Option<PathBuf>,
+    pub token_file: Option<PathBuf>,
     /// Most connections at a time.
-    pub(crate) connections_max: usize,
+    pub connections_max: usize,
     /// How long a client may take over a handshake, a request's head, its body, or any part of the answer.
-    pub(crate) patience: Duration,
+    pub patience: Duration,
 }
 
 /// PEM files, read again when they change.
 #[derive(Debug, Clone)]
-pub(crate) struct TlsFiles {
+pub struct TlsFiles {
     /// The certificate chain, leaf first.
-    pub(crate) certificate: PathBuf,
+    pub certificate: PathBuf,
     /// Its private key.
-    pub(crate) key: PathBuf,
+    pub key: PathBuf,
 }
 
 /// Why the endpoint cannot be opened.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum HttpError {
+pub enum HttpError {
     /// Reachable from outside without protection.
     #[error(
         "the http endpoint may listen on {0} only with both a tls certificate and a token file; configure them, or \
@@ -96,12 +96,12 @@ pub(crate) enum HttpError {
 
 /// What the handlers work with.
 #[derive(Clone)]
-pub(crate) struct AppState {
-    pub(crate) core: CoreHandle,
-    pub(crate) metrics: Arc<Metrics>,
+pub struct AppState {
+    pub core: CoreHandle,
+    pub metrics: Arc<Metrics>,
 }
 
-pub(crate) fn router(state: AppState, access: Arc<Access>) -> Router {
+pub fn router(state: AppState, access: Arc<Access>) -> Router {
     let v1 =
         v1::router().layer(middleware::from_fn_with_state(access, access::check)).with_state(state.clone());
     Router::new()
@@ -116,4 +116,4 @@ pub(crate) fn router(state: AppState, access: Arc<Access>) -> Router {
 }
 
 #[cfg(test)]
-pub(crate) mod http_test;
+mod http_test;

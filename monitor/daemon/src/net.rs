@@ -39,9 +39,9 @@ use mon_types::message::Envelope;
 use mon_wire::{GlobalSeq, Identity};
 use tokio::task::JoinHandle;
 
-use crate::clock::Clock;
-use crate::queue::EventSender;
-use crate::requests::Requests;
+use crate::engine::clock::Clock;
+use crate::engine::queue::EventSender;
+use crate::engine::requests::Requests;
 use budget::Budget;
 use complaints::Complaints;
 pub(crate) use config::NetConfig;
@@ -67,7 +67,7 @@ pub(crate) struct Shared {
 /// The event loop's access to the network. No call waits or fails: a message that cannot be delivered is lost with its
 /// session, and the core learns that by an event.
 #[derive(Clone)]
-pub(crate) struct NetHandle {
+pub struct NetHandle {
     shared: Arc<Shared>,
     /// Listeners, and what else ends with them.
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
@@ -144,31 +144,31 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
 
 impl NetHandle {
     /// The message may wait for `linger`, until the next one takes it along.
-    pub(crate) fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
+    pub fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
         peer::send(&self.shared, to, message.into(), linger);
     }
 
-    pub(crate) fn reply(&self, session: SessionId, message: impl Into<Box<Envelope>>) {
+    pub fn reply(&self, session: SessionId, message: impl Into<Box<Envelope>>) {
         self.shared.registry.reply(session, message.into());
     }
 
-    pub(crate) fn close(&self, session: SessionId) {
+    pub fn close(&self, session: SessionId) {
         self.shared.registry.close_client(session);
     }
 
     /// Keeps sessions with exactly these monitors, under this rank.
-    pub(crate) fn set_peers(&self, rank: Option<Rank>, peers: &[AddrVec]) {
+    pub fn set_peers(&self, rank: Option<Rank>, peers: &[AddrVec]) {
         self.shared.identity.store(Arc::new(identity(&self.shared.config, rank)));
         peer::set(&self.shared, peers);
     }
 
     /// Replaces the session with a monitor, and drops what is queued in it.
-    pub(crate) fn renew_peer(&self, peer: &AddrVec) {
+    pub fn renew_peer(&self, peer: &AddrVec) {
         peer::renew(&self.shared, peer);
     }
 
     /// Stops listening and closes all sessions. When it returns the addresses are free again.
-    pub(crate) async fn stop(&self) {
+    pub async fn stop(&self) {
         let tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         for task in tasks {
             task.abort();
@@ -177,7 +177,7 @@ impl NetHandle {
         self.shared.registry.clear();
     }
 
-    pub(crate) fn counts(&self) -> Counts {
+    pub fn counts(&self) -> Counts {
         self.shared.registry.counts()
     }
 }

@@ -1,7 +1,10 @@
 //! A core that answers from a script, for tests of what asks it.
+#![allow(clippy::unwrap_used, reason = "only tests call this")]
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use mon_core::effect::CommandReply;
@@ -16,19 +19,20 @@ use mon_types::tail::Tail;
 use mon_types::time::UTime;
 use tokio::sync::watch;
 
-use crate::feed::Feed;
-use crate::handle::{CoreHandle, Published};
-use crate::queue::{self, EventReceiver};
-use crate::requests::Requests;
+use crate::engine::feed::Feed;
+use crate::engine::handle::{CoreHandle, Published};
+use crate::engine::queue::{self, EventReceiver};
+use crate::engine::requests::Requests;
+use crate::http::HttpConfig;
 
 /// Replies by the words of the command; the last command with its input comes back in `asked`.
-pub(crate) struct Core {
+pub struct Core {
     script: BTreeMap<String, CommandReply>,
     status: Status,
 }
 
 /// A line of the cluster log.
-pub(crate) fn log_line(message: impl Into<String>) -> LogEntry {
+pub fn log_line(message: impl Into<String>) -> LogEntry {
     LogEntry {
         name: EntityName::new(EntityType::Mon, "a"),
         rank: EntityInstanceName { kind: 1, number: 0 },
@@ -43,7 +47,7 @@ pub(crate) fn log_line(message: impl Into<String>) -> LogEntry {
 }
 
 /// A handle whose questions come out of the receiver.
-pub(crate) fn handle() -> (CoreHandle, EventReceiver) {
+pub fn handle() -> (CoreHandle, EventReceiver) {
     let (handle, _, _, receiver) = parts(Status::default());
     (handle, receiver)
 }
@@ -58,37 +62,37 @@ fn parts(status: Status) -> (CoreHandle, Requests, watch::Sender<Arc<Status>>, E
 }
 
 impl Core {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self { script: BTreeMap::new(), status: Status::default() }
     }
 
     /// Answers a command.
-    pub(crate) fn on(mut self, prefix: &str, code: i32, message: &str, output: &str) -> Self {
+    pub fn on(mut self, prefix: &str, code: i32, message: &str, output: &str) -> Self {
         let output = Bytes::copy_from_slice(output.as_bytes());
         self.script.insert(prefix.into(), CommandReply { code, message: message.into(), output });
         self
     }
 
     /// Shows a status.
-    pub(crate) fn with_status(mut self, status: Status) -> Self {
+    pub fn with_status(mut self, status: Status) -> Self {
         self.status = status;
         self
     }
 
     /// Starts answering. What is asked is sent to `asked` as text: the JSON, a space, the input.
-    pub(crate) fn handle(self) -> CoreHandle {
+    pub fn handle(self) -> CoreHandle {
         self.start().0
     }
 
     /// As `handle`, with the feed of the cluster log.
-    pub(crate) fn with_log(self) -> (CoreHandle, Arc<Feed<LogEntry>>) {
+    pub fn with_log(self) -> (CoreHandle, Arc<Feed<LogEntry>>) {
         let handle = self.handle();
         let log = handle.published().log.clone();
         (handle, log)
     }
 
     /// As `handle`, with what was asked.
-    pub(crate) fn start(self) -> (CoreHandle, watch::Receiver<Vec<String>>) {
+    pub fn start(self) -> (CoreHandle, watch::Receiver<Vec<String>>) {
         let (handle, requests, status, mut events) = parts(self.status);
         let (asked, receiver) = watch::channel(Vec::new());
         let script = self.script;
@@ -119,12 +123,37 @@ impl Core {
 
 impl Feed<KvVersion> {
     /// Adds changes that are in the order of their versions.
-    pub(crate) fn push_changes(&self, changes: Vec<KvChange>) {
+    pub fn push_changes(&self, changes: Vec<KvChange>) {
         let version = |changes: &[KvChange]| {
             let delta =
                 KvDelta(changes.iter().map(|change| (change.key.clone(), change.value.clone())).collect());
             KvVersion { version: changes[0].version, delta: (&delta).into() }
         };
         self.push_versions(changes.chunk_by(|a, b| a.version == b.version).map(version).collect());
+    }
+}
+
+/// An endpoint on a free loopback port, without TLS or token.
+pub fn plain() -> HttpConfig {
+    HttpConfig {
+        listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+        tls: None,
+        token_file: None,
+        connections_max: 256,
+        patience: Duration::from_secs(10),
+    }
+}
+
+/// Writes a certificate that signs itself, and its key, into `cert.pem` and `key.pem`.
+pub fn certificate(dir: &std::path::Path, name: &str) -> String {
+    let pair = rcgen::generate_simple_self_signed(vec![name.to_owned(), "localhost".to_owned()]).unwrap();
+    std::fs::write(dir.join("cert.pem"), pair.cert.pem()).unwrap();
+    std::fs::write(dir.join("key.pem"), pair.signing_key.serialize_pem()).unwrap();
+    pair.cert.pem()
+}
+
+impl Default for Core {
+    fn default() -> Self {
+        Self::new()
     }
 }

@@ -18,7 +18,7 @@ const OUTSIDE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tem
 /// For what only decides: not even a client of Kubernetes.
 const PURE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
 
-const RULES: [Rule; 23] = [
+const RULES: &[Rule] = &[
     Rule { name: "mon-derive", may_use: &[], must_not_use: OUTSIDE },
     Rule { name: "mon-types", may_use: &["mon-derive"], must_not_use: OUTSIDE },
     Rule { name: "mon-cephx", may_use: &["mon-types"], must_not_use: OUTSIDE },
@@ -34,7 +34,7 @@ const RULES: [Rule; 23] = [
     },
     Rule { name: "mon-client", may_use: &["mon-types", "mon-cephx", "mon-wire"], must_not_use: &["rocksdb"] },
     Rule {
-        name: "mon-daemon",
+        name: "mon-lib-daemon",
         may_use: &[
             "mon-types",
             "mon-cephx",
@@ -45,6 +45,22 @@ const RULES: [Rule; 23] = [
             "mon-client",
             "mon-options",
             "mon-osdmap",
+        ],
+        must_not_use: &[],
+    },
+    Rule {
+        name: "mon-daemon",
+        may_use: &[
+            "mon-lib-daemon",
+            "mon-types",
+            "mon-cephx",
+            "mon-wire",
+            "mon-core",
+            "mon-client",
+            "mon-options",
+            "mon-osdmap",
+            "mon-store",
+            "mon-rocksdb",
         ],
         must_not_use: &[],
     },

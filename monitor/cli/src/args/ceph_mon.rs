@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 
 use crate::args::{Action, Job, Sources};
-use crate::config::ceph_conf::normal_name;
-use crate::config::spec::{Kind, Spec};
-use crate::config::table::is_without_effect;
-use crate::exit::{Exit, Failed};
+use mon_daemon::config::ceph_conf::normal_name;
+use mon_daemon::config::spec::{Kind, Spec};
+use mon_daemon::config::table::is_without_effect;
+use mon_daemon::startup::exit::{Exit, Failed};
 
 /// What `--help` prints.
 pub(crate) const HELP: &str = "\
@@ -211,7 +211,7 @@ fn read_option(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Settings;
+    use mon_daemon::config::Settings;
 
     fn job(line: &str) -> Result<Job, Failed> {
         parse(line.split(' ').filter(|part| !part.is_empty()).map(str::to_owned), |_| None)

@@ -11,7 +11,7 @@ use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
 use super::{Endpoint, Output, local};
-use crate::http::problem::Problem;
+use mon_daemon::http::problem::Problem;
 
 /// Asks one endpoint.
 pub(crate) struct Client {

@@ -10,10 +10,9 @@ use mon_core::status::{Member, Status};
 use mon_types::id::{Rank, Version};
 
 use super::{Ctl, CtlError, run};
-use crate::http::http_test::{certificate, plain};
-use crate::http::metrics::Metrics;
-use crate::http::{AppState, HttpConfig, Listening, TlsFiles, serve};
-use crate::testing::Core;
+use mon_daemon::http::metrics::Metrics;
+use mon_daemon::http::{AppState, HttpConfig, Listening, TlsFiles, serve};
+use mon_daemon::testing::{Core, certificate, plain};
 
 #[derive(Debug, Parser)]
 struct Line {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::CtlError;
-use crate::http::address_file::ENDING;
+use mon_daemon::http::address_file::ENDING;
 
 /// Nothing on this machine takes longer to accept a connection, unless it is stopped.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);

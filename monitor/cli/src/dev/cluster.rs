@@ -7,7 +7,7 @@ use mon_types::id::Fsid;
 use mon_types::release::Release;
 use serde::{Deserialize, Serialize};
 
-use crate::exit::{Exit, Failed};
+use mon_daemon::startup::exit::{Exit, Failed};
 
 /// The content of `dev.json`, and where it is.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -83,7 +83,7 @@ impl Cluster {
     pub(crate) fn next_member(&mut self) -> Member {
         let number = self.ever;
         self.ever += 1;
-        let name = crate::mkfs::letters(number.into());
+        let name = mon_daemon::offline::mkfs::letters(number.into());
         Member {
             name,
             port: self.base_port + number,

@@ -11,8 +11,8 @@ use mon_types::keyring::Keyring;
 use mon_types::time::UTime;
 
 use crate::dev::cluster::Cluster;
-use crate::exit::{Exit, Failed};
-use crate::keyring_file;
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::startup::keyring_file;
 
 /// Makes the folders, and the keys if there are none yet.
 pub(crate) fn make(cluster: &Cluster) -> Result<(), Failed> {
@@ -126,9 +126,9 @@ mod tests {
     use mon_types::release::Release;
 
     use super::*;
-    use crate::config::Settings;
-    use crate::config::ceph_conf::CephConf;
-    use crate::config::options::{Options, Who};
+    use mon_daemon::config::Settings;
+    use mon_daemon::config::ceph_conf::CephConf;
+    use mon_daemon::config::options::{Options, Who};
 
     #[test]
     fn our_own_reader_understands_the_conf() {

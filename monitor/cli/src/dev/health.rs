@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use serde_json::json;
 
 use crate::dev::cluster::Cluster;
-use crate::exit::{Exit, Failed};
+use mon_daemon::startup::exit::{Exit, Failed};
 
 /// What Ceph 20 says of keys that clients of 16 and 18 can read, which is what they are made for here.
 const KEY_TYPES: [&str; 3] =

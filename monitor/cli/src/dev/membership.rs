@@ -12,7 +12,7 @@ use crate::dev::process::{self, POLL_INTERVAL, Signal};
 use crate::dev::progress::Step;
 use crate::dev::status::{MemberState, all_in_quorum, wait};
 use crate::dev::up::{first_monmap, make_data, start};
-use crate::exit::{Exit, Failed};
+use mon_daemon::startup::exit::{Exit, Failed};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 

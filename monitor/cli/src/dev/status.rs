@@ -12,7 +12,7 @@ use crate::dev::admin_socket;
 use crate::dev::cluster::{Cluster, Member};
 use crate::dev::process::{POLL_INTERVAL, running};
 use crate::dev::progress::Step;
-use crate::exit::{Exit, Failed};
+use mon_daemon::startup::exit::{Exit, Failed};
 
 /// What is known of a member.
 #[derive(Debug, Clone, Serialize)]

@@ -19,8 +19,9 @@ use crate::dev::files::{self, cannot};
 use crate::dev::process::{self, Signal};
 use crate::dev::status::{all_in_quorum, wait};
 use crate::dev::{Ciphers, UpArgs, health, installed};
-use crate::exit::{Exit, Failed};
-use crate::{host, keyring_file};
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::startup::host;
+use mon_daemon::startup::keyring_file;
 
 const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
 const BASE_PORT: u16 = 40300;

@@ -20,7 +20,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 
-use crate::handle::CoreHandle;
+use crate::engine::handle::CoreHandle;
 
 /// An open admin socket. Dropping this removes the file.
 #[derive(Debug)]

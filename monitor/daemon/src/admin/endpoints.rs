@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::asok::{self, AdminSocket, AsokError};
+use crate::admin::asok::{self, AdminSocket, AsokError};
 use crate::config::Settings;
-use crate::exit::{Exit, Failed};
-use crate::handle::CoreHandle;
+use crate::engine::handle::CoreHandle;
 use crate::http::address_file::AddressFile;
 use crate::http::metrics::Metrics;
 use crate::http::{self, AppState, HttpConfig, HttpError, Listening, TlsFiles};
+use crate::startup::exit::{Exit, Failed};
 
 /// Both endpoints. Dropping this closes them.
 pub(crate) struct Endpoints {

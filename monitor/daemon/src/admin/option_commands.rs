@@ -9,16 +9,16 @@ use mon_core::config::{default_value, is_read, normal_value};
 use mon_core::effect::CommandReply;
 use serde_json::{Map, Value, json};
 
+use crate::admin::process::refused;
 use crate::config::Settings;
 use crate::config::ceph_conf::normal_name;
 use crate::config::options::{Options, Shown, Source};
 use crate::config::spec::{Kind, Spec};
 use crate::config::table::is_without_effect;
-use crate::logging::Logs;
-use crate::process::refused;
+use crate::startup::logging::Logs;
 
 /// The options, and the parts of the process that apply changes.
-pub(crate) struct OptionCommands {
+pub struct OptionCommands {
     /// From the start of the process.
     started: Options,
     /// Changes since then.
@@ -43,7 +43,7 @@ const EINVAL: i32 = -22;
 
 impl OptionCommands {
     /// With the options that the monitor was started with.
-    pub(crate) fn new(options: Options, foreground: bool, logs: Logs, apply: Apply) -> Self {
+    pub fn new(options: Options, foreground: bool, logs: Logs, apply: Apply) -> Self {
         let [given, database, database_of_services] = Default::default();
         Self {
             started: options.clone(),
@@ -58,7 +58,7 @@ impl OptionCommands {
     }
 
     /// Applies what `ceph config set` has stored. Files, the command line and `ceph tell` take precedence, as in Ceph.
-    pub(crate) fn apply_database(&mut self, mut database: BTreeMap<String, String>) {
+    pub fn apply_database(&mut self, mut database: BTreeMap<String, String>) {
         self.database_of_services = database.clone();
         self.database_of_services.retain(|name, _| is_read(name));
         database.retain(|name, _| Spec::named(name).is_some_and(|spec| spec.is_live && spec.from_ceph));
@@ -91,11 +91,7 @@ impl OptionCommands {
     }
 
     /// Answers the commands that change nothing.
-    pub(crate) fn show(
-        &self,
-        command: &str,
-        arguments: &BTreeMap<String, Value>,
-    ) -> Result<Value, CommandReply> {
+    pub fn show(&self, command: &str, arguments: &BTreeMap<String, Value>) -> Result<Value, CommandReply> {
         let each = |wanted: fn(&Shown) -> bool, show: &dyn Fn(&Shown) -> Value| -> Value {
             let shown = self.options.in_effect().filter(wanted);
             Value::Object(shown.map(|option| (option.spec.name.to_owned(), show(&option))).collect())
@@ -125,7 +121,7 @@ impl OptionCommands {
     }
 
     /// Runs the commands that change something. Returns the output, and a text for stderr.
-    pub(crate) fn change(
+    pub fn change(
         &mut self,
         command: &str,
         arguments: &BTreeMap<String, Value>,

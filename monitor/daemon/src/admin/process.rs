@@ -9,19 +9,19 @@ use mon_core::effect::CommandReply;
 use mon_core::status::Status;
 use serde_json::{Value, json};
 
-use crate::logging::Logs;
+use crate::admin::option_commands::OptionCommands;
 use crate::net::Counts;
-use crate::option_commands::OptionCommands;
+use crate::startup::logging::Logs;
 
-pub(crate) struct Process {
+pub struct Process {
     options: OptionCommands,
     logs: Logs,
 }
 
 /// State that counters are read from.
-pub(crate) struct Readings {
-    pub(crate) status: Arc<Status>,
-    pub(crate) connections: Counts,
+pub struct Readings {
+    pub status: Arc<Status>,
+    pub connections: Counts,
 }
 
 /// The event loop answers this one, as it has the store.
@@ -31,17 +31,17 @@ const EINVAL: i32 = -22;
 
 impl Process {
     /// With these options in effect.
-    pub(crate) fn new(options: OptionCommands, logs: Logs) -> Self {
+    pub fn new(options: OptionCommands, logs: Logs) -> Self {
         Self { options, logs }
     }
 
     /// Applies the options that the configuration database has for this monitor.
-    pub(crate) fn apply_database(&mut self, options: BTreeMap<String, String>) {
+    pub fn apply_database(&mut self, options: BTreeMap<String, String>) {
         self.options.apply_database(options);
     }
 
     /// Answers a command of the kind `About::Process`.
-    pub(crate) fn answer(
+    pub fn answer(
         &mut self,
         command: &str,
         arguments: &BTreeMap<String, Value>,

@@ -13,16 +13,16 @@ use mon_types::addr::{AddrType, AddrVec, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 /// Text that is no address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not an address: use IP, IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]")]
-pub(crate) struct BadAddress(String);
+pub struct BadAddress(String);
 
 /// The addresses of a monitor of which only the IP is known: msgr2 and, if wanted, msgr1, at their default ports.
-pub(crate) fn default_addrs(ip: IpAddr, with_msgr1: bool) -> AddrVec {
+pub fn default_addrs(ip: IpAddr, with_msgr1: bool) -> AddrVec {
     if with_msgr1 { AddrVec::at_default_ports(ip) } else { AddrVec::msgr2((ip, PORT_MSGR2).into()) }
 }
 
 /// One monitor's addresses. Of a name it is the first. As in Ceph, a port of 6789 without `v2:` means msgr1, and an IP or
 /// name without protocol and port means the [`default_addrs`].
-pub(crate) fn parse_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
+pub fn parse_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
     match parse_entries(text, with_msgr1)?.as_slice() {
         [one] => one.first().cloned().ok_or_else(|| BadAddress(text.into())),
         _ => Err(BadAddress(text.into())),
@@ -31,7 +31,7 @@ pub(crate) fn parse_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAd
 
 /// The addresses of several monitors, separated by commas, semicolons or spaces; a bracket holds one monitor's. A name
 /// stands for a monitor at each of its addresses, as that of a headless service does.
-pub(crate) fn parse_list(text: &str, with_msgr1: bool) -> Result<Vec<AddrVec>, BadAddress> {
+pub fn parse_list(text: &str, with_msgr1: bool) -> Result<Vec<AddrVec>, BadAddress> {
     Ok(parse_entries(text, with_msgr1)?.concat())
 }
 

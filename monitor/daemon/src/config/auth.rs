@@ -9,17 +9,17 @@ use crate::config::words::{parse_auth_method, parse_ciphers};
 
 /// The methods and keys that a monitor accepts.
 #[derive(Debug, Clone)]
-pub(crate) struct AuthSettings {
+pub struct AuthSettings {
     /// Whether monitors prove themselves to each other (the alternative is that anybody is one).
-    pub(crate) cluster_cephx: bool,
+    pub cluster_cephx: bool,
     /// Whether clients need cephx (the alternative is none at all).
-    pub(crate) service_cephx: bool,
-    pub(crate) allow_insecure_global_id_reclaim: bool,
-    pub(crate) allow_insecure_key: bool,
+    pub service_cephx: bool,
+    pub allow_insecure_global_id_reclaim: bool,
+    pub allow_insecure_key: bool,
     /// Key types that may log in whatever the monmap says.
-    pub(crate) emergency_allowed_ciphers: Vec<CryptoKind>,
-    pub(crate) service_ticket_ttl: Duration,
-    pub(crate) auth_ticket_ttl: Duration,
+    pub emergency_allowed_ciphers: Vec<CryptoKind>,
+    pub service_ticket_ttl: Duration,
+    pub auth_ticket_ttl: Duration,
 }
 
 impl AuthSettings {
@@ -55,7 +55,7 @@ impl AuthSettings {
     }
 
     /// Whether anybody has to prove anything, which takes the key of the monitors.
-    pub(crate) fn needs_keyring(&self) -> bool {
+    pub fn needs_keyring(&self) -> bool {
         self.cluster_cephx || self.service_cephx
     }
 }

@@ -11,33 +11,33 @@ use crate::config::values::parse_bool;
 
 /// Where each channel of the cluster log goes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ClusterLogSettings {
+pub struct ClusterLogSettings {
     /// File names, which may contain `$channel`.
     files: PerChannel<String>,
-    pub(crate) to_stderr: bool,
+    pub to_stderr: bool,
     level: PerChannel<Severity>,
     to_syslog: PerChannel<bool>,
     syslog_level: PerChannel<Severity>,
     syslog_facility: PerChannel<u8>,
     to_journald: PerChannel<bool>,
-    pub(crate) syslog_socket: PathBuf,
-    pub(crate) journald_socket: PathBuf,
+    pub syslog_socket: PathBuf,
+    pub journald_socket: PathBuf,
 }
 
 /// The outputs of one channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ChannelSettings {
-    pub(crate) file: Option<PathBuf>,
+pub struct ChannelSettings {
+    pub file: Option<PathBuf>,
     /// The threshold for the file, stderr and journald.
-    pub(crate) level: Severity,
+    pub level: Severity,
     /// Threshold and facility.
-    pub(crate) syslog: Option<(Severity, u8)>,
-    pub(crate) to_journald: bool,
+    pub syslog: Option<(Severity, u8)>,
+    pub to_journald: bool,
 }
 
 /// A syslog severity: the lower, the more severe. Ceph filters by these, so a security entry passes every threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Severity(pub(crate) u8);
+pub struct Severity(pub u8);
 
 /// Values by channel; the key `default` is for all others.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl ClusterLogSettings {
     }
 
     /// The caller must have checked that `channel` is safe in a file name.
-    pub(crate) fn channel(&self, channel: &str) -> ChannelSettings {
+    pub fn channel(&self, channel: &str) -> ChannelSettings {
         let file = self.files.get(channel).filter(|path| !path.is_empty());
         let syslog = (
             self.syslog_level.get(channel).copied().unwrap_or(Severity::DEBUG),
@@ -90,7 +90,7 @@ impl Severity {
     const INFO: Self = Self(6);
     const DEBUG: Self = Self(7);
 
-    pub(crate) fn of(priority: Priority) -> Self {
+    pub fn of(priority: Priority) -> Self {
         match priority {
             Priority::DEBUG => Self::DEBUG,
             Priority::INFO => Self::INFO,

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 /// A range of addresses with a common prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Network {
+pub struct Network {
     ip: IpAddr,
     prefix: u8,
 }
@@ -16,7 +16,7 @@ pub(crate) fn parse_networks(text: &str) -> Result<Vec<Network>, String> {
 }
 
 impl Network {
-    pub(crate) fn contains(&self, ip: IpAddr) -> bool {
+    pub fn contains(&self, ip: IpAddr) -> bool {
         match (self.ip, ip) {
             (IpAddr::V4(ours), IpAddr::V4(other)) => {
                 (ours.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix.into()

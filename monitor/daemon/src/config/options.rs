@@ -25,7 +25,7 @@ use crate::config::values::{parse_bool, parse_duration, parse_integer, parse_num
 
 /// Where a value comes from; later variants go over earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Source {
+pub enum Source {
     Default,
     DefaultFlag,
     Database,
@@ -44,41 +44,41 @@ pub(crate) enum Source {
 /// A value that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{option} = '{value}' ({origin}): {why}")]
-pub(crate) struct BadValue {
-    pub(crate) option: String,
-    pub(crate) value: String,
-    pub(crate) origin: String,
-    pub(crate) why: String,
+pub struct BadValue {
+    pub option: String,
+    pub value: String,
+    pub origin: String,
+    pub why: String,
 }
 
 /// Our name, as far as it takes to read options.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Who {
+pub struct Who {
     /// The name without `mon.`.
-    pub(crate) id: String,
+    pub id: String,
     /// The cluster's name in paths, mostly `ceph`.
-    pub(crate) cluster: String,
+    pub cluster: String,
 }
 
 /// An option as it is in effect.
 #[derive(Debug, Clone)]
-pub(crate) struct Shown {
-    pub(crate) spec: &'static Spec,
-    pub(crate) value: String,
-    pub(crate) default: String,
+pub struct Shown {
+    pub spec: &'static Spec,
+    pub value: String,
+    pub default: String,
     /// Ceph's word for where the value comes from, unless it is a default.
-    pub(crate) source: Option<&'static str>,
+    pub source: Option<&'static str>,
 }
 
 impl Shown {
-    pub(crate) fn is_changed(&self) -> bool {
+    pub fn is_changed(&self) -> bool {
         self.value != self.default
     }
 }
 
 /// The options as given, and what was given but is not known.
 #[derive(Clone)]
-pub(crate) struct Options {
+pub struct Options {
     who: Who,
     values: BTreeMap<&'static str, (Source, String)>,
     unknown: BTreeSet<String>,
@@ -99,7 +99,7 @@ impl fmt::Debug for Options {
 
 impl Options {
     /// Nothing given.
-    pub(crate) fn new(who: Who) -> Self {
+    pub fn new(who: Who) -> Self {
         Self {
             who,
             values: BTreeMap::new(),
@@ -111,17 +111,17 @@ impl Options {
     }
 
     /// The same with a command line of `ceph-mon`.
-    pub(crate) fn given_to_ceph_mon(self, as_ceph_mon: bool) -> Self {
+    pub fn given_to_ceph_mon(self, as_ceph_mon: bool) -> Self {
         Self { as_ceph_mon, ..self }
     }
 
-    pub(crate) fn who(&self) -> &Who {
+    pub fn who(&self) -> &Who {
         &self.who
     }
 
     /// Gives an option a value, unless a higher source has. Whether the option is known (or known to be of
     /// no importance); if not, it is remembered for a warning.
-    pub(crate) fn set(&mut self, name: &str, value: impl Into<String>, source: Source) -> bool {
+    pub fn set(&mut self, name: &str, value: impl Into<String>, source: Source) -> bool {
         let name = normal_name(name);
         let Some(spec) = Spec::named(&name) else {
             if is_read(&name) {
@@ -143,7 +143,7 @@ impl Options {
     }
 
     /// Takes what a ceph.conf says to this monitor.
-    pub(crate) fn set_from_ceph_conf(&mut self, conf: &CephConf, path: &Path) {
+    pub fn set_from_ceph_conf(&mut self, conf: &CephConf, path: &Path) {
         let sections = ["global".to_owned(), "mon".to_owned(), format!("mon.{}", self.who.id)];
         for (rank, section) in (0..).zip(&sections) {
             for setting in conf.section(section) {
@@ -161,13 +161,13 @@ impl Options {
     }
 
     /// Names and addresses of monitors that a ceph.conf has in their sections (`[mon.a]` with `mon addr`).
-    pub(crate) fn mon_addrs(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn mon_addrs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.mon_addrs.iter().map(|(name, addr)| (name.as_str(), addr.as_str()))
     }
 
     /// Forgets a value that cannot be read, where Ceph's daemons start with the default. Who and where a monitor is
     /// has none that could be right; and what is ours nobody has written for them.
-    pub(crate) fn ignore(&mut self, name: &str) -> bool {
+    pub fn ignore(&mut self, name: &str) -> bool {
         let Some(spec) = Spec::named(name) else { return false };
         let is_cephs = match self.values.get(spec.name).map(|(source, _)| source) {
             Some(Source::DefaultFlag | Source::Database | Source::CephConf { .. }) => true,
@@ -183,7 +183,7 @@ impl Options {
     }
 
     /// Takes the variables of the environment that name options.
-    pub(crate) fn set_from_environment(&mut self, variable: impl Fn(&str) -> Option<String>) {
+    pub fn set_from_environment(&mut self, variable: impl Fn(&str) -> Option<String>) {
         for spec in TABLE {
             let name = spec.env();
             if let Some(value) = variable(&name) {
@@ -193,11 +193,7 @@ impl Options {
     }
 
     /// What services are to read; a value that is none of an option counts as not given, as in Ceph, and is told.
-    pub(crate) fn of_services(
-        &self,
-        release: Release,
-        warnings: &mut Vec<String>,
-    ) -> BTreeMap<String, String> {
+    pub fn of_services(&self, release: Release, warnings: &mut Vec<String>) -> BTreeMap<String, String> {
         let mut read = BTreeMap::new();
         for (name, (source, text)) in &self.of_services {
             match normal_value(release, name, text) {
@@ -211,52 +207,52 @@ impl Options {
     }
 
     /// Names that no one here knows, for a warning.
-    pub(crate) fn unknown(&self) -> impl Iterator<Item = &str> {
+    pub fn unknown(&self) -> impl Iterator<Item = &str> {
         self.unknown.iter().map(String::as_str)
     }
 
     /// Whether it was given at all.
-    pub(crate) fn is_given(&self, name: &str) -> bool {
+    pub fn is_given(&self, name: &str) -> bool {
         self.values.contains_key(name)
     }
 
     /// Whether the administrator has given the option a value that is not empty.
-    pub(crate) fn is_configured(&self, name: &str) -> bool {
+    pub fn is_configured(&self, name: &str) -> bool {
         self.raw(name).0 != Source::Default && self.text(name).is_some()
     }
 
     /// Sets a default that depends on the store.
-    pub(crate) fn set_derived(&mut self, name: &'static str, value: &str) {
+    pub fn set_derived(&mut self, name: &'static str, value: &str) {
         self.values.insert(name, (Source::Default, value.into()));
     }
 
     /// The value in text with its metavariables replaced; none when it is empty.
-    pub(crate) fn text(&self, name: &str) -> Option<String> {
+    pub fn text(&self, name: &str) -> Option<String> {
         let text = self.expand(&self.raw(name).1, 0);
         (!text.is_empty()).then_some(text)
     }
 
-    pub(crate) fn path(&self, name: &str) -> Option<PathBuf> {
+    pub fn path(&self, name: &str) -> Option<PathBuf> {
         self.text(name).map(PathBuf::from)
     }
 
-    pub(crate) fn boolean(&self, name: &str) -> Result<bool, BadValue> {
+    pub fn boolean(&self, name: &str) -> Result<bool, BadValue> {
         self.parse(name, parse_bool)
     }
 
-    pub(crate) fn integer<T: TryFrom<u64> + PartialOrd>(&self, name: &str) -> Result<T, BadValue> {
+    pub fn integer<T: TryFrom<u64> + PartialOrd>(&self, name: &str) -> Result<T, BadValue> {
         self.at_least(name, parse_integer)
     }
 
-    pub(crate) fn number(&self, name: &str) -> Result<f64, BadValue> {
+    pub fn number(&self, name: &str) -> Result<f64, BadValue> {
         self.at_least(name, parse_number)
     }
 
-    pub(crate) fn size(&self, name: &str) -> Result<usize, BadValue> {
+    pub fn size(&self, name: &str) -> Result<usize, BadValue> {
         self.at_least(name, parse_size)
     }
 
-    pub(crate) fn duration(&self, name: &str) -> Result<Duration, BadValue> {
+    pub fn duration(&self, name: &str) -> Result<Duration, BadValue> {
         self.at_least(name, parse_duration)
     }
 
@@ -276,7 +272,7 @@ impl Options {
     }
 
     /// Reads an option by a function whose error says what is wrong.
-    pub(crate) fn parse<T, E: fmt::Display>(
+    pub fn parse<T, E: fmt::Display>(
         &self,
         name: &str,
         parse: impl FnOnce(&str) -> Result<T, E>,
@@ -286,7 +282,7 @@ impl Options {
     }
 
     /// As [`Options::parse`], where an empty value means none.
-    pub(crate) fn parse_optional<T, E: fmt::Display>(
+    pub fn parse_optional<T, E: fmt::Display>(
         &self,
         name: &str,
         parse: impl FnOnce(&str) -> Result<T, E>,
@@ -296,7 +292,7 @@ impl Options {
     }
 
     /// The complaint about an option's value.
-    pub(crate) fn bad(&self, name: &str, why: impl fmt::Display) -> BadValue {
+    pub fn bad(&self, name: &str, why: impl fmt::Display) -> BadValue {
         let (source, value) = self.raw(name);
         let is_secret = Spec::named(name).is_some_and(|spec| spec.kind == Kind::Secret);
         let value = if is_secret { HIDDEN.into() } else { value };
@@ -304,7 +300,7 @@ impl Options {
     }
 
     /// All options with their values in effect.
-    pub(crate) fn in_effect(&self) -> impl Iterator<Item = Shown> + '_ {
+    pub fn in_effect(&self) -> impl Iterator<Item = Shown> + '_ {
         let value = move |spec: &Spec| match (spec.kind, self.text(spec.name)) {
             (Kind::Secret, Some(_)) => HIDDEN.into(),
             (_, text) => text.unwrap_or_default(),
@@ -403,7 +399,7 @@ impl fmt::Display for Source {
 }
 
 /// The host's name up to the first dot.
-pub(crate) fn short_host_name() -> String {
+pub fn short_host_name() -> String {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     name.split('.').next().unwrap_or_default().to_owned()
 }

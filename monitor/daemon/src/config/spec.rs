@@ -2,7 +2,7 @@
 
 /// What a value must look like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     Text,
     /// Never shown.
     Secret,
@@ -19,7 +19,7 @@ pub(crate) enum Kind {
 
 /// Under which heading an option is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Group {
+pub enum Group {
     Identity,
     Process,
     Log,
@@ -32,20 +32,20 @@ pub(crate) enum Group {
 
 /// One option.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Spec {
+pub struct Spec {
     /// With underscores.
-    pub(crate) name: &'static str,
-    pub(crate) kind: Kind,
-    pub(crate) group: Group,
+    pub name: &'static str,
+    pub kind: Kind,
+    pub group: Group,
     /// Empty: none. May hold metavariables.
-    pub(crate) default: &'static str,
-    pub(crate) help: &'static str,
+    pub default: &'static str,
+    pub help: &'static str,
     /// Whether Ceph has it, too.
-    pub(crate) from_ceph: bool,
+    pub from_ceph: bool,
     /// The least value that makes sense, where 0 does not.
-    pub(crate) least: Option<&'static str>,
+    pub least: Option<&'static str>,
     /// Whether it can change while the monitor runs.
-    pub(crate) is_live: bool,
+    pub is_live: bool,
 }
 
 impl Spec {
@@ -76,24 +76,24 @@ impl Spec {
     }
 
     /// What it is, with the least value, and whether it can change.
-    pub(crate) fn meaning(&self) -> String {
+    pub fn meaning(&self) -> String {
         let least = self.least.map(|least| format!(" (no less than {least})")).unwrap_or_default();
         let live = if self.is_live { "; at run time" } else { "" };
         format!("{}{least}{live}", self.help)
     }
 
     /// Its environment variable: `MON_` and the name without a `mon_` that it starts with.
-    pub(crate) fn env(&self) -> String {
+    pub fn env(&self) -> String {
         format!("MON_{}", self.short_name().to_uppercase())
     }
 
     /// Its flag on the command lines of `mon`.
-    pub(crate) fn flag(&self) -> String {
+    pub fn flag(&self) -> String {
         self.short_name().replace('_', "-")
     }
 
     /// Whether the short help shows it.
-    pub(crate) fn is_common(&self) -> bool {
+    pub fn is_common(&self) -> bool {
         match self.group {
             Group::Identity | Group::Http => true,
             Group::Process | Group::Log | Group::Security | Group::Limits | Group::Timing | Group::Paxos => {
@@ -108,7 +108,7 @@ impl Spec {
 }
 
 impl Group {
-    pub(crate) fn heading(self) -> &'static str {
+    pub fn heading(self) -> &'static str {
         match self {
             Self::Identity => "Identity",
             Self::Process => "Process",

@@ -8,7 +8,7 @@ use crate::config::spec::Kind::{Bool, Duration, Integer, Number, Path, Secret, S
 use crate::config::spec::Spec;
 
 /// All of them, by group.
-pub(crate) const TABLE: &[Spec] = &[
+pub const TABLE: &[Spec] = &[
     Spec::new("fsid", Text, Identity, "", "the cluster's UUID; must agree with the store"),
     Spec::new("mon_data", Path, Identity, "/var/lib/ceph/mon/$cluster-$id", "data directory"),
     Spec::new("keyring", Path, Identity, "$mon_data/keyring", "keyring file with the key of mon.; of several, separated by commas, the first that is there"),
@@ -412,7 +412,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 
 impl Spec {
     /// The option of this name (with underscores).
-    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+    pub fn named(name: &str) -> Option<&'static Self> {
         // As Ceph 16 has it.
         let name = if name == "mon_cluster_log_file_level" { "mon_cluster_log_level" } else { name };
         TABLE.iter().find(|spec| spec.name == name)
@@ -420,7 +420,7 @@ impl Spec {
 }
 
 /// Whether an option that is not in the table is known to be of no importance here.
-pub(crate) fn is_without_effect(name: &str) -> bool {
+pub fn is_without_effect(name: &str) -> bool {
     WITHOUT_EFFECT.contains(&name)
         || [
             "debug_",

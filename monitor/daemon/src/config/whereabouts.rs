@@ -11,21 +11,21 @@ use crate::config::words::list;
 
 /// Addresses, and what they can be found by.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Whereabouts {
+pub struct Whereabouts {
     /// Own addresses, if given; the monmap goes before them for a member.
-    pub(crate) public_addrs: Option<AddrVec>,
+    pub public_addrs: Option<AddrVec>,
     /// Where to listen, if elsewhere than at the own addresses.
-    pub(crate) bind_addr: Option<SocketAddr>,
+    pub bind_addr: Option<SocketAddr>,
     /// Whether to answer at the port of msgr1, too.
-    pub(crate) bind_msgr1: bool,
+    pub bind_msgr1: bool,
     /// The networks of which the own address is one, where none is given.
-    pub(crate) public_networks: Vec<Network>,
+    pub public_networks: Vec<Network>,
     /// The interfaces that may have it; none: any.
-    pub(crate) public_interfaces: Vec<String>,
+    pub public_interfaces: Vec<String>,
     /// Monitors to ask at first.
-    pub(crate) mon_host: Vec<AddrVec>,
+    pub mon_host: Vec<AddrVec>,
     /// The same by name, from the sections of a ceph.conf; only where `mon_host` is not given.
-    pub(crate) named: Vec<(String, AddrVec)>,
+    pub named: Vec<(String, AddrVec)>,
 }
 
 impl Whereabouts {

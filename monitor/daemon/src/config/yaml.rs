@@ -22,9 +22,9 @@ use crate::config::spec::Spec;
 /// Why a file was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {why}", .path.display())]
-pub(crate) struct BadYaml {
-    pub(crate) path: PathBuf,
-    pub(crate) why: String,
+pub struct BadYaml {
+    pub path: PathBuf,
+    pub why: String,
 }
 
 /// Keys that say who we are; they are read before the options are.
@@ -32,13 +32,13 @@ const NAME_KEYS: [&str; 2] = ["name", "cluster"];
 
 /// A file's content.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct YamlConf {
+pub struct YamlConf {
     path: PathBuf,
     values: Vec<(String, String)>,
 }
 
 impl YamlConf {
-    pub(crate) fn read(path: &Path) -> Result<Self, BadYaml> {
+    pub fn read(path: &Path) -> Result<Self, BadYaml> {
         let bad = |why: String| BadYaml { path: path.into(), why };
         let text = std::fs::read_to_string(path).map_err(|error| {
             bad(format!("cannot be read: {error}; name another file, or let this user read it"))
@@ -54,12 +54,12 @@ impl YamlConf {
     }
 
     /// What `name` or `cluster` say.
-    pub(crate) fn name_key(&self, key: &str) -> Option<&str> {
+    pub fn name_key(&self, key: &str) -> Option<&str> {
         self.values.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
     }
 
     /// Gives the options their values.
-    pub(crate) fn set(&self, options: &mut Options) -> Result<(), BadYaml> {
+    pub fn set(&self, options: &mut Options) -> Result<(), BadYaml> {
         for (name, value) in self.values.iter().filter(|(name, _)| !NAME_KEYS.contains(&name.as_str())) {
             let is_ours = |name: &&str| Spec::named(name).is_some();
             let short = name.strip_prefix("mon_").filter(is_ours);

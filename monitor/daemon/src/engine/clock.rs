@@ -8,16 +8,16 @@ use tokio::time::Instant;
 
 /// Monotonic time is counted from the creation of the clock.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Clock {
+pub struct Clock {
     start: Instant,
 }
 
 impl Clock {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self { start: Instant::now() }
     }
 
-    pub(crate) fn now(&self) -> Now {
+    pub fn now(&self) -> Now {
         // A time before 1970 counts as 1970. Nothing computed from it would be right anyway, and the check for clock
         // skew reports it.
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -25,12 +25,12 @@ impl Clock {
     }
 
     /// The monotonic reading alone.
-    pub(crate) fn mono(&self) -> Duration {
+    pub fn mono(&self) -> Duration {
         self.start.elapsed()
     }
 
     /// The instant of a monotonic reading.
-    pub(crate) fn instant(&self, mono: Duration) -> Instant {
+    pub fn instant(&self, mono: Duration) -> Instant {
         self.start + mono
     }
 }

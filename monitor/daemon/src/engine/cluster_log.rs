@@ -10,14 +10,14 @@ use mon_types::log::StoredLog;
 use tokio::time::Instant;
 
 pub(crate) use self::outputs::Outputs;
-use crate::logging::Logs;
+use crate::startup::logging::Logs;
 
 /// What a killed process had not written is missing in the file. The store has it.
 const LINGER: Duration = Duration::from_millis(10);
 const WAITING_BYTES_MAX: usize = 64 << 10;
 
 /// Dropping it writes what waits.
-pub(crate) struct ClusterLogQueue {
+pub struct ClusterLogQueue {
     logs: Logs,
     waiting: Vec<StoredLog>,
     waiting_bytes: usize,
@@ -25,11 +25,11 @@ pub(crate) struct ClusterLogQueue {
 }
 
 impl ClusterLogQueue {
-    pub(crate) fn new(logs: Logs) -> Self {
+    pub fn new(logs: Logs) -> Self {
         Self { logs, waiting: Vec::new(), waiting_bytes: 0, due: None }
     }
 
-    pub(crate) fn add(&mut self, entries: StoredLog) {
+    pub fn add(&mut self, entries: StoredLog) {
         self.waiting_bytes += entries.size_bytes();
         self.waiting.push(entries);
         if self.waiting_bytes >= WAITING_BYTES_MAX {
@@ -40,11 +40,11 @@ impl ClusterLogQueue {
     }
 
     /// When [`ClusterLogQueue::flush`] is due.
-    pub(crate) fn due(&self) -> Option<Instant> {
+    pub fn due(&self) -> Option<Instant> {
         self.due
     }
 
-    pub(crate) fn flush(&mut self) {
+    pub fn flush(&mut self) {
         (self.due, self.waiting_bytes) = (None, 0);
         if !self.waiting.is_empty() {
             self.logs.write_cluster_log(&std::mem::take(&mut self.waiting));

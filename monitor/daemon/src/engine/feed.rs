@@ -12,7 +12,7 @@ use mon_types::log::{LogEntry, StoredLog};
 use tokio::sync::watch;
 
 /// Recent entries of one kind.
-pub(crate) struct Feed<T> {
+pub struct Feed<T> {
     kept: Mutex<Kept<T>>,
     newest: watch::Sender<u64>,
     entries_max: usize,
@@ -25,11 +25,11 @@ pub(crate) type Numbered<T> = (u64, Arc<T>);
 /// The feed no longer has everything after the requested number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("what came after {after} is no longer kept; list anew and watch from {newest}")]
-pub(crate) struct Gone {
+pub struct Gone {
     /// The number that was asked for.
-    pub(crate) after: u64,
+    pub after: u64,
     /// The newest number.
-    pub(crate) newest: u64,
+    pub newest: u64,
 }
 
 struct Kept<T> {
@@ -40,7 +40,7 @@ struct Kept<T> {
 }
 
 impl<T> Feed<T> {
-    pub(crate) fn new(entries_max: usize, bytes_max: usize) -> Self {
+    pub fn new(entries_max: usize, bytes_max: usize) -> Self {
         let kept = Kept { entries: VecDeque::new(), bytes: 0, complete_after: None };
         Self { kept: Mutex::new(kept), newest: watch::Sender::new(0), entries_max, bytes_max }
     }
@@ -48,7 +48,7 @@ impl<T> Feed<T> {
     /// Adds entries as (number, bytes, entry). Numbers must rise.
     /// If a number is skipped, this process has missed it, too (because of a sync). Then everything before is dropped,
     /// so that readers learn of the gap.
-    pub(crate) fn push(&self, entries: impl IntoIterator<Item = (u64, usize, impl Into<Arc<T>>)>) {
+    pub fn push(&self, entries: impl IntoIterator<Item = (u64, usize, impl Into<Arc<T>>)>) {
         let mut kept = self.kept();
         let mut newest = *self.newest.borrow();
         for (number, bytes, entry) in entries {
@@ -74,17 +74,12 @@ impl<T> Feed<T> {
     }
 
     /// The newest number.
-    pub(crate) fn newest(&self) -> u64 {
+    pub fn newest(&self) -> u64 {
         *self.newest.borrow()
     }
 
     /// The entries after a number, until there are so many entries or bytes.
-    pub(crate) fn after(
-        &self,
-        after: u64,
-        entries_max: usize,
-        bytes_max: usize,
-    ) -> Result<Vec<Numbered<T>>, Gone> {
+    pub fn after(&self, after: u64, entries_max: usize, bytes_max: usize) -> Result<Vec<Numbered<T>>, Gone> {
         let kept = self.kept();
         // A future number is fine: another monitor may be ahead of this one.
         if kept.complete_after.is_some_and(|from| from > after) {
@@ -103,7 +98,7 @@ impl<T> Feed<T> {
     }
 
     /// Waits until something is added.
-    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
+    pub fn changes(&self) -> watch::Receiver<u64> {
         self.newest.subscribe()
     }
 
@@ -115,14 +110,14 @@ impl<T> Feed<T> {
 
 impl Feed<KvVersion> {
     /// Adds the changes of one or more commits.
-    pub(crate) fn push_versions(&self, versions: Vec<KvVersion>) {
+    pub fn push_versions(&self, versions: Vec<KvVersion>) {
         self.push(versions.into_iter().map(|it| (it.version.0, it.delta.size_bytes() + 128, it)));
     }
 }
 
 impl Feed<LogEntry> {
     /// Adds log lines under the next numbers, if anybody reads them: a reader of the log never asks for earlier ones.
-    pub(crate) fn push_lines(&self, entries: &StoredLog) {
+    pub fn push_lines(&self, entries: &StoredLog) {
         if self.newest.receiver_count() > 0 {
             let numbered = (self.newest() + 1..).zip(entries.iter());
             self.push(numbered.map(|(number, entry)| (number, entry.message.len() + 256, entry.to_entry())));

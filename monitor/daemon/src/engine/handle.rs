@@ -11,13 +11,13 @@ use mon_core::status::Status;
 use mon_types::log::LogEntry;
 use tokio::sync::{Semaphore, watch};
 
-use crate::feed::Feed;
-use crate::queue::Stopping;
-use crate::requests::Requests;
+use crate::engine::feed::Feed;
+use crate::engine::queue::Stopping;
+use crate::engine::requests::Requests;
 
 /// Sends commands to the core, and reads what it has published. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct CoreHandle {
+pub struct CoreHandle {
     requests: Requests,
     /// Limit of waiting requests; others are refused.
     places: Arc<Semaphore>,
@@ -28,17 +28,17 @@ pub(crate) struct CoreHandle {
 
 /// State that the engine publishes.
 #[derive(Clone)]
-pub(crate) struct Published {
+pub struct Published {
     /// The last `Effect::PublishStatus`.
-    pub(crate) status: watch::Receiver<Arc<Status>>,
+    pub status: watch::Receiver<Arc<Status>>,
     /// Committed changes of config keys by service version, from `Effect::KvChanged`.
-    pub(crate) kv: Arc<Feed<KvVersion>>,
+    pub kv: Arc<Feed<KvVersion>>,
     /// Committed entries of the cluster log from `Effect::ClusterLog`, with numbers of this process.
-    pub(crate) log: Arc<Feed<LogEntry>>,
+    pub log: Arc<Feed<LogEntry>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NoAnswer {
+pub enum NoAnswer {
     /// The monitor is ending.
     #[error("the monitor is stopping")]
     Stopping,
@@ -57,27 +57,23 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 impl CoreHandle {
     /// Asks through `requests`.
-    pub(crate) fn new(requests: Requests, published: Published) -> Self {
+    pub fn new(requests: Requests, published: Published) -> Self {
         Self { requests, places: Arc::new(Semaphore::new(WAITING_MAX)), published, caller: None }
     }
 
     /// A handle whose commands are attributed to an HTTP client.
-    pub(crate) fn on_behalf_of(&self, caller: Caller) -> Self {
+    pub fn on_behalf_of(&self, caller: Caller) -> Self {
         Self { caller: Some(caller), ..self.clone() }
     }
 
     /// Runs a monitor command, with full rights.
-    pub(crate) async fn command(
-        &self,
-        command: serde_json::Value,
-        input: Bytes,
-    ) -> Result<CommandReply, NoAnswer> {
+    pub async fn command(&self, command: serde_json::Value, input: Bytes) -> Result<CommandReply, NoAnswer> {
         let (command, caller) = (command.to_string(), self.caller.clone());
         self.ask(AdminCommand::Monitor { command, input, caller }, ANSWER_WITHIN).await
     }
 
     /// Runs a command of the admin socket.
-    pub(crate) async fn socket(
+    pub async fn socket(
         &self,
         prefix: &str,
         arguments: BTreeMap<String, serde_json::Value>,
@@ -86,18 +82,18 @@ impl CoreHandle {
     }
 
     /// Whether the core answers within `patience`.
-    pub(crate) async fn is_alive(&self, patience: Duration) -> bool {
+    pub async fn is_alive(&self, patience: Duration) -> bool {
         let command = AdminCommand::Socket { prefix: "mon_status".into(), arguments: BTreeMap::new() };
         self.ask(command, patience).await.is_ok()
     }
 
     /// What the core published.
-    pub(crate) fn published(&self) -> &Published {
+    pub fn published(&self) -> &Published {
         &self.published
     }
 
     /// The status that the core published last.
-    pub(crate) fn status(&self) -> Arc<Status> {
+    pub fn status(&self) -> Arc<Status> {
         self.published.status.borrow().clone()
     }
 

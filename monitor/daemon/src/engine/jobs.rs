@@ -4,13 +4,13 @@ use mon_core::event::Event;
 use mon_core::job::Job;
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
-use crate::exit::{Exit, Failed};
-use crate::queue::EventSender;
+use crate::engine::queue::EventSender;
+use crate::startup::exit::{Exit, Failed};
 
 /// Most jobs give way to the quorum's heartbeats and writes.
 const NICENESS: i32 = 10;
 
-pub(crate) struct Jobs {
+pub struct Jobs {
     /// A thread for each CPU.
     gentle: ThreadPool,
     urgent: ThreadPool,
@@ -18,7 +18,7 @@ pub(crate) struct Jobs {
 }
 
 impl Jobs {
-    pub(crate) fn start(events: EventSender) -> Result<Self, Failed> {
+    pub fn start(events: EventSender) -> Result<Self, Failed> {
         let threads = || ThreadPoolBuilder::new().thread_name(|_| "mon-job".into());
         let failed = |error| Failed::new(Exit::Failure, format!("cannot start threads: {error}"));
         // On Linux it is that of a thread. It fails where the process is nicer already.
@@ -30,7 +30,7 @@ impl Jobs {
         })
     }
 
-    pub(crate) fn submit(&self, job: Job) {
+    pub fn submit(&self, job: Job) {
         let threads = if job.is_urgent { &self.urgent } else { &self.gentle };
         let events = self.events.clone();
         threads.spawn(move || {

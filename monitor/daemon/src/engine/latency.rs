@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::http::metrics::Metrics;
 
 /// Commands that wait for their answer, and the value that waits for being chosen.
-pub(crate) struct Latencies {
+pub struct Latencies {
     metrics: Arc<Metrics>,
     waiting: BTreeMap<(SessionId, u64), Instant>,
     /// Its version, and since when it is proposed.
@@ -25,12 +25,12 @@ const WAITING_MAX: usize = 4096;
 
 impl Latencies {
     /// Measures into these metrics.
-    pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
+    pub fn new(metrics: Arc<Metrics>) -> Self {
         Self { metrics, waiting: BTreeMap::new(), proposal: None, now: Instant::now() }
     }
 
     /// An event is about to reach the core.
-    pub(crate) fn heard(&mut self, now: Instant, event: &Event) {
+    pub fn heard(&mut self, now: Instant, event: &Event) {
         self.now = now;
         if let Event::ClientMessage { session, message } | Event::ClientCommand { session, message, .. } =
             event
@@ -49,12 +49,12 @@ impl Latencies {
     }
 
     /// The core is done with the event.
-    pub(crate) fn turn(&mut self, now: Instant) {
+    pub fn turn(&mut self, now: Instant) {
         self.metrics.observe_turn(now - std::mem::replace(&mut self.now, now));
     }
 
     /// A reply is about to leave.
-    pub(crate) fn said(&mut self, session: SessionId, reply: &Envelope) {
+    pub fn said(&mut self, session: SessionId, reply: &Envelope) {
         if let Envelope { tid, message: Message::MonCommandAck(_) } = reply
             && let Some(since) = self.waiting.remove(&(session, *tid))
         {
@@ -63,7 +63,7 @@ impl Latencies {
     }
 
     /// The value that the leader offers to its quorum, and the newest that is committed, after an event.
-    pub(crate) fn paxos(&mut self, in_flight: Option<Version>, last_committed: Version) {
+    pub fn paxos(&mut self, in_flight: Option<Version>, last_committed: Version) {
         if let Some((version, since)) = self.proposal
             && version <= last_committed
         {

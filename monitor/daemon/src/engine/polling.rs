@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// Learns from the last waits whether the next is worth staying awake for.
 #[derive(Debug)]
-pub(crate) struct Polling {
+pub struct Polling {
     /// Zero: never.
     longest: Duration,
     /// Rises with each short wait, and falls with each long one.
@@ -35,17 +35,17 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const QUICK_RETURNS: u32 = 32;
 
 impl Polling {
-    pub(crate) fn new(longest: Duration) -> Self {
+    pub fn new(longest: Duration) -> Self {
         Self { longest, credit: 0, last_sync: None, pause: None, quick_returns: 0 }
     }
 
     /// A write is on its way to the disk.
-    pub(crate) fn syncs(&mut self, now: Instant) {
+    pub fn syncs(&mut self, now: Instant) {
         self.last_sync = Some(now);
     }
 
     /// Returns when there is something to do, or when it is better to sleep. Other tasks and threads go first.
-    pub(crate) async fn until(&mut self, start: Instant, is_ready: impl Fn() -> bool) {
+    pub async fn until(&mut self, start: Instant, is_ready: impl Fn() -> bool) {
         let mut now = start;
         while self.is_worthwhile(start, now) {
             tokio::task::yield_now().await;
@@ -60,7 +60,7 @@ impl Polling {
     }
 
     /// There was nothing to do for so long.
-    pub(crate) fn waited(&mut self, time: Duration) {
+    pub fn waited(&mut self, time: Duration) {
         self.credit = match time < self.longest {
             true => CREDIT_MAX.min(self.credit + 1),
             false => self.credit.saturating_sub(LONG_WAIT_COST),

@@ -10,11 +10,11 @@ use mon_core::event::Event;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
-use crate::alarm::Alarm;
+use crate::engine::alarm::Alarm;
 
 /// The sending end, for connections and the store's writer.
 #[derive(Debug, Clone)]
-pub(crate) struct EventSender {
+pub struct EventSender {
     internal: mpsc::UnboundedSender<Event>,
     peers: Lane,
     clients: Lane,
@@ -37,7 +37,7 @@ struct LaneEnd {
 
 /// The receiving end, for the event loop.
 #[derive(Debug)]
-pub(crate) struct EventReceiver {
+pub struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
     peers: LaneEnd,
     clients: LaneEnd,
@@ -52,7 +52,7 @@ const QUEUE_BYTES_MAX: u32 = 64 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("the monitor is stopping")]
-pub(crate) struct Stopping;
+pub struct Stopping;
 
 /// Makes an inbox with these limits of waiting events.
 pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventReceiver) {
@@ -105,7 +105,7 @@ impl EventSender {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) fn internal(&self, event: Event) -> Result<(), Stopping> {
+    pub fn internal(&self, event: Event) -> Result<(), Stopping> {
         self.internal.send(event).map_err(|_| Stopping)
     }
 
@@ -113,7 +113,7 @@ impl EventSender {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn peer(&self, event: Event) -> Result<(), Stopping> {
+    pub async fn peer(&self, event: Event) -> Result<(), Stopping> {
         self.peers.put(event, 0).await
     }
 
@@ -121,7 +121,7 @@ impl EventSender {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn peer_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
+    pub async fn peer_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         self.peers.put(event, bytes).await
     }
 
@@ -129,7 +129,7 @@ impl EventSender {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn client(&self, event: Event) -> Result<(), Stopping> {
+    pub async fn client(&self, event: Event) -> Result<(), Stopping> {
         self.clients.put(event, 0).await
     }
 
@@ -137,35 +137,35 @@ impl EventSender {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn client_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
+    pub async fn client_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         self.clients.put(event, bytes).await
     }
 }
 
 impl EventReceiver {
     /// Whether no event waits.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.internal.is_empty() && self.peers.events.is_empty() && self.clients.events.is_empty()
     }
 
     /// An event of another monitor that waits already.
-    pub(crate) fn of_peer(&mut self) -> Option<Event> {
+    pub fn of_peer(&mut self) -> Option<Event> {
         self.peers.take_now()
     }
 
     /// An event that waits already, and comes before any deadline. This costs less than [`EventReceiver::next`], as nothing is
     /// prepared for waiting.
-    pub(crate) fn urgent(&mut self) -> Option<Event> {
+    pub fn urgent(&mut self) -> Option<Event> {
         self.internal.try_recv().ok().or_else(|| self.of_peer())
     }
 
     /// An event of a client that waits already, unless the deadline has come.
-    pub(crate) fn of_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
+    pub fn of_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
         if deadline.is_some_and(|at| at <= now) { None } else { self.clients.take_now() }
     }
 
     /// The next event in order of priority; none if the deadline comes first.
-    pub(crate) async fn next(&mut self, deadline: Option<Instant>) -> Option<Event> {
+    pub async fn next(&mut self, deadline: Option<Instant>) -> Option<Event> {
         tokio::select! {
             biased;
             Some(event) = self.internal.recv() => Some(event),

@@ -9,11 +9,11 @@ use mon_core::event::{AdminCommand, Event, RequestId};
 use mon_types::id::GlobalId;
 use tokio::sync::oneshot;
 
-use crate::queue::{EventSender, Stopping};
+use crate::engine::queue::{EventSender, Stopping};
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct Requests {
+pub struct Requests {
     events: EventSender,
     shared: Arc<Shared>,
 }
@@ -32,7 +32,7 @@ struct Waiting {
 
 impl Requests {
     /// Asks through this inbox.
-    pub(crate) fn new(events: EventSender) -> Self {
+    pub fn new(events: EventSender) -> Self {
         Self { events, shared: Arc::default() }
     }
 
@@ -40,7 +40,7 @@ impl Requests {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn command(&self, command: AdminCommand) -> Result<CommandReply, Stopping> {
+    pub async fn command(&self, command: AdminCommand) -> Result<CommandReply, Stopping> {
         let (sender, receiver) = oneshot::channel();
         let place = self.place();
         let request = place.request;
@@ -53,7 +53,7 @@ impl Requests {
     ///
     /// # Errors
     /// When the engine has ended.
-    pub(crate) async fn global_id(&self) -> Result<Option<GlobalId>, Stopping> {
+    pub async fn global_id(&self) -> Result<Option<GlobalId>, Stopping> {
         let (sender, receiver) = oneshot::channel();
         let place = self.place();
         let request = place.request;
@@ -63,14 +63,14 @@ impl Requests {
     }
 
     /// Passes a command's reply to the waiting task, if it still waits.
-    pub(crate) fn answer_command(&self, request: RequestId, reply: CommandReply) {
+    pub fn answer_command(&self, request: RequestId, reply: CommandReply) {
         if let Some(waiter) = self.waiting(|waiting| waiting.commands.remove(&request)) {
             let _gone = waiter.send(reply);
         }
     }
 
     /// Passes a global id to the waiting handshake.
-    pub(crate) fn answer_global_id(&self, request: RequestId, id: Option<GlobalId>) {
+    pub fn answer_global_id(&self, request: RequestId, id: Option<GlobalId>) {
         if let Some(waiter) = self.waiting(|waiting| waiting.global_ids.remove(&request)) {
             let _gone = waiter.send(id);
         }
@@ -107,7 +107,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::queue;
+    use crate::engine::queue;
 
     #[tokio::test(start_paused = true)]
     async fn who_gives_up_is_forgotten() {

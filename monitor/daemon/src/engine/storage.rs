@@ -12,12 +12,12 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use tokio::time::Instant;
 use tracing::error;
 
-use crate::exit::{Exit, Failed};
+use crate::engine::queue::EventSender;
 use crate::http::metrics::Metrics;
-use crate::queue::EventSender;
+use crate::startup::exit::{Exit, Failed};
 
 /// Dropping it finishes all writes.
-pub(crate) struct Storage {
+pub struct Storage {
     writer: Writer,
     store: Arc<RocksStore>,
     view: View<RocksStore>,
@@ -34,11 +34,7 @@ const LINGER: Duration = Duration::from_millis(10);
 impl Storage {
     /// A failed write ends the process at once: it is unknown what reached the disk, and nothing that depends on it may be
     /// sent.
-    pub(crate) fn start(
-        store: Arc<RocksStore>,
-        events: EventSender,
-        metrics: Arc<Metrics>,
-    ) -> Result<Self, Failed> {
+    pub fn start(store: Arc<RocksStore>, events: EventSender, metrics: Arc<Metrics>) -> Result<Self, Failed> {
         let (sender, recorded) = channel();
         let report = move |round: Result<Round, WriteFailed>| match round {
             Ok(round) => {
@@ -61,11 +57,11 @@ impl Storage {
         Ok(Self { writer, store, view, recorded, last_queued: 0, last_stored: 0, wake_at: None })
     }
 
-    pub(crate) fn view(&self) -> &dyn KvRead {
+    pub fn view(&self) -> &dyn KvRead {
         &self.view
     }
 
-    pub(crate) fn write(&mut self, id: WriteId, transaction: Transaction, sync: bool) {
+    pub fn write(&mut self, id: WriteId, transaction: Transaction, sync: bool) {
         let transaction = Arc::new(transaction);
         self.last_queued = id.0;
         self.writer.queue(id.0, transaction.clone(), sync);
@@ -79,33 +75,33 @@ impl Storage {
     }
 
     /// When [`Storage::wake_writer`] is due.
-    pub(crate) fn wake_at(&self) -> Option<Instant> {
+    pub fn wake_at(&self) -> Option<Instant> {
         self.wake_at
     }
 
-    pub(crate) fn wake_writer(&mut self) {
+    pub fn wake_writer(&mut self) {
         self.wake_at = None;
         self.writer.wake();
     }
 
     /// Whether [`Storage::show_next`] has a write.
-    pub(crate) fn can_show_next(&self) -> bool {
+    pub fn can_show_next(&self) -> bool {
         self.view.can_show_next()
     }
 
     /// The next write that counts as persisted without the writer. The core must be told before it reads again.
-    pub(crate) fn show_next(&mut self) -> Option<WriteId> {
+    pub fn show_next(&mut self) -> Option<WriteId> {
         self.view.show_next().map(WriteId)
     }
 
     /// Takes the round that an event of the writer reports. Returns whether that is news to the core.
-    pub(crate) fn advance(&mut self, last: WriteId) -> bool {
+    pub fn advance(&mut self, last: WriteId) -> bool {
         self.last_stored = self.recorded.try_iter().last().unwrap_or(self.last_stored);
         self.view.advance(last.0)
     }
 
     /// Waits for all writes, then does [`KvStore::keep_copy`].
-    pub(crate) fn keep_copy(&mut self) -> Result<String, StoreError> {
+    pub fn keep_copy(&mut self) -> Result<String, StoreError> {
         self.wake_writer();
         while self.last_stored < self.last_queued {
             let next = self.recorded.recv();
@@ -114,7 +110,7 @@ impl Storage {
         self.store.keep_copy()
     }
 
-    pub(crate) fn compact(&self, done: Compacted) {
+    pub fn compact(&self, done: Compacted) {
         self.store.compact(done);
     }
 }
@@ -129,7 +125,7 @@ mod tests {
     fn a_copy_has_the_writes_that_were_only_in_memory() {
         let (data, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let store = Arc::new(mon_rocksdb::create(data.path(), TableFormat::Reef).unwrap());
-        let (events, _inbox) = crate::queue::channel(1, 1);
+        let (events, _inbox) = crate::engine::queue::channel(1, 1);
         let mut storage = Storage::start(store, events, Arc::default()).unwrap();
         let mut write = Transaction::new();
         write.put_u64("p", "k", 7);

@@ -23,7 +23,7 @@ use super::problem::Problem;
 use super::{AppState, HttpError};
 
 /// What `/v1` requires.
-pub(crate) enum Access {
+pub enum Access {
     Token(TokenFile),
     /// A process of root or of the monitor's user, over loopback.
     Loopback,
@@ -33,7 +33,7 @@ pub(crate) enum Access {
 pub(super) struct Authorized(pub(super) AppState);
 
 /// A token, read again when its file changes.
-pub(crate) struct TokenFile {
+pub struct TokenFile {
     file: PathBuf,
     read: Mutex<(Option<SystemTime>, Zeroizing<String>)>,
 }
@@ -45,7 +45,7 @@ const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Access {
     /// As configured.
-    pub(crate) fn new(token_file: Option<&Path>) -> Result<Self, HttpError> {
+    pub fn new(token_file: Option<&Path>) -> Result<Self, HttpError> {
         match token_file {
             None => Ok(Self::Loopback),
             Some(file) => TokenFile::open(file).map(Self::Token),

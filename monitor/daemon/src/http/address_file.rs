@@ -5,15 +5,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// What such files' names end with.
-pub(crate) const ENDING: &str = "http";
+pub const ENDING: &str = "http";
 
 /// The file of a running monitor; it goes with the process, unless that is killed.
 #[derive(Debug)]
-pub(crate) struct AddressFile(PathBuf);
+pub struct AddressFile(PathBuf);
 
 impl AddressFile {
     /// Writes the URL. Whoever reads the file sees all of it or the one before.
-    pub(crate) fn write(path: &Path, address: SocketAddr, has_tls: bool) -> io::Result<Self> {
+    pub fn write(path: &Path, address: SocketAddr, has_tls: bool) -> io::Result<Self> {
         let half_made = path.with_extension(format!("{ENDING}.{}", std::process::id()));
         let scheme = if has_tls { "https" } else { "http" };
         std::fs::write(&half_made, format!("{scheme}://{}\n", reachable(address)))?;

@@ -19,24 +19,15 @@ use super::access::Access;
 use super::metrics::Metrics;
 use super::peer::Peer;
 use super::{AppState, HttpConfig, HttpError, TlsFiles, router, serve};
-use crate::handle::CoreHandle;
+use crate::engine::handle::CoreHandle;
 use crate::testing::Core;
+use crate::testing::{certificate, plain};
 
 pub(crate) fn state(core: CoreHandle) -> AppState {
     AppState { core, metrics: Arc::new(Metrics::default()) }
 }
 
 /// An endpoint on any port of loopback, without TLS.
-pub(crate) fn plain() -> HttpConfig {
-    HttpConfig {
-        listen: SocketAddr::from(([127, 0, 0, 1], 0)),
-        tls: None,
-        token_file: None,
-        connections_max: 256,
-        patience: Duration::from_secs(10),
-    }
-}
-
 fn leader() -> Status {
     let member = |name: &str, rank, in_quorum| Member {
         name: name.into(),
@@ -316,14 +307,6 @@ async fn outside_loopback_both_tls_and_a_token_are_needed() {
     assert!(matches!(serve(&config, state(core)).await, Err(HttpError::Unprotected(at)) if at == listen));
 }
 
-/// Writes a certificate that signs itself, and its key, into `cert.pem` and `key.pem`.
-pub(crate) fn certificate(dir: &std::path::Path, name: &str) -> String {
-    let pair = rcgen::generate_simple_self_signed(vec![name.to_owned(), "localhost".to_owned()]).unwrap();
-    std::fs::write(dir.join("cert.pem"), pair.cert.pem()).unwrap();
-    std::fs::write(dir.join("key.pem"), pair.signing_key.serialize_pem()).unwrap();
-    pair.cert.pem()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn over_tls_the_token_opens_v1() {
     let dir = tempfile::tempdir().unwrap();
@@ -344,7 +327,11 @@ async fn over_tls_the_token_opens_v1() {
     let ask = move |token: Option<&'static str>| {
         let (url, pem) = (url.clone(), pem.clone());
         tokio::task::spawn_blocking(move || {
-            let agent = crate::ctl::http_agent(Some(pem.as_bytes())).unwrap();
+            let _ = rustls::crypto::ring::default_provider().install_default();
+            let root = ureq::tls::Certificate::from_pem(pem.as_bytes()).unwrap();
+            let tls = ureq::tls::TlsConfig::builder().root_certs([root].into()).build();
+            let agent: ureq::Agent =
+                ureq::Agent::config_builder().tls_config(tls).http_status_as_error(false).build().into();
             let mut request = agent.get(&url);
             if let Some(token) = token {
                 request = request.header("authorization", format!("Bearer {token}"));

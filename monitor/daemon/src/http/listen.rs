@@ -17,15 +17,15 @@ use super::peer::PeerAcceptor;
 use super::{AppState, HttpConfig, HttpError, TlsFiles, certificate, router};
 
 /// An open endpoint.
-pub(crate) struct Listening {
+pub struct Listening {
     /// Where it is; of use when the port was left to the system.
-    pub(crate) address: SocketAddr,
+    pub address: SocketAddr,
     handle: Handle<SocketAddr>,
 }
 
 impl Listening {
     /// Stops listening and ends connections that are idle; streams are cut.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.handle.graceful_shutdown(Some(GRACE));
     }
 }
@@ -36,7 +36,7 @@ const GRACE: Duration = Duration::from_millis(500);
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
-pub(crate) async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
+pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
     let HttpConfig { listen, tls, token_file, connections_max, patience } = config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));

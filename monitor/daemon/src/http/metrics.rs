@@ -23,7 +23,7 @@ use super::AppState;
 
 /// What is measured as it happens; everything else is read from the status when somebody looks.
 #[derive(Debug)]
-pub(crate) struct Metrics {
+pub struct Metrics {
     /// From a write's submission to the store to its being durable.
     fsync: Histogram,
     /// From the arrival of a client's command to its answer.
@@ -52,22 +52,22 @@ impl Default for Metrics {
 
 impl Metrics {
     /// A synced write took so long.
-    pub(crate) fn observe_fsync(&self, took: Duration) {
+    pub fn observe_fsync(&self, took: Duration) {
         self.fsync.observe(took.as_secs_f64());
     }
 
     /// A client's command took so long from arrival to answer.
-    pub(crate) fn observe_command(&self, took: Duration) {
+    pub fn observe_command(&self, took: Duration) {
         self.command.observe(took.as_secs_f64());
     }
 
     /// A value took so long from its proposal to its commit.
-    pub(crate) fn observe_commit(&self, took: Duration) {
+    pub fn observe_commit(&self, took: Duration) {
         self.commit.observe(took.as_secs_f64());
     }
 
     /// The core took so long for one event.
-    pub(crate) fn observe_turn(&self, took: Duration) {
+    pub fn observe_turn(&self, took: Duration) {
         self.turn.observe(took.as_secs_f64());
     }
 
@@ -77,7 +77,7 @@ impl Metrics {
     }
 
     /// The whole text.
-    pub(crate) fn render(&self, status: &Status) -> String {
+    pub fn render(&self, status: &Status) -> String {
         let mut registry = Registry::default();
         let seconds = Unit::Seconds;
         registry.register_with_unit(

@@ -11,31 +11,31 @@ use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ContentBuilder, Ref, RefOr, Response as Described, ResponseBuilder};
 use utoipa::{IntoResponses, ToSchema};
 
-use crate::handle::NoAnswer;
+use crate::engine::handle::NoAnswer;
 
 /// What went wrong.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct Problem {
+pub struct Problem {
     /// The HTTP status.
-    pub(crate) status: u16,
+    pub status: u16,
     /// The kind of problem in a few words, always the same for a kind.
-    pub(crate) title: String,
+    pub title: String,
     /// This problem in a sentence.
-    pub(crate) detail: String,
+    pub detail: String,
     /// The monitor's result: a negative errno; absent when the monitor was not asked.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) code: Option<i32>,
+    pub code: Option<i32>,
 }
 
 impl Problem {
     /// A problem that the endpoint itself found.
-    pub(crate) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+    pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or("Error").to_lowercase();
         Self { status: status.as_u16(), title, detail: detail.into(), code: None }
     }
 
     /// A command that the monitor refused.
-    pub(crate) fn refused(reply: &CommandReply) -> Self {
+    pub fn refused(reply: &CommandReply) -> Self {
         let status = status_of(-reply.code);
         let detail = if reply.message.is_empty() {
             std::io::Error::from_raw_os_error(-reply.code).to_string()
@@ -47,7 +47,7 @@ impl Problem {
 }
 
 /// The reply when it says success.
-pub(crate) fn accepted(reply: CommandReply) -> Result<CommandReply, Problem> {
+pub fn accepted(reply: CommandReply) -> Result<CommandReply, Problem> {
     if reply.code < 0 { Err(Problem::refused(&reply)) } else { Ok(reply) }
 }
 
@@ -56,7 +56,7 @@ const REFUSAL_BYTES_MAX: usize = 16 << 10;
 
 /// Makes a problem of what the framework refuses by itself (a body that does not parse, a method that a path does not
 /// take), and leaves all other answers alone.
-pub(crate) async fn refusals(response: Response) -> Response {
+pub async fn refusals(response: Response) -> Response {
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);
     if !status.is_client_error() || kind.is_some_and(|kind| kind == KIND) {
@@ -83,7 +83,7 @@ const KIND: HeaderValue = HeaderValue::from_static(MEDIA_TYPE);
 const MEDIA_TYPE: &str = "application/problem+json";
 
 /// Answers paths that are none of ours.
-pub(crate) async fn not_found(uri: Uri) -> Problem {
+pub async fn not_found(uri: Uri) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, format!("nothing is at {}; see /v1/openapi.json", uri.path()))
 }
 
@@ -122,7 +122,7 @@ impl IntoResponses for Problem {
 }
 
 /// A response as the OpenAPI document has it.
-pub(crate) fn described<T: ToSchema>(
+pub fn described<T: ToSchema>(
     status: &str,
     description: &str,
     media_type: &str,

@@ -10,112 +10,112 @@ use utoipa::ToSchema;
 
 /// A monitor as of one moment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct StatusView {
+pub struct StatusView {
     /// The monitor's name, without `mon.`.
-    pub(crate) name: String,
+    pub name: String,
     /// The cluster's id.
-    pub(crate) fsid: String,
+    pub fsid: String,
     /// The Ceph release that it shows.
-    pub(crate) release: u8,
+    pub release: u8,
     /// The version of the program.
-    pub(crate) version: String,
+    pub version: String,
     /// What it is doing: `probing`, `synchronizing`, `electing`, `leader`, `peon`, `learner` or `shutdown`.
-    pub(crate) state: String,
+    pub state: String,
     /// Whether it is in a quorum and serves reads and writes.
-    pub(crate) ready: bool,
+    pub ready: bool,
     /// Its rank; absent while the monmap does not hold it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rank: Option<u32>,
+    pub rank: Option<u32>,
     /// The quorum as it sees it.
-    pub(crate) quorum: QuorumView,
+    pub quorum: QuorumView,
     /// Where Paxos stands.
-    pub(crate) paxos: PaxosView,
+    pub paxos: PaxosView,
     /// How far a running sync is.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) sync: Option<SyncView>,
+    pub sync: Option<SyncView>,
     /// The cluster's health.
-    pub(crate) health: HealthView,
+    pub health: HealthView,
     /// Open client sessions.
-    pub(crate) sessions: u64,
+    pub sessions: u64,
     /// The disk under the store.
-    pub(crate) disk: DiskView,
+    pub disk: DiskView,
     /// Its wall clock, in seconds of Unix time.
-    pub(crate) wall_clock: u64,
+    pub wall_clock: u64,
 }
 
 /// A quorum as one monitor sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct QuorumView {
+pub struct QuorumView {
     /// The leader's name, while there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) leader: Option<String>,
+    pub leader: Option<String>,
     /// Names of the monitors in quorum, by rank.
-    pub(crate) names: Vec<String>,
+    pub names: Vec<String>,
     /// The election epoch: odd while electing.
-    pub(crate) election_epoch: u32,
+    pub election_epoch: u32,
     /// The monmap's epoch.
-    pub(crate) monmap_epoch: u32,
+    pub monmap_epoch: u32,
     /// Everybody in the monmap, by rank, then learners.
-    pub(crate) members: Vec<MemberView>,
+    pub members: Vec<MemberView>,
 }
 
 /// A monitor of the monmap, or a learner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct MemberView {
+pub struct MemberView {
     /// Its name.
-    pub(crate) name: String,
+    pub name: String,
     /// Its rank; absent for a learner.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rank: Option<u32>,
+    pub rank: Option<u32>,
     /// Its addresses, as Ceph prints them.
-    pub(crate) addrs: String,
+    pub addrs: String,
     /// Whether it is in the quorum.
-    pub(crate) in_quorum: bool,
+    pub in_quorum: bool,
     /// How many committed values it lacks, where that is known (the leader knows).
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) behind: Option<u64>,
+    pub behind: Option<u64>,
 }
 
 /// Where Paxos stands.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct PaxosView {
+pub struct PaxosView {
     /// The oldest value that is kept.
-    pub(crate) first_committed: u64,
+    pub first_committed: u64,
     /// The newest.
-    pub(crate) last_committed: u64,
+    pub last_committed: u64,
 }
 
 /// How far a sync is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct SyncView {
+pub struct SyncView {
     /// Whether the whole store is taken over, or only recent values.
-    pub(crate) full: bool,
+    pub full: bool,
     /// Keys so far.
-    pub(crate) keys: u64,
+    pub keys: u64,
     /// Bytes so far.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// From whom.
-    pub(crate) provider: String,
+    pub provider: String,
 }
 
 /// The cluster's health.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct HealthView {
+pub struct HealthView {
     /// `HEALTH_OK`, `HEALTH_WARN` or `HEALTH_ERR`; empty before the first quorum.
-    pub(crate) status: String,
+    pub status: String,
     /// What is wrong, by check.
-    pub(crate) checks: std::collections::BTreeMap<String, String>,
+    pub checks: std::collections::BTreeMap<String, String>,
 }
 
 /// The disk under the store, in bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub(crate) struct DiskView {
+pub struct DiskView {
     /// Size of the file system.
-    pub(crate) bytes_total: u64,
+    pub bytes_total: u64,
     /// What is still free to the monitor.
-    pub(crate) bytes_available: u64,
+    pub bytes_available: u64,
     /// What the store takes.
-    pub(crate) bytes_store: u64,
+    pub bytes_store: u64,
 }
 
 impl From<&Status> for StatusView {
@@ -177,7 +177,7 @@ impl From<&Member> for MemberView {
 }
 
 /// Why a monitor does not serve, in words; none when it does.
-pub(crate) fn why_not_ready(status: &Status) -> Option<String> {
+pub fn why_not_ready(status: &Status) -> Option<String> {
     match status.state {
         _ if status.ready => None,
         Role::Leader | Role::Peon => Some(format!("{}, not serving yet", status.state.as_str())),

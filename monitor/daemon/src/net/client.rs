@@ -19,8 +19,8 @@ use super::handshake::Established;
 use super::mailbox;
 use super::socket::Socket;
 use super::transport::Transport;
-use crate::alarm::Alarm;
-use crate::queue::Stopping;
+use crate::engine::alarm::Alarm;
+use crate::engine::queue::Stopping;
 
 /// Replies that are taken over from the engine at a time.
 const BATCH: usize = 256;

@@ -14,27 +14,27 @@ use mon_wire::auth::Mode;
 #[derive(Debug, Clone)]
 pub(crate) struct NetConfig {
     /// Our addresses as the monmap has them.
-    pub(crate) addrs: AddrVec,
+    pub addrs: AddrVec,
     /// Where to listen; usually the msgr2 address among `addrs`.
-    pub(crate) bind: Vec<SocketAddr>,
+    pub bind: Vec<SocketAddr>,
     /// Where to listen for msgr1, if anywhere.
-    pub(crate) legacy: Option<SocketAddr>,
+    pub legacy: Option<SocketAddr>,
     /// The name that we give to other monitors where none of them proves anything; none: they do, with cephx.
-    pub(crate) unproven: Option<EntityName>,
+    pub unproven: Option<EntityName>,
     /// The wire features that we show.
-    pub(crate) features: Features,
+    pub features: Features,
     /// The release whose commands the core knows.
-    pub(crate) release: Release,
+    pub release: Release,
     /// Modes between monitors, best first (`ms_mon_cluster_mode`).
-    pub(crate) cluster_modes: Vec<Mode>,
+    pub cluster_modes: Vec<Mode>,
     /// Modes that clients and daemons may choose from (`ms_mon_client_mode`, `ms_mon_service_mode`).
-    pub(crate) client_modes: Vec<Mode>,
+    pub client_modes: Vec<Mode>,
     /// Limits of client sessions, and of connections whose kind is not yet known.
-    pub(crate) client_limits: Arc<Limits>,
+    pub client_limits: Arc<Limits>,
     /// Bytes that all clients together may make us keep.
-    pub(crate) client_bytes_max: usize,
+    pub client_bytes_max: usize,
     /// Limits of sessions with monitors.
-    pub(crate) peer_limits: Arc<Limits>,
+    pub peer_limits: Arc<Limits>,
 }
 
 impl NetConfig {

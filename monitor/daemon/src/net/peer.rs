@@ -20,8 +20,8 @@ use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
 use super::socket::Socket;
-use crate::alarm::Alarm;
-use crate::queue::Stopping;
+use crate::engine::alarm::Alarm;
+use crate::engine::queue::Stopping;
 
 /// Messages to the task of a session. Dropping the sender ends the session.
 #[derive(Debug)]

@@ -22,13 +22,13 @@ pub(super) struct PeerEntry {
 
 /// How many connections there are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub struct Counts {
     /// Accepted and not yet authenticated.
-    pub(crate) handshakes: usize,
+    pub handshakes: usize,
     /// Client sessions.
-    pub(crate) clients: usize,
+    pub clients: usize,
     /// Monitors that a session is kept with, connected or not.
-    pub(crate) peers: usize,
+    pub peers: usize,
 }
 
 /// The tables. Locks are held only for a lookup.

@@ -27,7 +27,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::*;
-use crate::queue::{EventReceiver, channel};
+use crate::engine::queue::{EventReceiver, channel};
 use socket::Socket;
 
 const WAIT_MAX: Duration = Duration::from_secs(20);

@@ -20,21 +20,25 @@ use mon_types::monmap::{MonInfo, MonMap};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use crate::check;
 use crate::config::{Settings, Whereabouts};
-use crate::exit::{Exit, Failed};
-use crate::{host, keyring_file, monmap_store, own_address, release};
+use crate::offline::monmap_store;
+use crate::startup::check;
+use crate::startup::exit::{Exit, Failed};
+use crate::startup::host;
+use crate::startup::keyring_file;
+use crate::startup::own_address;
+use crate::startup::release;
 
 /// What came of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Made {
+pub enum Made {
     New(Fsid),
     /// A monitor of the same cluster was there.
     Already(Fsid),
 }
 
 /// Makes the data directory that the settings name.
-pub(crate) fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> {
+pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> {
     let data = &settings.data;
     if let Some(found) = existing(settings)? {
         return Ok(Made::Already(found));
@@ -196,7 +200,7 @@ fn blank(index: usize) -> AddrVec {
 }
 
 /// `a` to `z`, then `aa`.
-pub(crate) fn letters(index: usize) -> String {
+pub fn letters(index: usize) -> String {
     let last = char::from(b'a' + (index % 26) as u8);
     if index < 26 { last.into() } else { letters(index / 26 - 1) + &last.to_string() }
 }

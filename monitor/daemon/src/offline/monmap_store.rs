@@ -19,7 +19,7 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::monmap::{MonInfo, MonMap};
 
 /// The newest monmap, if the store has any.
-pub(crate) fn newest(store: &dyn KvRead) -> Result<Option<MonMap>, StoreError> {
+pub fn newest(store: &dyn KvRead) -> Result<Option<MonMap>, StoreError> {
     let Some((prefix, key, bytes)) = newest_bytes(store)? else { return Ok(None) };
     MonMap::from_bytes(&bytes).map(Some).map_err(|error| StoreError::undecodable(prefix, &key, &error))
 }
@@ -43,7 +43,7 @@ fn newest_bytes(store: &dyn KvRead) -> Result<Option<(&'static str, String, Byte
 /// A map without those who are not among the survivors, and with the new addresses of those who moved; none if it is so
 /// already. It is the same for equal maps, whoever asks and whenever: survivors must not come to two different ones of one
 /// epoch.
-pub(crate) fn shrunk(
+pub fn shrunk(
     monmap: &MonMap,
     own: &str,
     survivors: &[String],
@@ -81,12 +81,12 @@ pub(crate) fn shrunk(
 }
 
 /// A member that is at no msgr2 address.
-pub(crate) fn without_msgr2(monmap: &MonMap) -> Option<&MonInfo> {
+pub fn without_msgr2(monmap: &MonMap) -> Option<&MonInfo> {
     monmap.mons.values().find(|info| !info.addrs.is_blank() && info.addrs.msgr2_socket().is_none())
 }
 
 /// The writes that put a map in the place of the newest: of one that nobody has agreed on yet, or as the next version.
-pub(crate) fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, StoreError> {
+pub fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, StoreError> {
     match newest_bytes(store)? {
         Some((prefix @ "mkfs", key, _)) => {
             let mut transaction = Transaction::new();
@@ -98,7 +98,7 @@ pub(crate) fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transact
 }
 
 /// The writes that make a map the newest; its epoch becomes the next version.
-pub(crate) fn injection(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
+pub fn injection(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
     let version = store.read_version("monmap", "last_committed")?.next();
     // Monmap versions are epochs; a u32 of them will not be used up.
     monmap.epoch = MapEpoch(version.0 as u32);

@@ -8,12 +8,12 @@ use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::release::Release;
 
-use crate::exit::{Exit, Failed};
-use crate::monmap_store;
+use crate::offline::monmap_store;
+use crate::startup::exit::{Exit, Failed};
 
 /// Why a store must not be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unfit {
+pub enum Unfit {
     #[error("the store has no monitor in it: mkfs did not finish; run it again")]
     Empty,
     #[error("the store says '{0}' where a monitor's says '{expected}'; is this a monitor's data directory?", expected = MAGIC.trim())]
@@ -33,7 +33,7 @@ pub(crate) enum Unfit {
 }
 
 /// Checks a store, and returns the cluster that it belongs to.
-pub(crate) fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result<Fsid, Unfit> {
+pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result<Fsid, Unfit> {
     let magic = store.read("monitor", "magic")?.ok_or(Unfit::Empty)?;
     if magic.trim_ascii() != MAGIC.trim().as_bytes() {
         return Err(Unfit::NotAMonitor(magic.trim_ascii().escape_ascii().to_string()));

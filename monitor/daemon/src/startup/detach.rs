@@ -7,7 +7,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use crate::exit::{Exit, Failed};
+use crate::startup::exit::{Exit, Failed};
 
 /// Environment variable of the process in the background.
 const MARK: &str = "MONCLUSTER_DETACHED";
@@ -15,18 +15,18 @@ const MARK: &str = "MONCLUSTER_DETACHED";
 const READY: &str = "ready";
 
 /// Whether this process is the one in the background.
-pub(crate) fn is_detached() -> bool {
+pub fn is_detached() -> bool {
     std::env::var_os(MARK).is_some()
 }
 
 /// Leaves the caller's session, so that closing the terminal does not end the monitor.
-pub(crate) fn leave_session() {
+pub fn leave_session() {
     // Fails where it was left already.
     let _left = rustix::process::setsid();
 }
 
 /// Starts the process in the background; returns once it serves, or with the code that it ended with.
-pub(crate) fn detach() -> Result<Exit, Failed> {
+pub fn detach() -> Result<Exit, Failed> {
     let failed = |what: &str, error: std::io::Error| Failed::new(Exit::Failure, format!("{what}: {error}"));
     let program = std::env::current_exe().map_err(|error| failed("cannot find my own program", error))?;
     let mut arguments = std::env::args_os();
@@ -51,7 +51,7 @@ pub(crate) fn detach() -> Result<Exit, Failed> {
 }
 
 /// Tells the waiting process that this one serves, and closes the caller's terminal and pipes.
-pub(crate) fn report_ready() {
+pub fn report_ready() {
     if !is_detached() {
         return;
     }

@@ -8,7 +8,7 @@ use mon_types::kv::StoreError;
 /// An exit code with its meaning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-pub(crate) enum Exit {
+pub enum Exit {
     /// Done, or terminated as asked.
     Success = 0,
     /// Something that has no code of its own.
@@ -48,7 +48,7 @@ pub(crate) enum Exit {
 impl Exit {
     #[cfg(test)]
     /// All of them, with what docs/exit-codes.md says.
-    pub(crate) const ALL: [(Self, &str, &str); 17] = [
+    pub const ALL: [(Self, &str, &str); 17] = [
         (Self::Success, "done, or terminated as asked", "nothing"),
         (Self::Failure, "something without a code of its own", "read the message"),
         (Self::Usage, "the command line cannot be understood", "see `mon --help`"),
@@ -101,7 +101,7 @@ impl Exit {
     ];
 
     /// The code for a store that cannot be opened.
-    pub(crate) fn of_open(error: &OpenError) -> Self {
+    pub fn of_open(error: &OpenError) -> Self {
         match error {
             OpenError::Missing(_) => Self::StoreMissing,
             OpenError::Locked(_) => Self::StoreLocked,
@@ -113,7 +113,7 @@ impl Exit {
     }
 
     /// The code for an address that cannot be listened on.
-    pub(crate) fn of_bind(error: &std::io::Error) -> Self {
+    pub fn of_bind(error: &std::io::Error) -> Self {
         match error.kind() {
             std::io::ErrorKind::AddrInUse => Self::AddressInUse,
             std::io::ErrorKind::AddrNotAvailable => Self::Address,
@@ -122,7 +122,7 @@ impl Exit {
     }
 
     /// The code for a store that cannot be read.
-    pub(crate) fn of_store(error: &StoreError) -> Self {
+    pub fn of_store(error: &StoreError) -> Self {
         match error {
             StoreError::Damaged { .. } => Self::StoreDamaged,
             StoreError::Backend(_) => Self::Failure,
@@ -139,13 +139,13 @@ impl From<Exit> for ExitCode {
 /// A message for people, and the code for those who watch the process.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct Failed {
-    pub(crate) exit: Exit,
-    pub(crate) message: String,
+pub struct Failed {
+    pub exit: Exit,
+    pub message: String,
 }
 
 impl Failed {
-    pub(crate) fn new(exit: Exit, message: impl std::fmt::Display) -> Self {
+    pub fn new(exit: Exit, message: impl std::fmt::Display) -> Self {
         Self { exit, message: message.to_string() }
     }
 }

@@ -7,13 +7,13 @@ use mon_types::addr::AddrVec;
 use mon_types::release::Release;
 
 /// The version that we show, in the words of `ceph --version`; programs that read it look for the numbers.
-pub(crate) fn version_text(release: Release) -> String {
+pub fn version_text(release: Release) -> String {
     let number = version_number(release);
     format!("ceph version {number} (moncluster-{}) {release} (stable)", env!("CARGO_PKG_VERSION"))
 }
 
 /// The point release of each that this monitor was held against.
-pub(crate) fn version_number(release: Release) -> &'static str {
+pub fn version_number(release: Release) -> &'static str {
     match release {
         Release::Pacific => "16.2.15",
         Release::Quincy => "17.2.9",
@@ -28,7 +28,7 @@ pub(crate) fn version_number(release: Release) -> &'static str {
 const CREATION: [&str; 2] = ["ceph_version_when_created", "created_at"];
 
 /// Notes in a new data directory when and by what it was made.
-pub(crate) fn note_creation(data: &Path, release: Release) -> std::io::Result<()> {
+pub fn note_creation(data: &Path, release: Release) -> std::io::Result<()> {
     if release < Release::Reef {
         return Ok(());
     }
@@ -37,7 +37,7 @@ pub(crate) fn note_creation(data: &Path, release: Release) -> std::io::Result<()
 }
 
 /// What the data directory says of its making; a directory of an older release says nothing.
-pub(crate) fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
+pub fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
     CREATION.into_iter().filter_map(|name| {
         let text = std::fs::read_to_string(data.join(name)).ok()?;
         Some((name.to_owned(), text.trim().to_owned()))
@@ -45,7 +45,7 @@ pub(crate) fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
 }
 
 /// The properties that stock monitors have, too.
-pub(crate) fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
+pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
     let system = rustix::system::uname();
     let text = |part: &std::ffi::CStr| part.to_string_lossy().into_owned();
     let (memory, swap) = memory_kb(&read("/proc/meminfo"));
@@ -105,7 +105,7 @@ fn distribution(os_release: &str) -> (String, String, String) {
 const FILES_PREPARED: u64 = 16_384;
 
 /// Raises the limit of open files as far as the process may. Shells and systemd start it at 1,024, and each OSD takes one.
-pub(crate) fn allow_many_connections() {
+pub fn allow_many_connections() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
     // Where it stays low, the log says so when connections cannot be accepted.

@@ -15,8 +15,8 @@ use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, 
 /// An address and the interface that has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Interface {
-    pub(crate) name: String,
-    pub(crate) ip: IpAddr,
+    pub name: String,
+    pub ip: IpAddr,
 }
 
 const GET_ADDRESSES: u16 = 22;

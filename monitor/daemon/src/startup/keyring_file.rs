@@ -12,9 +12,9 @@ use mon_types::keyring::Keyring;
 use zeroize::Zeroizing;
 
 use crate::config::Settings;
-use crate::exit::{Exit, Failed};
+use crate::startup::exit::{Exit, Failed};
 
-pub(crate) fn read(path: &Path) -> Result<Keyring, Failed> {
+pub fn read(path: &Path) -> Result<Keyring, Failed> {
     let failed = |why: String| Failed::new(Exit::Keyring, format!("keyring {}: {why}", path.display()));
     let text = std::fs::read_to_string(path).map(Zeroizing::new);
     let text = text.map_err(|error| failed(format!("{error}; give another with the option keyring")))?;
@@ -26,7 +26,7 @@ pub(crate) fn read(path: &Path) -> Result<Keyring, Failed> {
 
 /// The keys that a new data directory begins with: those of the keyring, or else the key of `mon.` that is given
 /// itself; none where nobody has to prove anything.
-pub(crate) fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
+pub fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
     let path = &settings.keyring;
     if !path.exists() {
         if let Some(key) = &settings.key {
@@ -48,7 +48,7 @@ pub(crate) fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
 
 /// The key that all monitors share: from the configured keyring, or else from the one that mkfs put beside
 /// the store.
-pub(crate) fn mon_key(configured: &Path, data: &Path) -> Result<CryptoKey, Failed> {
+pub fn mon_key(configured: &Path, data: &Path) -> Result<CryptoKey, Failed> {
     let beside = data.join("keyring");
     let mut paths = vec![configured];
     if beside != configured {
@@ -73,7 +73,7 @@ pub(crate) fn mon_key(configured: &Path, data: &Path) -> Result<CryptoKey, Faile
 }
 
 /// Writes a keyring so that only its owner can read it, whole or not at all.
-pub(crate) fn write(path: &Path, keyring: &Keyring) -> io::Result<()> {
+pub fn write(path: &Path, keyring: &Keyring) -> io::Result<()> {
     let unfinished = path.with_extension("new");
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;

@@ -17,9 +17,9 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
-use crate::cluster_log::Outputs;
 use crate::config::LogSettings;
-use crate::exit::{Exit, Failed};
+use crate::engine::cluster_log::Outputs;
+use crate::startup::exit::{Exit, Failed};
 
 /// A log file that can be opened again under its name.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct LogFile {
 
 /// The open files, and what goes to them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Logs {
+pub struct Logs {
     own: Option<Arc<LogFile>>,
     filter: Option<reload::Handle<EnvFilter, Registry>>,
     cluster: Arc<Mutex<Outputs>>,
@@ -97,21 +97,21 @@ where
 
 impl Logs {
     /// Opens the files again, after they were moved away or could not be opened.
-    pub(crate) fn reopen(&self) {
+    pub fn reopen(&self) {
         for complaint in self.open() {
             tracing::error!("{complaint}");
         }
     }
 
     /// Applies changed settings, as far as they can change.
-    pub(crate) fn change(&self, settings: &LogSettings) -> Result<(), String> {
+    pub fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
         self.cluster().change(&settings.cluster)?;
         self.reload(filter)
     }
 
     /// Like [`Logs::change`], but a file that cannot be opened is only reported. Returns the errors.
-    pub(crate) fn force(&self, settings: &LogSettings) -> Vec<String> {
+    pub fn force(&self, settings: &LogSettings) -> Vec<String> {
         let mut errors = self.cluster().force(&settings.cluster);
         errors.extend(filter(settings).and_then(|filter| self.reload(filter)).err());
         errors
@@ -130,7 +130,7 @@ impl Logs {
     }
 
     /// Writes entries of the cluster log.
-    pub(crate) fn write_cluster_log(&self, versions: &[StoredLog]) {
+    pub fn write_cluster_log(&self, versions: &[StoredLog]) {
         self.cluster().write(versions);
     }
 
@@ -208,9 +208,9 @@ mod tests {
     use mon_types::log::{LogEntry, Priority};
 
     use super::*;
-    use crate::cluster_log::ClusterLogQueue;
     use crate::config::Settings;
     use crate::config::options::{Options, Source, Who};
+    use crate::engine::cluster_log::ClusterLogQueue;
     use crate::testing::log_line;
 
     fn settings(cluster_file: &Path, level: &str) -> LogSettings {

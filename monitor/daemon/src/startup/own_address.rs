@@ -7,8 +7,8 @@ use mon_types::addr::AddrVec;
 
 use crate::config::address::default_addrs;
 use crate::config::{Settings, Whereabouts};
-use crate::exit::{Exit, Failed};
-use crate::interfaces::{self, Interface};
+use crate::startup::exit::{Exit, Failed};
+use crate::startup::interfaces::{self, Interface};
 
 /// What the options say, or what is in `public_network`; otherwise the address in the own section of the ceph.conf;
 /// otherwise whichever address of `mon_host` is this host's.

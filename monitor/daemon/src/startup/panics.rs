@@ -6,14 +6,14 @@
 
 use std::panic::PanicHookInfo;
 
-use crate::exit::Exit;
+use crate::startup::exit::Exit;
 
 /// Threads that a monitor cannot do without.
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
 
 /// From now on the process ends silently when the reader of its output has closed it (`mon dev status | head`), where
 /// `println!` would panic.
-pub(crate) fn end_with_the_reader() {
+pub fn end_with_the_reader() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         let said = info.payload_as_str().unwrap_or_default();
@@ -25,7 +25,7 @@ pub(crate) fn end_with_the_reader() {
 }
 
 /// From now on panics are logged, and end the process where it cannot continue.
-pub(crate) fn watch() {
+pub fn watch() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         tracing::error!("{}; report it, with this log", in_one_line(info));

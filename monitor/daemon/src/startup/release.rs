@@ -12,13 +12,13 @@ use mon_types::release::{Release, ReleaseNumber};
 use tokio::sync::watch;
 
 use crate::config::Settings;
-use crate::exit::{Exit, Failed};
+use crate::startup::exit::{Exit, Failed};
 
 /// ceph-mon does not start if this file names a release more than two before its own.
 const FILE: &str = "min_mon_release";
 
 /// The settings with the release to present: `mon_release`, else the cluster's, else the newest.
-pub(crate) fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed> {
+pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed> {
     let release = match (of_cluster(monmap), settings.core.follows_release) {
         (None, _) => settings.release,
         (Some(cluster), true) => Release::from_number(cluster).ok_or_else(|| {
@@ -49,7 +49,7 @@ pub(crate) fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, 
 }
 
 /// The format of new SST files. While the release is unknown it is the one that every ceph-mon can read.
-pub(crate) fn table_format(settings: &Settings, monmap: &MonMap) -> TableFormat {
+pub fn table_format(settings: &Settings, monmap: &MonMap) -> TableFormat {
     match settings.core.follows_release {
         true => TableFormat::for_release(of_cluster(monmap).unwrap_or_default().0),
         false => TableFormat::for_release(settings.release.number().0),
@@ -62,7 +62,7 @@ fn of_cluster(monmap: &MonMap) -> Option<ReleaseNumber> {
 }
 
 /// Writes the cluster's release to the data directory whenever it changes, until the monitor stops.
-pub(crate) async fn keep_file_current(data: PathBuf, mut status: watch::Receiver<Arc<Status>>) {
+pub async fn keep_file_current(data: PathBuf, mut status: watch::Receiver<Arc<Status>>) {
     let mut written = 0;
     loop {
         let changed = status.wait_for(|status| ![0, written].contains(&status.min_mon_release)).await;

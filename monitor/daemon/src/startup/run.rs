@@ -32,26 +32,31 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
-use crate::clock::Clock;
-use crate::cluster_log::ClusterLogQueue;
+use crate::admin::endpoints;
+use crate::admin::option_commands::OptionCommands;
+use crate::admin::process::Process;
 use crate::config::Settings;
+use crate::engine::clock::Clock;
+use crate::engine::cluster_log::ClusterLogQueue;
+use crate::engine::feed::Feed;
+use crate::engine::handle::{CoreHandle, Published};
+use crate::engine::jobs::Jobs;
+use crate::engine::latency::Latencies;
+use crate::engine::polling::Polling;
+use crate::engine::queue::{self, EventSender};
+use crate::engine::requests::Requests;
+use crate::engine::storage::Storage;
 use crate::engine::{Engine, Outlets};
-use crate::exit::{Exit, Failed};
-use crate::feed::Feed;
-use crate::handle::{CoreHandle, Published};
 use crate::http::metrics::Metrics;
-use crate::jobs::Jobs;
-use crate::latency::Latencies;
-use crate::logging::{self, Logs};
 use crate::net::{self, NetConfig};
-use crate::option_commands::OptionCommands;
-use crate::polling::Polling;
-use crate::process::Process;
-use crate::queue::{self, EventSender};
-use crate::requests::Requests;
-use crate::start::{self, PidFile, Prepared};
-use crate::storage::Storage;
-use crate::{detach, endpoints, host, panics, release, user};
+use crate::startup::detach;
+use crate::startup::exit::{Exit, Failed};
+use crate::startup::host;
+use crate::startup::logging::{self, Logs};
+use crate::startup::panics;
+use crate::startup::release;
+use crate::startup::start::{self, PidFile, Prepared};
+use crate::startup::user;
 
 /// Limits of waiting events, of monitors and of clients.
 const PEER_EVENTS_MAX: u32 = 4096;
@@ -68,7 +73,7 @@ const SHUTDOWN_TIME: Duration = Duration::from_millis(500);
 const FEED_ENTRIES_MAX: usize = 100_000;
 const FEED_BYTES_MAX: usize = 16 << 20;
 
-pub(crate) fn run(settings: &Settings) -> Result<Exit, Failed> {
+pub fn run(settings: &Settings) -> Result<Exit, Failed> {
     if !settings.process.foreground && !detach::is_detached() {
         return detach::detach();
     }

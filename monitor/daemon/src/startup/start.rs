@@ -12,30 +12,34 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
 use mon_types::monmap::MonMap;
 
-use crate::check;
 use crate::config::{Settings, Whereabouts};
-use crate::exit::{Exit, Failed};
-use crate::{keyring_file, mkfs, monmap_store, own_address, release};
+use crate::offline::mkfs;
+use crate::offline::monmap_store;
+use crate::startup::check;
+use crate::startup::exit::{Exit, Failed};
+use crate::startup::keyring_file;
+use crate::startup::own_address;
+use crate::startup::release;
 
 /// What it takes to run.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     /// The settings, with the release that fits the store.
-    pub(crate) settings: Settings,
-    pub(crate) fsid: Fsid,
-    pub(crate) store: Arc<RocksStore>,
+    pub settings: Settings,
+    pub fsid: Fsid,
+    pub store: Arc<RocksStore>,
     /// The own addresses, as the monmap has them if it has us.
-    pub(crate) addrs: AddrVec,
+    pub addrs: AddrVec,
     /// Where to listen.
-    pub(crate) bind: SocketAddr,
+    pub bind: SocketAddr,
     /// Where to listen for msgr1.
-    pub(crate) legacy: Option<SocketAddr>,
+    pub legacy: Option<SocketAddr>,
     /// The key that all monitors share; empty where none of them proves anything.
-    pub(crate) mon_key: CryptoKey,
+    pub mon_key: CryptoKey,
     /// Other monitors to probe besides those in the monmap.
-    pub(crate) seeds: Vec<AddrVec>,
+    pub seeds: Vec<AddrVec>,
     /// What the log should say of it.
-    pub(crate) notes: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 /// The file that says which process we are; removed with this.

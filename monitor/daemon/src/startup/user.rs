@@ -11,7 +11,7 @@ use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use crate::config::ProcessSettings;
-use crate::exit::{Exit, Failed};
+use crate::startup::exit::{Exit, Failed};
 
 /// A user and a group by number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +24,7 @@ struct Account {
 ///
 /// Folders that are missing are made for that user before, as far as we may: a run directory is on a file system that
 /// is empty after a boot, under a folder of root's.
-pub(crate) fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), Failed> {
+pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), Failed> {
     let current =
         Account { uid: rustix::process::geteuid().as_raw(), gid: rustix::process::getegid().as_raw() };
     let wanted = match (&process.user, &process.group) {

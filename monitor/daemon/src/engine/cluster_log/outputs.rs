@@ -8,7 +8,7 @@ use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, StoredLog};
 use super::datagrams::DatagramQueue;
 use super::format::{self, Lines};
 use crate::config::{ChannelSettings, ClusterLogSettings, Severity};
-use crate::logging::LogFile;
+use crate::startup::logging::LogFile;
 
 /// Clients choose the names of channels. Beyond these limits a channel is routed like `cluster`.
 const CHANNELS_MAX: usize = 64;

@@ -6,8 +6,9 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::http::http_test::{plain, state};
+use crate::http::http_test::state;
 use crate::http::{HttpConfig, Listening, serve};
+use crate::testing::plain;
 use crate::testing::{Core, log_line};
 
 /// For what must come, on the slowest machine.

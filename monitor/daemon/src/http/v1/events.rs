@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio_stream::{Stream, StreamExt};
 use utoipa::ToSchema;
 
-use crate::feed::Feed;
+use crate::engine::feed::Feed;
 use crate::http::AppState;
 use crate::http::problem::Problem;
 use crate::http::view::{QuorumView, StatusView};

@@ -1,0 +1,6 @@
+//! The admin socket, and the commands that the process answers without the core.
+
+pub(crate) mod asok;
+pub(crate) mod endpoints;
+pub(crate) mod option_commands;
+pub(crate) mod process;

@@ -1,0 +1,16 @@
+//! The monitor daemon: sockets, clock, files and HTTP around the core. The `mon` binary is in `monitor/cli`.
+//!
+//! [`startup::run`] starts a monitor with the options of [`config`]. Its centre is [`engine`], the event loop around the core.
+//! [`offline`] works on the data directory of a stopped monitor.
+
+mod admin;
+pub mod config;
+#[cfg(any(test, feature = "testing"))]
+pub mod docs;
+pub mod engine;
+pub mod http;
+mod net;
+pub mod offline;
+pub mod startup;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;

@@ -1,0 +1,4 @@
+//! Commands on the data directory of a stopped monitor.
+
+pub mod mkfs;
+pub mod monmap_store;
