@@ -56,6 +56,15 @@ impl Table {
         parse(line_at(self.lines[found]))
     }
 
+    /// An option as a release has it, or else as the newest release that has it.
+    #[must_use]
+    pub fn find_in_any(release: Release, name: &str) -> Option<OptionSpec<'static>> {
+        [release]
+            .into_iter()
+            .chain(Release::ALL.into_iter().rev())
+            .find_map(|release| Self::of(release).find(name))
+    }
+
     /// All options by name, the levels of subsystems' logs included.
     pub fn all(&self) -> impl Iterator<Item = OptionSpec<'static>> + '_ {
         self.lines.iter().filter_map(|start| parse(line_at(*start)))

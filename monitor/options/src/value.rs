@@ -6,10 +6,12 @@ mod addr;
 mod duration;
 pub mod float;
 mod integer;
+pub(crate) mod relaxed;
 mod special;
 
 use mon_types::release::Release;
 
+pub use self::duration::timespan;
 use crate::spec::{OptionSpec, OptionType};
 
 /// Why an option cannot have a value.

@@ -1,5 +1,7 @@
 //! Durations.
 
+use std::time::Duration;
+
 use mon_types::release::Release;
 
 use super::integer::leading_integer;
@@ -17,6 +19,14 @@ fn unit_secs(unit: &str) -> Option<i64> {
         "y" | "yr" | "year" | "years" => 365 * 86_400,
         _ => return None,
     })
+}
+
+/// Parses a time span such as `90`, `1h30m` or `2 weeks`. A month has 30 days, a year 365.
+///
+/// # Errors
+/// With Ceph's message.
+pub fn timespan(text: &str) -> Result<Duration, String> {
+    seconds(text).map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or_default()))
 }
 
 /// `1h 30m`: numbers with units; the last may do without.

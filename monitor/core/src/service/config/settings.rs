@@ -1,14 +1,13 @@
 //! Settings from the database that this monitor applies while it runs.
 
-use std::str::FromStr;
 use std::time::Duration;
 
-use mon_options::Table;
+use mon_options::{Key, Value};
 use mon_types::entity::{EntityName, EntityType};
 
 use super::CrushIndex;
 use super::subscribe::with_entity;
-use crate::config::{Identity, Settings, is_read};
+use crate::config::{Identity, Settings};
 use crate::service::{Maps, View};
 
 /// The settings that apply. Values from the start of the process win over the database, and the database over the
@@ -58,39 +57,10 @@ pub(crate) fn settings(
     now
 }
 
-/// Ceph's options by name, as they apply to this monitor.
 impl View<'_> {
-    /// An integer; seconds for times.
-    pub(crate) fn number(&self, name: &str) -> i64 {
-        self.option(name)
-    }
-
-    pub(crate) fn fraction(&self, name: &str) -> f64 {
-        self.option(name)
-    }
-
-    pub(crate) fn is_on(&self, name: &str) -> bool {
-        self.option(name)
-    }
-
-    pub(crate) fn seconds(&self, name: &str) -> Duration {
-        Duration::from_secs(u64::try_from(self.number(name)).unwrap_or_default())
-    }
-
-    pub(crate) fn text_option(&self, name: &str) -> String {
-        self.option(name)
-    }
-
-    /// The value in the database, unless it is invalid: such a value was forced, and has no effect.
-    fn option<T: FromStr + Default>(&self, name: &str) -> T {
-        debug_assert!(is_read(name), "{name} is not listed as read");
-        let set = self.settings.options.get(name).and_then(|text| text.parse().ok());
-        set.unwrap_or_else(|| {
-            let default = Table::of(self.identity.release).find(name).map(|spec| spec.default_for(false));
-            let default = default.as_deref().map(str::parse);
-            debug_assert!(matches!(default, Some(Ok(_))), "no such option: {name}");
-            default.and_then(Result::ok).unwrap_or_default()
-        })
+    /// The value of an option at this monitor.
+    pub(crate) fn option<T: Value>(&self, key: Key<T>) -> T {
+        key.find(&self.settings.options).unwrap_or_else(|| key.default(self.identity.release))
     }
 }
 

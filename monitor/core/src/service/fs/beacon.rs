@@ -3,6 +3,7 @@
 //! A daemon says by which epoch it goes: that of its file system, or the one in which it came to stand by. What it wants is
 //! heeded only if it knows the newest, so that a daemon that was given a rank a moment ago is not taken at its old word.
 
+use mon_options::opt;
 use mon_types::caps::Access;
 use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
 use mon_types::id::{MapEpoch, Version};
@@ -154,7 +155,7 @@ fn may_become(from: MdsState, to: MdsState) -> bool {
 
 /// A daemon that has started stands by. One of the same name is gone, though nobody may have noticed.
 fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
-    let is_unique = round.is_on("mds_enforce_unique_name");
+    let is_unique = round.option(opt::MDS_ENFORCE_UNIQUE_NAME);
     let namesakes = current(round).daemons().filter(|info| is_unique && info.name == beacon.name);
     for gid in namesakes.map(|info| info.gid).collect::<Vec<_>>() {
         fail(round, gid);

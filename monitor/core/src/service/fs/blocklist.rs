@@ -1,14 +1,13 @@
 //! Keeps a daemon that lost its rank from the OSDs: it may still run, and write.
 
-use std::time::Duration;
-
+use mon_options::opt;
 use mon_types::fsmap::{Gid, MdsInfo};
 use mon_types::time::UTime;
 
 use super::pending::{current, edit};
 use super::ranks;
 use crate::bug::{self, Bug};
-use crate::service::{Round, View, osd};
+use crate::service::{Round, osd};
 
 /// Takes a daemon out of the map, and turns it away where it held a rank: both become true at once.
 pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
@@ -22,12 +21,7 @@ pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
 
 /// The OSD map's epoch in which a daemon is turned away.
 fn turn_away(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
-    let interval = seconds(&round.view, "mon_mds_blocklist_interval");
+    let interval = round.option(opt::MON_MDS_BLOCKLIST_INTERVAL);
     let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(interval));
     osd::turn_away(round, info.addrs.0.iter().copied(), until).0
-}
-
-/// An option that is a time in seconds, with a fraction.
-pub(super) fn seconds(view: &View<'_>, name: &str) -> Duration {
-    Duration::try_from_secs_f64(view.fraction(name)).unwrap_or_default()
 }

@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_types::fsmap::{FsFlags, FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::beacon::edit_daemon;
-use super::blocklist::{fail, seconds};
+use super::blocklist::fail;
 use super::choose::{standby, substitute};
 use super::pending::{current, edit, edit_fs};
 use super::ranks;
@@ -72,9 +73,9 @@ fn want_standbys(round: &mut Round<'_>) {
 fn silent(round: &mut Round<'_>) {
     let now = round.now.mono;
     let all: Vec<MdsInfo> = current(round).daemons().cloned().collect();
-    let mut grace = seconds(&round.view, "mds_beacon_grace");
+    let mut grace = round.option(opt::MDS_BEACON_GRACE);
     // Without any beacon in this time, it is more likely that this monitor is cut off than that all daemons have died.
-    let recent = seconds(&round.view, "mds_beacon_interval").max(grace / 2);
+    let recent = round.option(opt::MDS_BEACON_INTERVAL).max(grace / 2);
     let patience = seconds_of_patience(round);
     let live = &mut round.live.fs;
     live.heard.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
@@ -102,7 +103,7 @@ fn silent(round: &mut Round<'_>) {
 }
 
 fn seconds_of_patience(round: &Round<'_>) -> Duration {
-    round.seconds("mds_beacon_mon_down_grace")
+    round.option(opt::MDS_BEACON_MON_DOWN_GRACE)
 }
 
 fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {

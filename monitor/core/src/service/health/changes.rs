@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, HealthMutes, Severity};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::release::Release;
@@ -28,10 +29,10 @@ pub(super) fn log(
     after: &HealthCheckMap,
     mutes: &HealthMutes,
 ) {
-    if !round.is_on("mon_health_to_clog") {
+    if !round.option(opt::MON_HEALTH_TO_CLOG) {
         return;
     }
-    let (now, period) = (round.now.mono, round.seconds("mon_health_log_update_period"));
+    let (now, period) = (round.now.mono, round.option(opt::MON_HEALTH_LOG_UPDATE_PERIOD));
     let skips_muted = round.identity.release >= Release::Tentacle;
     let logged = &mut round.live.health.logged.0;
     logged.retain(|code, _| after.0.contains_key(code));

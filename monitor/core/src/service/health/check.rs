@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, QuorumChecks, Severity};
 use mon_types::id::Rank;
 use mon_types::log::Priority;
@@ -69,7 +70,7 @@ pub(super) fn leader_checks(view: &View<'_>, quorum: &QuorumView, skews: &ClockS
     let map = view.monmap();
     let down: Vec<_> = map.by_rank().filter(|(rank, _)| !quorum.members.contains(rank)).collect();
     let age = view.now.wall.to_duration().saturating_sub(map.created.to_duration());
-    if !down.is_empty() && age > view.seconds("mon_down_mkfs_grace") {
+    if !down.is_empty() && age > view.option(opt::MON_DOWN_MKFS_GRACE) {
         let names: Vec<_> = quorum.members.iter().filter_map(|rank| map.name_of(*rank)).collect();
         let summary = format!("{}/{} mons down, quorum {}", down.len(), map.size(), names.join(","));
         let check = checks.add("MON_DOWN", Severity::Warning, summary);
@@ -107,7 +108,7 @@ fn check_msgr2(checks: &mut HealthCheckMap, view: &View<'_>) {
     let detail: Vec<_> = legacy
         .map(|info| format!("mon.{} is not bound to a msgr2 port, only {}", info.name, info.addrs))
         .collect();
-    if view.is_on("mon_warn_on_msgr2_not_enabled") {
+    if view.option(opt::MON_WARN_ON_MSGR2_NOT_ENABLED) {
         let summary = format!("{} monitors have not enabled msgr2", detail.len());
         warn_of_each(checks, "MON_MSGR2_NOT_ENABLED", summary, detail);
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_types::connection_tracker::ConnectionTracker;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Rank;
@@ -42,7 +43,7 @@ pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut Hea
         links.since.clear();
         return;
     }
-    let (now, grace) = (view.now.mono, view.seconds("mon_netsplit_grace_period"));
+    let (now, grace) = (view.now.mono, view.option(opt::MON_NETSPLIT_GRACE_PERIOD));
     let lines = partitions(&view, quorum, &links.cut);
     links.since.retain(|line, _| lines.contains(line));
     let is_due = |line: &String| now.saturating_sub(*links.since.entry(line.clone()).or_insert(now)) >= grace;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::metadata::Metadata;
 use mon_types::osd::OsdId;
@@ -31,11 +32,11 @@ pub(super) struct Scan {
 
 pub(super) fn check(round: &mut Round<'_>, checks: &mut HealthCheckMap) -> Result<(), Halt> {
     let (view, scan) = (round.view, &mut round.live.health.versions);
-    if !view.is_on("mon_warn_on_older_version") {
+    if !view.option(opt::MON_WARN_ON_OLDER_VERSION) {
         *scan = Scan::default();
         return Ok(());
     }
-    let (now, delay) = (view.now.mono, view.seconds("mon_warn_older_version_delay"));
+    let (now, delay) = (view.now.mono, view.option(opt::MON_WARN_OLDER_VERSION_DELAY));
     let is_raised = |scan: &Scan| scan.since.is_some_and(|since| now.saturating_sub(since) >= delay);
     let interval = if is_raised(scan) { SCAN_INTERVAL_RAISED } else { SCAN_INTERVAL };
     if scan.at.is_none_or(|at| now.saturating_sub(at) >= interval.min(delay).max(view.settings.tick_interval))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::message::MMonHealthChecks;
 
@@ -43,14 +44,16 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
             check.detail.push(format!("mon.{name} has {percent}% avail"));
         }
     }
-    let size_max = u64::try_from(here.number("mon_data_size_warn")).unwrap_or(u64::MAX);
+    let size_max = u64::try_from(here.option(opt::MON_DATA_SIZE_WARN)).unwrap_or(u64::MAX);
     if disk.bytes_store > 0 && disk.bytes_store >= size_max {
         let summary = "mon%plurals% %names% %isorare% using a lot of disk space";
         let (size, size_max) = (units::bytes(disk.bytes_store), units::bytes(size_max));
         let detail = format!("mon.{name} is {size} >= mon_data_size_warn ({size_max})");
         checks.add("MON_DISK_BIG", Severity::Warning, summary).detail.push(detail);
     }
-    if here.number("mon_osd_down_out_interval") == 0 && here.is_on("mon_warn_on_osd_down_out_interval_zero") {
+    if here.option(opt::MON_OSD_DOWN_OUT_INTERVAL).is_zero()
+        && here.option(opt::MON_WARN_ON_OSD_DOWN_OUT_INTERVAL_ZERO)
+    {
         let summary = "mon%plurals% %names% %hasorhave% mon_osd_down_out_interval set to 0";
         let detail = format!("mon.{name} has mon_osd_down_out_interval set to 0");
         checks.add("OSD_NO_DOWN_OUT_INTERVAL", Severity::Warning, summary).detail.push(detail);
@@ -59,7 +62,7 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
     check_address(&mut checks, here);
     let insecure = here.sessions.iter().map(|(_, session)| &session.requester);
     let mut insecure = insecure.filter(|client| client.id_origin == IdOrigin::ReclaimedInsecurely).peekable();
-    if here.is_on("mon_warn_on_insecure_global_id_reclaim") && insecure.peek().is_some() {
+    if here.option(opt::MON_WARN_ON_INSECURE_GLOBAL_ID_RECLAIM) && insecure.peek().is_some() {
         let summary = "client%plurals% %isorare% using insecure global_id reclaim";
         let check = checks.add("AUTH_INSECURE_GLOBAL_ID_RECLAIM", Severity::Warning, summary);
         let line = |client: &Arc<Requester>| {
@@ -68,7 +71,7 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
         check.detail.extend(insecure.by_ref().take(DETAIL_MAX).map(line));
         check.detail.extend(insecure.next().map(|_| "...".to_owned()));
     }
-    if settings.allow_insecure_reclaim && here.is_on("mon_warn_on_insecure_global_id_reclaim_allowed") {
+    if settings.allow_insecure_reclaim && here.option(opt::MON_WARN_ON_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED) {
         let summary = "mon%plurals% %isorare% allowing insecure global_id reclaim";
         let check = checks.add("AUTH_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED", Severity::Warning, summary);
         check.detail.push(format!("mon.{name} has auth_allow_insecure_global_id_reclaim set to true"));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, HealthMutes, QuorumChecks, Severity};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
@@ -52,7 +53,7 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
 /// A new leader logs the overall status, and so does one that sees it change (`Monitor::do_health_to_clog`). The entry
 /// waits for another change. Ceph repeats it every ten minutes; that is left out, as an idle cluster commits nothing.
 fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes) {
-    if !round.is_on("mon_health_to_clog") {
+    if !round.option(opt::MON_HEALTH_TO_CLOG) {
         return;
     }
     let status = render::status(all, mutes);
@@ -62,7 +63,7 @@ fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes)
         return;
     }
     round.live.health.log = Some(overall);
-    let detail = status != Severity::Ok && round.is_on("mon_health_detail_to_clog");
+    let detail = status != Severity::Ok && round.option(opt::MON_HEALTH_DETAIL_TO_CLOG);
     let text = render::text(all, mutes, round.now.wall, detail);
     let head = if detail { "Health detail: " } else { "overall " };
     for (number, line) in text.lines().enumerate() {

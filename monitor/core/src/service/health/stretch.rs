@@ -1,5 +1,6 @@
 //! Health checks of stretch mode: the locations of the monitors, and the two sites in the CRUSH map.
 
+use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::Release;
 
@@ -44,7 +45,7 @@ fn check_sites(view: &View<'_>, checks: &mut HealthCheckMap) {
     let weights: Vec<_> = sites.map(|bucket| bucket.weight).collect();
     let (code, summary) = match weights[..] {
         [one, other] if view.identity.release >= Release::Tentacle => {
-            let delta = view.fraction("mon_stretch_max_bucket_weight_delta");
+            let delta = view.option(opt::MON_STRETCH_MAX_BUCKET_WEIGHT_DELTA);
             if f64::from(one.abs_diff(other)) <= delta * f64::from(one.min(other)) {
                 return;
             }

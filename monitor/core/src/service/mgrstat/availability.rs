@@ -1,6 +1,7 @@
 //! For how long each pool could be read and written, counted at every report of the manager. New in 20, and off unless
 //! `enable_availability_tracking` is on.
 
+use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
 use mon_types::message::opaque::Rest;
 use mon_types::mgrstat::{PoolAvailabilities, PoolAvailability};
@@ -30,7 +31,7 @@ fn counted(stored: &Rest) -> Option<PoolAvailabilities> {
 }
 
 fn is_on(view: &View<'_>) -> bool {
-    view.identity.release >= Release::Tentacle && view.is_on("enable_availability_tracking")
+    view.identity.release >= Release::Tentacle && view.option(opt::ENABLE_AVAILABILITY_TRACKING)
 }
 
 fn fresh(name: String, now: UTime) -> PoolAvailability {

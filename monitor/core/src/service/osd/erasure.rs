@@ -11,6 +11,7 @@ mod lrc;
 mod profile;
 mod shec;
 
+use mon_options::opt;
 use mon_osdmap::map::ErasureCodeProfile;
 use mon_osdmap::pool::PoolType;
 use mon_types::release::Release;
@@ -130,7 +131,7 @@ fn store(round: &mut Round<'_>, name: &str, profile: &Profile) {
 }
 
 fn configured(view: &View<'_>) -> Result<Profile, Failure> {
-    Profile::parse(&view.text_option("osd_pool_default_erasure_code_profile"))
+    Profile::parse(&view.option(opt::OSD_POOL_DEFAULT_ERASURE_CODE_PROFILE))
 }
 
 /// The default profile of a new cluster; none if `osd_pool_default_erasure_code_profile` does not parse.

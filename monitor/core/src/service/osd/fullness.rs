@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mon_options::{Key, opt};
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
@@ -19,8 +20,8 @@ const DEGREES: [(OsdState, PoolFlags); 3] = [
 const OF_DEVICES: PoolFlags = PoolFlags::FULL.with(PoolFlags::BACKFILLFULL).with(PoolFlags::NEARFULL);
 
 /// A ratio from the configuration, which may be given in percent.
-pub(super) fn configured_ratio(view: &View<'_>, option: &str) -> f32 {
-    let ratio = view.fraction(option) as f32;
+pub(super) fn configured_ratio(view: &View<'_>, option: Key<f64>) -> f32 {
+    let ratio = view.option(option) as f32;
     if ratio > 1.0 { ratio / 100.0 } else { ratio }
 }
 
@@ -28,9 +29,9 @@ pub(super) fn configured_ratio(view: &View<'_>, option: &str) -> f32 {
 pub(super) fn restore_ratios(view: &View<'_>, inc: &mut Incremental) {
     let map = &view.maps.osd.map;
     for (now, next, option) in [
-        (map.full_ratio, &mut inc.new_full_ratio, "mon_osd_full_ratio"),
-        (map.backfillfull_ratio, &mut inc.new_backfillfull_ratio, "mon_osd_backfillfull_ratio"),
-        (map.nearfull_ratio, &mut inc.new_nearfull_ratio, "mon_osd_nearfull_ratio"),
+        (map.full_ratio, &mut inc.new_full_ratio, opt::MON_OSD_FULL_RATIO),
+        (map.backfillfull_ratio, &mut inc.new_backfillfull_ratio, opt::MON_OSD_BACKFILLFULL_RATIO),
+        (map.nearfull_ratio, &mut inc.new_nearfull_ratio, opt::MON_OSD_NEARFULL_RATIO),
     ] {
         if now <= 0.0 {
             next.get_or_insert_with(|| configured_ratio(view, option));

@@ -9,6 +9,7 @@ mod settings;
 
 use std::sync::OnceLock;
 
+use mon_options::opt;
 use mon_osdmap::OsdMap;
 use mon_types::health::{HealthCheck, HealthCheckMap, Severity};
 use mon_types::release::Release;
@@ -35,13 +36,13 @@ impl Options {
         let release = view.identity.release;
         Self {
             release,
-            tunables: view.is_on("mon_warn_on_legacy_crush_tunables"),
-            required_tunables: view.text_option("mon_crush_min_required_version"),
-            straw_version: view.is_on("mon_warn_on_crush_straw_calc_version_zero"),
-            hit_sets: view.is_on("mon_warn_on_cache_pools_without_hit_sets"),
-            redundancy: view.is_on("mon_warn_on_pool_no_redundancy"),
-            power_of_two: view.is_on("mon_warn_on_pool_pg_num_not_power_of_two"),
-            failsafe_full_ratio: view.fraction("osd_failsafe_full_ratio"),
+            tunables: view.option(opt::MON_WARN_ON_LEGACY_CRUSH_TUNABLES),
+            required_tunables: view.option(opt::MON_CRUSH_MIN_REQUIRED_VERSION),
+            straw_version: view.option(opt::MON_WARN_ON_CRUSH_STRAW_CALC_VERSION_ZERO),
+            hit_sets: view.option(opt::MON_WARN_ON_CACHE_POOLS_WITHOUT_HIT_SETS),
+            redundancy: view.option(opt::MON_WARN_ON_POOL_NO_REDUNDANCY),
+            power_of_two: view.option(opt::MON_WARN_ON_POOL_PG_NUM_NOT_POWER_OF_TWO),
+            failsafe_full_ratio: view.option(opt::OSD_FAILSAFE_FULL_RATIO),
         }
     }
 }

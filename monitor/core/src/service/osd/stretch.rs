@@ -11,6 +11,7 @@ mod sessions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_osdmap::OsdId;
 use mon_osdmap::pool::{Pool, PoolType};
 use mon_types::id::Version;
@@ -85,7 +86,7 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
         }
     } else if mode.recovering == 0 {
         let is_back = sites.values().all(|site| site.has_mon && site.has_osd);
-        if is_back && up_ratio(round) > round.fraction("mon_stretch_cluster_recovery_ratio") {
+        if is_back && up_ratio(round) > round.option(opt::MON_STRETCH_CLUSTER_RECOVERY_RATIO) {
             recover(round);
         }
     } else if has_caught_up(round) {
@@ -111,7 +112,7 @@ fn recover(round: &mut Round<'_>) {
 
 fn heal(round: &mut Round<'_>) {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, "both sites have all data again".to_owned());
-    let min_size = u8::try_from(round.number("mon_stretch_pool_min_size")).unwrap_or(2);
+    let min_size = u8::try_from(round.option(opt::MON_STRETCH_POOL_MIN_SIZE)).unwrap_or(2);
     round.next_osdmap().end_recovery(min_size);
     if !monmap::current(round).stretch_marked_down.is_empty() {
         monmap::edit(round).stretch_marked_down.clear();
@@ -124,8 +125,7 @@ fn heal(round: &mut Round<'_>) {
 fn has_caught_up(round: &mut Round<'_>) -> bool {
     let (now, report) = (round.now.mono, round.view.maps.mgrstat.versions.last);
     let began = *round.live.osd.recovery.get_or_insert(Recovery { since: now, report });
-    let least =
-        Duration::try_from_secs_f64(round.fraction("mon_stretch_recovery_min_wait")).unwrap_or_default();
+    let least = round.option(opt::MON_STRETCH_RECOVERY_MIN_WAIT);
     now.saturating_sub(began.since) > least
         && report > began.report
         && is_clean(&round.view.maps.mgrstat.stat.digest)
@@ -165,12 +165,12 @@ pub(super) fn shape(
     if let Some((rule, _)) = users.into_iter().max_by_key(|(_, count)| *count).filter(|_| !has_rule) {
         pool.crush_rule = rule;
     }
-    let copies = round.number("mon_stretch_pool_size");
+    let copies = round.option(opt::MON_STRETCH_POOL_SIZE);
     if size.is_some_and(|size| size > 0 && size != copies) {
         let text = format!("in stretch mode pools have {copies} copies: leave the size out");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let min_size = u8::try_from(round.number("mon_stretch_pool_min_size")).unwrap_or(2);
+    let min_size = u8::try_from(round.option(opt::MON_STRETCH_POOL_MIN_SIZE)).unwrap_or(2);
     pool.size = u8::try_from(copies).unwrap_or(4);
     pool.min_size = if mode.degraded > 0 { (min_size / 2).max(1) } else { min_size };
     // While a site is lost the others know which one is left.

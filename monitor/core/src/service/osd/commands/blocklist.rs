@@ -1,5 +1,6 @@
 //! Clients that OSDs turn away.
 
+use mon_options::opt;
 use mon_osdmap::blocklist::{Blocked, Blocklist};
 use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
@@ -85,7 +86,7 @@ fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn add(round: &mut Round<'_>, call: &Call, whom: &Whom) -> Result<Prepared, Failure> {
     let secs = call.arguments.float("expire").unwrap_or(0.0);
-    let secs = if secs == 0.0 { round.fraction("mon_osd_blocklist_default_expire") } else { secs };
+    let secs = if secs == 0.0 { round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE) } else { secs };
     let until = later(round.now.wall, secs);
     let key = Blocked(whom.addr);
     let next = round.next_osdmap().next;

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use mon_options::opt;
 use mon_osdmap::crush::EditError;
 use mon_osdmap::map::MAX_OSD_LIMIT;
 use mon_osdmap::osd::{Osd, OsdState, Share};
@@ -377,7 +378,7 @@ fn set_max_osd(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
     let Some(max) = call.arguments.int("newmax") else {
         return Err(Failure::refused(Errno::EINVAL, "'newmax' is missing"));
     };
-    let most = round.number("mon_max_osd").min(MAX_OSD_LIMIT.into());
+    let most = round.option(opt::MON_MAX_OSD).min(MAX_OSD_LIMIT.into());
     if max > most {
         let text = format!("cannot set max_osd to {max} which is > conf.mon_max_osd ({most})");
         return Err(Failure::refused(Errno::ERANGE, text));

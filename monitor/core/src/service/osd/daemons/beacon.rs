@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::caps::Access;
@@ -131,7 +132,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 }
 
 fn mark_silent_down(round: &mut Round<'_>) {
-    let (now, timeout) = (round.now.mono, round.seconds("mon_osd_report_timeout"));
+    let (now, timeout) = (round.now.mono, round.option(opt::MON_OSD_REPORT_TIMEOUT));
     let up: Vec<OsdId> = round.osdmap().existing().filter(|(_, osd)| osd.is_up()).map(|(id, _)| id).collect();
     let mut silent = Vec::new();
     for id in up {
@@ -158,7 +159,7 @@ pub(in crate::service::osd) fn laggy_secs(
     osd: &mon_osdmap::osd::Osd,
     away: Duration,
 ) -> f64 {
-    let half_life = round.number("mon_osd_laggy_halflife").max(1) as f64;
+    let half_life = round.option(opt::MON_OSD_LAGGY_HALFLIFE).max(1) as f64;
     let decay = 0.5f64.powf(away.as_secs_f64() / half_life);
     let probability = f64::from(osd.xinfo.laggy_probability.to_f32());
     decay * f64::from(osd.xinfo.laggy_interval) * probability

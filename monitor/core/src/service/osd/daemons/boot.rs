@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{LaggyProbability, Osd, OsdState, OsdXinfo, Share};
 use mon_osdmap::{OsdId, Pending};
@@ -128,12 +129,14 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
     let block = &message.superblock;
     let now = round.now.wall;
     let marks_in = [
-        (OsdState::AUTOOUT, round.is_on("mon_osd_auto_mark_auto_out_in")),
-        (OsdState::NEW, round.is_on("mon_osd_auto_mark_new_in")),
+        (OsdState::AUTOOUT, round.option(opt::MON_OSD_AUTO_MARK_AUTO_OUT_IN)),
+        (OsdState::NEW, round.option(opt::MON_OSD_AUTO_MARK_NEW_IN)),
     ];
-    let marks_all_in = round.is_on("mon_osd_auto_mark_in");
-    let laggy =
-        (round.fraction("mon_osd_laggy_weight") as f32, round.number("mon_osd_laggy_max_interval") as u32);
+    let marks_all_in = round.option(opt::MON_OSD_AUTO_MARK_IN);
+    let laggy = (
+        round.option(opt::MON_OSD_LAGGY_WEIGHT) as f32,
+        round.option(opt::MON_OSD_LAGGY_MAX_INTERVAL) as u32,
+    );
     let map = round.next_osdmap();
     let epoch = map.base.epoch;
     map.next.new_up_client.insert(id, requester.addrs.clone());

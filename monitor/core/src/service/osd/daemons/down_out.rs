@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{OsdState, Share};
 use mon_osdmap::{OsdId, OsdMap};
@@ -41,7 +42,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     }
     let (map, now) = (round.osdmap(), round.now.mono);
     // A rack or site comes back as a whole. OSDs that do not return with it get the full interval from then on.
-    for id in in_down_subtrees(map, &round.text_option("mon_osd_down_out_subtree_limit")) {
+    for id in in_down_subtrees(map, &round.option(opt::MON_OSD_DOWN_OUT_SUBTREE_LIMIT)) {
         round.live.osd.down_since.entry(id).and_modify(|timer| timer.since = now);
     }
     let down = round.live.osd.down_since.iter().map(|(id, timer)| (*id, now.saturating_sub(timer.since)));
@@ -49,7 +50,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     if due.is_empty() {
         return;
     }
-    let min_in = round.fraction("mon_osd_min_in_ratio") * map.existing().count() as f64;
+    let min_in = round.option(opt::MON_OSD_MIN_IN_RATIO) * map.existing().count() as f64;
     let next = round.next_osdmap();
     let mut count_in = map.existing().filter(|(id, _)| next.is_in(*id)).count();
     for (id, down_for) in due {
@@ -77,10 +78,11 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 fn is_due(round: &Round<'_>, id: OsdId, down_for: Duration) -> bool {
     let Some(osd) = round.osdmap().osd(id) else { return false };
     let (interval, may_be_laggy) = match osd.state.contains(OsdState::DESTROYED) {
-        true => (round.seconds("mon_osd_destroyed_out_interval"), false),
-        false => {
-            (round.seconds("mon_osd_down_out_interval"), round.is_on("mon_osd_adjust_down_out_interval"))
-        }
+        true => (round.option(opt::MON_OSD_DESTROYED_OUT_INTERVAL), false),
+        false => (
+            round.option(opt::MON_OSD_DOWN_OUT_INTERVAL),
+            round.option(opt::MON_OSD_ADJUST_DOWN_OUT_INTERVAL),
+        ),
     };
     let extra = if may_be_laggy { laggy_secs(round, osd, down_for) } else { 0.0 };
     !interval.is_zero() && down_for.as_secs_f64() >= interval.as_secs_f64() + extra

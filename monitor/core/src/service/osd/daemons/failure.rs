@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use mon_options::opt;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{Osd, OsdState};
 use mon_osdmap::{Incremental, OsdId, OsdMap};
@@ -88,7 +89,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let map = round.osdmap();
     let Some(osd) = map.osd(target) else { return false };
     let Some(reports) = round.live.osd.reports.get(&target) else { return false };
-    let level = round.text_option("mon_osd_reporter_subtree_level");
+    let level = round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL);
     let level = map.crush.type_named(&level);
     let place = |reporter: &OsdId| {
         let around = std::iter::successors(map.crush.parent(reporter.0), |item| map.crush.parent(*item));
@@ -98,8 +99,8 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let places: BTreeSet<i32> = reports.0.keys().filter(|id| map.exists(**id)).map(place).collect();
     let Some(last) = reports.0.values().max() else { return false };
     let missing = now.saturating_sub(*last);
-    let mut grace = round.number("osd_heartbeat_grace").max(0) as f64;
-    if round.is_on("mon_osd_adjust_heartbeat_grace") {
+    let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
+    if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
         };
@@ -111,7 +112,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
             .sum();
         grace += laggy_secs(round, osd, missing) + theirs / reports.0.len() as f64;
     }
-    let wanted = usize::try_from(round.number("mon_osd_min_down_reporters")).unwrap_or(usize::MAX);
+    let wanted = usize::try_from(round.option(opt::MON_OSD_MIN_DOWN_REPORTERS)).unwrap_or(usize::MAX);
     if missing.as_secs_f64() < grace || (places.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
         return false;
     }
@@ -119,7 +120,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let text = format!(
         "osd.{target} failed ({}) ({count} reporters from different {} after {secs:.6} >= grace {grace:.6})",
         location(map, target),
-        round.text_option("mon_osd_reporter_subtree_level")
+        round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL)
     );
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     mark_down(round, target);
@@ -141,7 +142,7 @@ fn location(map: &OsdMap, id: OsdId) -> String {
 
 /// An OSD that goes down for the first time in 48 half-lives no longer counts as laggy.
 pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
-    let threshold = view.number("mon_osd_laggy_halflife").saturating_mul(48);
+    let threshold = view.option(opt::MON_OSD_LAGGY_HALFLIFE).saturating_mul(48);
     for (id, _) in inc.new_state.iter().filter(|(_, change)| change.contains(OsdState::UP)) {
         let Some(known) = view.maps.osd.map.osd(*id).map(|osd| osd.xinfo) else { continue };
         let is_laggy = known.laggy_interval != 0 || known.laggy_probability != Default::default();
@@ -159,7 +160,7 @@ pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Increme
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     // A reporter that has died or started again never takes its report back.
     let (now, kept) =
-        (round.now.mono, round.seconds("osd_heartbeat_grace").saturating_add(REPORT_STALE_AFTER));
+        (round.now.mono, round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(REPORT_STALE_AFTER));
     round.live.osd.reports.retain(|_, reports| {
         reports.0.retain(|_, since| now.saturating_sub(*since) < kept);
         !reports.0.is_empty()
@@ -175,7 +176,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 /// Whether an OSD is up, and nothing keeps it so: no flag, and not that hardly any would be left, when it is more likely that
 /// we are the ones who are cut off.
 pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
-    let least = round.fraction("mon_osd_min_up_ratio");
+    let least = round.option(opt::MON_OSD_MIN_UP_RATIO);
     let (all, up) = round
         .osdmap()
         .existing()

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::{Incremental, OsdMap, Text};
@@ -17,7 +18,7 @@ use crate::service::osd::erasure;
 pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
     let release = round.identity.release;
     let sizes = if release >= Release::Quincy { [1, 100] } else { [1, 10] };
-    let domain = i32::try_from(round.number("osd_crush_chooseleaf_type")).unwrap_or(HOST);
+    let domain = i32::try_from(round.option(opt::OSD_CRUSH_CHOOSELEAF_TYPE)).unwrap_or(HOST);
     let crush = CrushMap::of_new_cluster(domain, sizes)
         .or_else(|_| CrushMap::of_new_cluster(HOST, sizes))
         .map_err(|error| Halt::Invariant(format!("the first CRUSH map: {error}")))?;
@@ -37,10 +38,10 @@ pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, H
         require_min_compat_client: LUMINOUS,
         ..OsdMap::default()
     };
-    map.full_ratio = crate::service::osd::fullness::configured_ratio(round, "mon_osd_full_ratio");
+    map.full_ratio = crate::service::osd::fullness::configured_ratio(round, opt::MON_OSD_FULL_RATIO);
     map.backfillfull_ratio =
-        crate::service::osd::fullness::configured_ratio(round, "mon_osd_backfillfull_ratio");
-    map.nearfull_ratio = crate::service::osd::fullness::configured_ratio(round, "mon_osd_nearfull_ratio");
+        crate::service::osd::fullness::configured_ratio(round, opt::MON_OSD_BACKFILLFULL_RATIO);
+    map.nearfull_ratio = crate::service::osd::fullness::configured_ratio(round, opt::MON_OSD_NEARFULL_RATIO);
     let profile =
         erasure::initial_profile(&round.view).map(|profile| (Text::from(erasure::DEFAULT), profile));
     map.erasure_code_profiles = Arc::new(profile.into_iter().collect());

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
@@ -33,17 +34,18 @@ pub(in crate::service::osd) fn prune(
     before: u64,
     value: &mut Transaction,
 ) -> Result<(), Halt> {
-    let option = |name| u64::try_from(view.number(name)).unwrap_or_default();
-    let (least, interval) = (option("mon_osdmap_full_prune_min"), option("mon_osdmap_full_prune_interval"));
+    let option = |key| u64::try_from(view.option::<i64>(key)).unwrap_or_default();
+    let (least, interval) =
+        (option(opt::MON_OSDMAP_FULL_PRUNE_MIN), option(opt::MON_OSDMAP_FULL_PRUNE_INTERVAL));
     let first = view.maps.osd.versions.first.0;
-    let is_wanted = view.is_on("mon_osdmap_full_prune_enabled") && (2..=least).contains(&interval);
+    let is_wanted = view.option(opt::MON_OSDMAP_FULL_PRUNE_ENABLED) && (2..=least).contains(&interval);
     if !is_wanted || before.saturating_sub(first) < least {
         return Ok(());
     }
     let mut pinned = pinned_epochs(view)?;
     let last = pinned.last().copied().unwrap_or(first);
-    let steps =
-        (before.saturating_sub(last) / interval).min(option("mon_osdmap_full_prune_txsize") / (interval - 1));
+    let steps = (before.saturating_sub(last) / interval)
+        .min(option(opt::MON_OSDMAP_FULL_PRUNE_TXSIZE) / (interval - 1));
     if steps == 0 {
         return Ok(());
     }

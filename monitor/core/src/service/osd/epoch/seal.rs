@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::osd::{OsdState, Share};
 use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
@@ -53,7 +54,7 @@ pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transacti
         inc,
         crush: round.next.osd.crush.take(),
         features: round.view.quorum.map_or(round.identity.features, |quorum| quorum.features),
-        index: round.is_on(prime::OPTION).then(|| round.live.osd.index.clone()),
+        index: round.option(opt::MON_OSD_PRIME_PG_TEMP).then(|| round.live.osd.index.clone()),
         created: std::mem::take(&mut round.next.osd.created),
         recreated: std::mem::take(&mut round.next.osd.recreated),
         is_new_term: !round.live.osd.is_checked,

@@ -1,5 +1,6 @@
 //! Trims old OSD maps. A PG that is not clean needs every map since it last was, and a running OSD every map after its own.
 
+use mon_options::opt;
 use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
 use serde_json::{Value, json};
@@ -15,16 +16,16 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
         return Ok(());
     }
     let versions = round.maps.osd.versions;
-    let kept = u64::try_from(round.number("mon_min_osdmap_epochs")).unwrap_or_default();
+    let kept = u64::try_from(round.option(opt::MON_MIN_OSDMAP_EPOCHS)).unwrap_or_default();
     let most = versions.last.0.saturating_sub(kept);
-    let count = |name| u64::try_from(round.number(name)).unwrap_or_default();
-    let least = versions.first.0.saturating_add(count("paxos_service_trim_min").max(1));
+    let count = |key| u64::try_from(round.option::<i64>(key)).unwrap_or_default();
+    let least = versions.first.0.saturating_add(count(opt::PAXOS_SERVICE_TRIM_MIN).max(1));
     let until = if most >= least { most.min(trim_floor(round)) } else { 0 };
     if until < least {
         let has_new_map = round.next.osd.is_due;
         return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
     }
-    let until = match count("paxos_service_trim_max") {
+    let until = match count(opt::PAXOS_SERVICE_TRIM_MAX) {
         0 => until,
         at_once => until.min(versions.first.0.saturating_add(at_once)),
     };
@@ -38,10 +39,10 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
 
 /// The epoch before which maps may be trimmed.
 fn trim_floor(round: &Round<'_>) -> u64 {
-    if round.is_on("mon_debug_block_osdmap_trim") {
+    if round.option(opt::MON_DEBUG_BLOCK_OSDMAP_TRIM) {
         return 0;
     }
-    match u64::try_from(round.number("mon_osd_force_trim_to")) {
+    match u64::try_from(round.option(opt::MON_OSD_FORCE_TRIM_TO)) {
         Ok(forced) if (1..round.maps.osd.versions.last.0).contains(&forced) => forced,
         Ok(_) | Err(_) => oldest_needed(&round.view, round.live).0.into(),
     }

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_osdmap::placement::GroupsByOsd;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
@@ -17,7 +18,6 @@ use crate::service::{Here, Live};
 
 /// Groups that are looked at for one map: writes wait meanwhile. For the others their OSDs ask.
 const GROUPS_MAX: usize = 4_096;
-pub(in crate::service::osd) const OPTION: &str = "mon_osd_prime_pg_temp";
 
 /// Tells the leader of a large cluster which groups to look at. Nothing is wrong if it is missing or old.
 #[derive(Debug, Default, Clone)]
@@ -29,7 +29,10 @@ pub(in crate::service::osd) struct Index {
 /// Has all groups placed by a job, if they have moved since the last one.
 pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
     let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
-    if !here.view.we_lead() || !here.view.is_on(OPTION) || all_groups(map).nth(GROUPS_MAX).is_none() {
+    if !here.view.we_lead()
+        || !here.view.option(opt::MON_OSD_PRIME_PG_TEMP)
+        || all_groups(map).nth(GROUPS_MAX).is_none()
+    {
         index.groups = None;
     } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.holds_for(map)) {
         index.is_computing = true;

@@ -1,5 +1,6 @@
 //! Pool creation.
 
+use mon_options::opt;
 use mon_osdmap::PoolId;
 use mon_osdmap::crush::RuleType;
 use mon_osdmap::pool::{AutoscaleMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
@@ -49,8 +50,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(answer) = refuse_hidden(round, call, name) {
         return Ok(answer);
     }
-    let kind_name =
-        text("pool_type").map_or_else(|| round.text_option("osd_pool_default_type"), str::to_owned);
+    let kind_name = text("pool_type").map_or_else(|| round.option(opt::OSD_POOL_DEFAULT_TYPE), str::to_owned);
     let kind = match kind_name.as_str() {
         "replicated" => Some(PoolType::Replicated),
         "erasure" => Some(PoolType::Erasure),
@@ -90,7 +90,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         autoscale: text("autoscale_mode"),
         fast_read: call.arguments.int("fast_read").filter(|on| *on >= 0).map(|on| on > 0),
         crimson: round.identity.release >= Release::Reef
-            && (call.arguments.switch("crimson") || round.is_on("osd_pool_default_crimson")),
+            && (call.arguments.switch("crimson") || round.option(opt::OSD_POOL_DEFAULT_CRIMSON)),
     };
     let Some((id, mut pool)) = build(round, &wanted, &modes)? else { return Ok(Prepared::NextRound) };
     pool.expected_num_objects = expected_objects;
@@ -146,7 +146,7 @@ fn build(
             }
             pool.crush_rule = named_rule.map_or_else(|| default_rule(round), Ok)?;
             let size = wanted.size.filter(|size| *size != 0);
-            pool.size = u8::try_from(size.unwrap_or_else(|| round.number("osd_pool_default_size")))
+            pool.size = u8::try_from(size.unwrap_or_else(|| round.option(opt::OSD_POOL_DEFAULT_SIZE)))
                 .map_err(|_| refused(Errno::EINVAL, "pool size must be between 1 and 10"))?;
             pool.min_size = default_min_size(round, pool.size);
         }
@@ -159,7 +159,8 @@ fn build(
                 return Ok(None);
             };
             pool.crush_rule = rule;
-            pool.fast_read = modes.fast_read.unwrap_or_else(|| round.is_on("osd_pool_default_ec_fast_read"));
+            pool.fast_read =
+                modes.fast_read.unwrap_or_else(|| round.option(opt::OSD_POOL_DEFAULT_EC_FAST_READ));
         }
     }
     stretch::shape(round, &mut pool, wanted.size, wanted.rule.is_some())?;
@@ -180,32 +181,32 @@ pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
 /// A pool with the settings that come from options.
 fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
     let last_change = round.next_osdmap().next.epoch;
-    let mut flags = PoolFlags(round.number("osd_pool_default_flags") as u64).with(PoolFlags::CREATING);
+    let mut flags = PoolFlags(round.option(opt::OSD_POOL_DEFAULT_FLAGS) as u64).with(PoolFlags::CREATING);
     for (is_set, flag) in [
-        (round.is_on("osd_pool_default_flag_hashpspool"), PoolFlags::HASHPSPOOL),
-        (round.is_on("osd_pool_default_flag_nodelete"), PoolFlags::NODELETE),
-        (round.is_on("osd_pool_default_flag_nopgchange"), PoolFlags::NOPGCHANGE),
-        (round.is_on("osd_pool_default_flag_nosizechange"), PoolFlags::NOSIZECHANGE),
-        (round.is_on("osd_pool_default_flag_bulk") || wanted.is_bulk, PoolFlags::BULK),
+        (round.option(opt::OSD_POOL_DEFAULT_FLAG_HASHPSPOOL), PoolFlags::HASHPSPOOL),
+        (round.option(opt::OSD_POOL_DEFAULT_FLAG_NODELETE), PoolFlags::NODELETE),
+        (round.option(opt::OSD_POOL_DEFAULT_FLAG_NOPGCHANGE), PoolFlags::NOPGCHANGE),
+        (round.option(opt::OSD_POOL_DEFAULT_FLAG_NOSIZECHANGE), PoolFlags::NOSIZECHANGE),
+        (round.option(opt::OSD_POOL_DEFAULT_FLAG_BULK) || wanted.is_bulk, PoolFlags::BULK),
     ] {
         if is_set {
             flags = flags.with(flag);
         }
     }
-    let millionths = |option: &str| (round.fraction(option) * 1e6) as u32;
+    let millionths = |key| (round.option::<f64>(key) * 1e6) as u32;
     Pool {
         kind: wanted.kind,
         last_change,
         create_time: round.now.wall,
         flags,
-        pg_autoscale_mode: autoscale(&round.text_option("osd_pool_default_pg_autoscale_mode"))
+        pg_autoscale_mode: autoscale(&round.option(opt::OSD_POOL_DEFAULT_PG_AUTOSCALE_MODE))
             .unwrap_or_default(),
-        use_gmt_hitset: round.is_on("osd_pool_use_gmt_hitset"),
-        cache_target_dirty_ratio: millionths("osd_pool_default_cache_target_dirty_ratio"),
-        cache_target_dirty_high_ratio: millionths("osd_pool_default_cache_target_dirty_high_ratio"),
-        cache_target_full_ratio: millionths("osd_pool_default_cache_target_full_ratio"),
-        cache_min_flush_age: round.number("osd_pool_default_cache_min_flush_age") as u32,
-        cache_min_evict_age: round.number("osd_pool_default_cache_min_evict_age") as u32,
+        use_gmt_hitset: round.option(opt::OSD_POOL_USE_GMT_HITSET),
+        cache_target_dirty_ratio: millionths(opt::OSD_POOL_DEFAULT_CACHE_TARGET_DIRTY_RATIO),
+        cache_target_dirty_high_ratio: millionths(opt::OSD_POOL_DEFAULT_CACHE_TARGET_DIRTY_HIGH_RATIO),
+        cache_target_full_ratio: millionths(opt::OSD_POOL_DEFAULT_CACHE_TARGET_FULL_RATIO),
+        cache_min_flush_age: round.option(opt::OSD_POOL_DEFAULT_CACHE_MIN_FLUSH_AGE) as u32,
+        cache_min_evict_age: round.option(opt::OSD_POOL_DEFAULT_CACHE_MIN_EVICT_AGE) as u32,
         ..Pool::default()
     }
 }
@@ -215,9 +216,9 @@ fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &Wanted<'_>) -> Res
     // From Quincy on, the autoscaler chooses the initial number too.
     let is_autoscaled =
         pool.pg_autoscale_mode == AutoscaleMode::On && round.identity.release > Release::Pacific;
-    let default = if is_autoscaled { 1 } else { round.number("osd_pool_default_pg_num") };
+    let default = if is_autoscaled { 1 } else { round.option(opt::OSD_POOL_DEFAULT_PG_NUM) };
     let pg_num = check_count(round, given(wanted.pg_num).unwrap_or(default))?;
-    let pgp_num = given(wanted.pgp_num).or_else(|| given(Some(round.number("osd_pool_default_pgp_num"))));
+    let pgp_num = given(wanted.pgp_num).or_else(|| given(Some(round.option(opt::OSD_POOL_DEFAULT_PGP_NUM))));
     let pgp_num = pgp_num.map_or(Ok(pg_num), u32::try_from).ok().filter(|count| *count <= pg_num);
     pool.pg_num_target = pg_num;
     pool.pgp_num_target = pgp_num.ok_or_else(|| {
@@ -227,7 +228,7 @@ fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &Wanted<'_>) -> Res
         refused(Errno::ERANGE, text)
     })?;
     // The manager splits these PGs until the pool reaches its targets.
-    let most = u32::try_from(round.number("mon_osd_max_initial_pgs")).ok().filter(|most| *most > 0);
+    let most = u32::try_from(round.option(opt::MON_OSD_MAX_INITIAL_PGS)).ok().filter(|most| *most > 0);
     let initial = most.map_or(pg_num, |most| most.min(pg_num));
     (pool.pg_num, pool.pg_num_pending, pool.pgp_num) = (initial, initial, initial);
     Ok(())
@@ -249,7 +250,7 @@ fn set_crimson(round: &Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
 
 /// The `min_size` of a replicated pool of this size.
 pub(super) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
-    match u8::try_from(round.number("osd_pool_default_min_size")) {
+    match u8::try_from(round.option(opt::OSD_POOL_DEFAULT_MIN_SIZE)) {
         Ok(0) | Err(_) => size - size / 2,
         Ok(configured) => configured.min(size),
     }
@@ -283,7 +284,7 @@ fn rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
 pub(in crate::service::osd) fn default_rule(round: &Round<'_>) -> Result<u8, Failure> {
     let crush = round.next_crush();
     let kind = |id: u8| crush.rule(id.into()).map(|rule| rule.rule_type);
-    let id = match round.number("osd_pool_default_crush_rule") {
+    let id = match round.option(opt::OSD_POOL_DEFAULT_CRUSH_RULE) {
         ..0 => (0..=u8::MAX).find(|id| kind(*id) == Some(RuleType::REPLICATED)),
         configured => u8::try_from(configured).ok().filter(|id| kind(*id).is_some()),
     };

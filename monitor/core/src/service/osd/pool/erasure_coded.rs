@@ -1,5 +1,6 @@
 //! The settings that only erasure-coded pools have.
 
+use mon_options::opt;
 use mon_osdmap::pool::{Pool, PoolFlags, PoolType};
 use mon_osdmap::{OsdId, PgId, PoolId};
 use mon_types::release::Release;
@@ -21,10 +22,12 @@ fn invalid(text: impl Into<String>) -> Failure {
 /// Derives the sizes and the stripe width of a new pool from its profile.
 pub(super) fn shape(round: &mut Round<'_>, pool: &mut Pool, profile: &str) -> Result<(), Failure> {
     let code = code(round, profile)?;
-    let unit = u64::try_from(round.number("osd_pool_erasure_code_stripe_unit")).unwrap_or_default();
+    let unit = u64::try_from(round.option(opt::OSD_POOL_ERASURE_CODE_STRIPE_UNIT)).unwrap_or_default();
     pool.erasure_code_profile = profile.into();
     (pool.size, pool.min_size, pool.stripe_width) = (code.chunks, code.min_size(), code.stripe_width(unit)?);
-    if round.identity.release >= Release::Tentacle && round.is_on("osd_pool_default_flag_ec_optimizations") {
+    if round.identity.release >= Release::Tentacle
+        && round.option(opt::OSD_POOL_DEFAULT_FLAG_EC_OPTIMIZATIONS)
+    {
         // The default applies to the pools that support it.
         let _ = optimize(round, pool);
     }
@@ -41,7 +44,7 @@ pub(super) fn set_overwrites(
     if pool.kind != PoolType::Erasure {
         return Err(invalid("ec overwrites can only be enabled for an erasure coded pool"));
     }
-    if !round.is_on("mon_debug_no_require_bluestore_for_ec_overwrites") {
+    if !round.option(opt::MON_DEBUG_NO_REQUIRE_BLUESTORE_FOR_EC_OVERWRITES) {
         check_bluestore(round, id, pool)?;
     }
     if switch(val)? {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use mon_options::opt;
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{OsdId, PoolId};
 use mon_types::release::Release;
@@ -15,7 +16,7 @@ const OSDS_ASSUMED: u64 = 3;
 
 /// Checks a `pg_num` against `mon_max_pool_pg_num`.
 pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure> {
-    let most = round.number("mon_max_pool_pg_num");
+    let most = round.option(opt::MON_MAX_POOL_PG_NUM);
     u32::try_from(count).ok().filter(|_| (1..=most).contains(&count)).ok_or_else(|| {
         let text = format!(
             "'pg_num' must be greater than 0 and less than or equal to {most} (you may adjust 'mon max pool pg num' for higher \
@@ -35,7 +36,7 @@ pub(super) fn check_density(
     pool: &Pool,
     pg_num: u32,
 ) -> Result<(), Failure> {
-    let most = round.number("mon_max_pg_per_osd").max(1) as u64;
+    let most = round.option(opt::MON_MAX_PG_PER_OSD).max(1) as u64;
     let is_pacific = round.identity.release == Release::Pacific;
     let osds = if is_pacific {
         let map = round.next_osdmap();

@@ -1,5 +1,6 @@
 //! Pool variables that are stored as pool options, and the parsers of values.
 
+use mon_options::opt;
 use mon_osdmap::pool::{OptionValue, Pool, PoolOption, PoolType};
 use mon_types::release::Release;
 
@@ -132,7 +133,7 @@ fn int(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Fa
             Err(invalid(format!("specified pg_num_max {number} < pg_num {pg_num}")))
         }
         "recovery_priority"
-            if !(-10..=10).contains(&number) && !round.is_on("debug_allow_any_pool_priority") =>
+            if !(-10..=10).contains(&number) && !round.option(opt::DEBUG_ALLOW_ANY_POOL_PRIORITY) =>
         {
             Err(invalid("pool recovery_priority must be between -10 and 10"))
         }

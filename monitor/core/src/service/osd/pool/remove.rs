@@ -1,5 +1,6 @@
 //! Pools that go or get another name.
 
+use mon_options::opt;
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::PoolFlags;
 use mon_types::release::Release;
@@ -45,7 +46,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 /// Whether a pool may be removed.
 pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(), Failure> {
-    let may_delete = round.is_on("mon_allow_pool_delete");
+    let may_delete = round.option(opt::MON_ALLOW_POOL_DELETE);
     let is_used = round.is_cephfs_pool(id);
     let map = round.next_osdmap();
     let pool = map.pool(id).ok_or_else(|| unrecognized(name))?;
@@ -74,7 +75,7 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
 
 /// Deletes a pool, or with `mon_fake_pool_delete` only renames it.
 pub(super) fn take_out(round: &mut Round<'_>, id: PoolId) {
-    if !round.is_on("mon_fake_pool_delete") {
+    if !round.option(opt::MON_FAKE_POOL_DELETE) {
         return delete(round, id);
     }
     let map = round.next_osdmap();

@@ -1,5 +1,6 @@
 //! `osd pool set`.
 
+use mon_options::opt;
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_types::release::Release;
@@ -115,7 +116,7 @@ fn resize(
         return Err(invalid("pool size must be between 1 and 10"));
     }
     if size == 1 {
-        if !round.is_on("mon_allow_pool_size_one") {
+        if !round.option(opt::MON_ALLOW_POOL_SIZE_ONE) {
             return Err(refused(Errno::EPERM, "configuring pool size as 1 is disabled by default."));
         }
         if !confirmed {

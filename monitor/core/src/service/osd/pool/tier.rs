@@ -1,5 +1,6 @@
 //! Caches in front of other pools.
 
+use mon_options::opt;
 use mon_osdmap::pool::{Bloom, CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_osdmap::{PoolId, SnapSet};
 use mon_types::pgmap::ObjectSum;
@@ -91,7 +92,7 @@ fn check_content(round: &Round<'_>, call: &Call, tier: &Pool) -> Result<(), Fail
         return Err(refused(Errno::EOPNOTSUPP, text));
     }
     let is_forced = call.arguments.switch("force_nonempty")
-        && round.is_on("mon_debug_unsafe_allow_tier_with_nonempty_snaps");
+        && round.option(opt::MON_DEBUG_UNSAFE_ALLOW_TIER_WITH_NONEMPTY_SNAPS);
     if (!tier.snaps.is_empty() || tier.removed_snaps != SnapSet::default()) && !is_forced {
         let text = format!(
             "tier pool '{name}' has snapshot state; it cannot be added as a tier without breaking the pool"
@@ -127,7 +128,7 @@ fn check_remove_tier(
 
 /// The parameters of a new hit set of this type.
 pub(super) fn hit_set(round: &Round<'_>, kind: &str) -> Result<HitSet, Failure> {
-    let false_positives_micro = (round.fraction("osd_pool_default_hit_set_bloom_fpp") * 1e6).round() as u32;
+    let false_positives_micro = (round.option(opt::OSD_POOL_DEFAULT_HIT_SET_BLOOM_FPP) * 1e6).round() as u32;
     match kind {
         "none" => Ok(HitSet::None),
         "explicit_hash" => Ok(HitSet::ExplicitHash),
@@ -179,16 +180,16 @@ fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let size = call.arguments.int("size").and_then(|size| u64::try_from(size).ok());
     let size = size.ok_or_else(|| refused(Errno::EINVAL, "'size' must not be negative"))?;
     join(round, &mut base, &mut tier);
-    let number = |name: &str| u32::try_from(round.number(name)).unwrap_or_default();
+    let number = |key| u32::try_from(round.option::<i64>(key)).unwrap_or_default();
     let cache = &mut tier.1;
-    cache.cache_mode = mode(&round.text_option("osd_tier_default_cache_mode"))?;
-    cache.hit_set = hit_set(round, &round.text_option("osd_tier_default_cache_hit_set_type"))?;
-    cache.hit_set_period = number("osd_tier_default_cache_hit_set_period");
-    cache.hit_set_count = number("osd_tier_default_cache_hit_set_count");
-    cache.hit_set_grade_decay_rate = number("osd_tier_default_cache_hit_set_grade_decay_rate");
-    cache.hit_set_search_last_n = number("osd_tier_default_cache_hit_set_search_last_n");
-    cache.min_read_recency_for_promote = number("osd_tier_default_cache_min_read_recency_for_promote");
-    cache.min_write_recency_for_promote = number("osd_tier_default_cache_min_write_recency_for_promote");
+    cache.cache_mode = mode(&round.option(opt::OSD_TIER_DEFAULT_CACHE_MODE))?;
+    cache.hit_set = hit_set(round, &round.option(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_TYPE))?;
+    cache.hit_set_period = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_PERIOD);
+    cache.hit_set_count = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_COUNT);
+    cache.hit_set_grade_decay_rate = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_GRADE_DECAY_RATE);
+    cache.hit_set_search_last_n = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_SEARCH_LAST_N);
+    cache.min_read_recency_for_promote = number(opt::OSD_TIER_DEFAULT_CACHE_MIN_READ_RECENCY_FOR_PROMOTE);
+    cache.min_write_recency_for_promote = number(opt::OSD_TIER_DEFAULT_CACHE_MIN_WRITE_RECENCY_FOR_PROMOTE);
     cache.target_max_bytes = size;
     (base.1.read_tier, base.1.write_tier) = (tier.0, tier.0);
     resend(round, &mut base.1);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::pool::PoolType;
 use mon_osdmap::stretch::StretchedPools;
@@ -77,8 +78,8 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let crush_rule = rule.ok_or_else(|| refused(Errno::ENOENT, "unrecognized crush rule -2"))?;
     let places = check_monitors(round, tiebreaker, kind)?;
     let site_type = check_sites(round, kind, &places)?;
-    let number = |name: &str, usual: u8| u8::try_from(round.number(name)).unwrap_or(usual);
-    let (size, min_size) = (number("mon_stretch_pool_size", 4), number("mon_stretch_pool_min_size", 2));
+    let number = |key, usual: u8| u8::try_from(round.option::<i64>(key)).unwrap_or(usual);
+    let (size, min_size) = (number(opt::MON_STRETCH_POOL_SIZE, 4), number(opt::MON_STRETCH_POOL_MIN_SIZE, 2));
     round.next_osdmap().enable_stretch_mode(site_type, 2, StretchedPools { crush_rule, size, min_size });
     let map = monmap::edit(round);
     map.stretch_mode = true;
@@ -90,7 +91,7 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 /// Pools that are set up in a way of their own are the administrator's to look at first.
 fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
-    let usual = round.number("osd_pool_default_size");
+    let usual = round.option(opt::OSD_POOL_DEFAULT_SIZE);
     let map = round.next_osdmap();
     for (id, pool) in map.pools() {
         let name = map.name_of_pool(id);
@@ -210,7 +211,7 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             "pools are under this crush rule already: name the one that they are to have from now on",
         ));
     }
-    let size = u8::try_from(round.number("osd_pool_default_size")).unwrap_or(3);
+    let size = u8::try_from(round.option(opt::OSD_POOL_DEFAULT_SIZE)).unwrap_or(3);
     let pools = StretchedPools { crush_rule, size, min_size: size - size / 2 };
     round.next_osdmap().disable_stretch_mode(pools);
     let map = monmap::edit(round);
