@@ -24,10 +24,13 @@ use mon_types::time::UTime;
 use rand_core::CryptoRng;
 use zeroize::Zeroizing;
 
+use crate::grant::{self, Owner};
 use crate::protocol::AUTH_MODE_AUTHORIZER;
+use crate::refusal::Refusal;
 use crate::rotating::generate_key;
 use crate::seal::{SealError, Usage, open, open_prefixed, seal, seal_prefixed};
 use crate::ticket::{AuthTicket, SECRET_ID_MON, Ticket, TicketBlob, TicketCaps, TicketInfo};
+use crate::view::AuthView;
 
 /// The payload of `AUTH_REQUEST` of a monitor that proves nothing, under `METHOD_NONE`: `u8 1 | EntityName | u64 0`.
 #[must_use]
@@ -75,6 +78,18 @@ impl Authorizer {
         let blob = TicketBlob::seal(&info, SECRET_ID_MON, mon_key, rng)?;
         let ticket = Ticket { service: EntityType::Mon, session_key, validity: ttl, blob };
         Ok(Self::new(ticket, GlobalId(0), rng))
+    }
+
+    /// For a monitor's connection to a manager: a ticket for `mon.` under the managers' rotating secret.
+    ///
+    /// # Errors
+    /// When the auth database has no such secret.
+    pub fn for_manager(view: &AuthView, wall: UTime, rng: &mut dyn CryptoRng) -> Result<Self, Refusal> {
+        // A manager can use a session key of the type that its own secret has.
+        let secret = view.rotating.get(&EntityType::Mgr).and_then(|secrets| secrets.current(wall));
+        let (_, secret) = secret.ok_or(Refusal::NoServiceSecret)?;
+        let owner = Owner { entity: &EntityName::mon(), global_id: GlobalId(0), wall };
+        Ok(Self::new(grant::make(view, owner, EntityType::Mgr, &secret.key, rng)?, GlobalId(0), rng))
     }
 
     /// The payload of `AUTH_REQUEST`.

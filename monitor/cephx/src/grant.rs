@@ -70,7 +70,7 @@ pub(crate) fn encode_service_tickets(
 /// Makes one ticket. Its session key is of the type of `like`: the owner's own key, or the AUTH session
 /// key, which had that type. The blob has the type of the service's current secret. (Measured with aes and
 /// aes256k clients of a 20.2.4 cluster.)
-fn make(
+pub(crate) fn make(
     view: &AuthView,
     owner: Owner<'_>,
     service: EntityType,

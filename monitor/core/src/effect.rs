@@ -10,17 +10,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_types::addr::AddrVec;
+use mon_types::features::Features;
 use mon_types::id::{GlobalId, Rank};
 use mon_types::kv::Transaction;
 use mon_types::kv_delta::StoredKvDelta;
 use mon_types::log::StoredLog;
-use mon_types::message::Envelope;
+use mon_types::message::{DaemonProbe, Envelope};
 
 pub use crate::command::reply::CommandReply;
 pub use crate::halt::Halt;
 pub use crate::ids::WriteId;
 use crate::ids::{RequestId, SessionId};
 use crate::job::Job;
+use crate::mgr_client::MgrEffect;
 use crate::status::Status;
 
 // Messages are boxed: they are large, and an effect is moved several times.
@@ -65,6 +67,10 @@ pub enum Effect {
     },
     /// Replace the session with a peer, and drop what is queued in it: the peer knows this monitor by an earlier rank.
     RenewPeer { peer: AddrVec },
+    /// Use the connection to the active manager.
+    Mgr(Box<MgrEffect>),
+    /// Connect to the address of a manager or MDS, then report `Event::DaemonProbed`.
+    ProbeDaemon(DaemonProbe),
     /// The answer to `Event::GlobalIdWanted`.
     GlobalId {
         request: RequestId,
@@ -82,10 +88,12 @@ pub enum Effect {
     },
     /// Keys, caps or settings that handshakes depend on have changed.
     PublishAuth(Arc<mon_cephx::server::AuthView>),
+    /// From now on, reject the handshake of clients and daemons without these features, which the OSD map needs.
+    RequireFeatures(Features),
     /// The state that the HTTP endpoint shows has changed.
     PublishStatus(Arc<Status>),
     /// The options that the configuration database has for this monitor: at the start, and after each change.
-    PublishOptions(BTreeMap<String, String>),
+    PublishOptions(mon_options::Stored),
     /// The entries of a newly committed version of the cluster log.
     ClusterLog(StoredLog),
     /// New committed changes of config keys, for watchers over HTTP.
@@ -153,6 +161,7 @@ pub enum Level {
 pub struct Effects {
     list: Vec<Effect>,
     last_write: WriteId,
+    last_sync: WriteId,
 }
 
 impl Effects {
@@ -163,8 +172,17 @@ impl Effects {
     pub fn persist(&mut self, transaction: Transaction, sync: bool) -> WriteId {
         self.last_write.0 += 1;
         let id = self.last_write;
+        if sync {
+            self.last_sync = id;
+        }
         self.list.push(Effect::Persist { id, transaction, sync });
         id
+    }
+
+    /// The newest write that asked for a sync.
+    #[must_use]
+    pub fn last_sync(&self) -> WriteId {
+        self.last_sync
     }
 
     pub fn send(&mut self, to: &AddrVec, message: impl Into<Box<Envelope>>, after: Option<WriteId>) {

@@ -9,7 +9,7 @@ use mon_types::caps::MonCap;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::id::GlobalId;
-use mon_types::message::Envelope;
+use mon_types::message::{DaemonProbe, Envelope};
 use mon_types::release::Release;
 
 use crate::command::parsed::Parsed;
@@ -17,6 +17,7 @@ use crate::config::Config;
 use crate::ids::WriteId;
 pub use crate::ids::{RequestId, SessionId};
 use crate::job::Computed;
+use crate::mgr_client::{ConnectionId, MgrEvent};
 pub use crate::status::DiskUse;
 
 #[derive(Debug, Clone)]
@@ -60,6 +61,12 @@ pub enum Event {
     /// A client session ended.
     ClientClosed { session: SessionId },
 
+    /// Something happened on a connection to the manager.
+    Mgr { connection: ConnectionId, event: MgrEvent },
+
+    /// The result of an `Effect::ProbeDaemon`.
+    DaemonProbed { probe: DaemonProbe, result: ProbeResult },
+
     /// A handshake needs a new global id. `Effect::GlobalId` is the answer.
     GlobalIdWanted { request: RequestId },
     /// A request from the admin socket or the HTTP endpoint. `Effect::AdminReply` is the answer.
@@ -90,6 +97,17 @@ impl Event {
             None => Self::PeerMessage { peer, message },
         }
     }
+}
+
+/// What a connection to the address of a manager or MDS shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProbeResult {
+    /// A Ceph daemon answers, and nothing says that it is another one.
+    Alive,
+    /// The connection is refused, or another process answers.
+    Gone,
+    /// A timeout, or any other error.
+    Unknown,
 }
 
 /// What is known about a client after its handshake.

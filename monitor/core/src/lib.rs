@@ -9,6 +9,7 @@ pub mod event;
 mod halt;
 mod ids;
 pub mod job;
+pub mod mgr_client;
 pub mod quorum;
 mod role;
 
@@ -23,5 +24,9 @@ pub mod status;
 pub mod bug;
 pub mod cx;
 pub mod driver;
+pub mod inventory;
 pub mod mkfs;
 pub mod now;
+pub mod restore;
+
+pub use service::config::stored_options;

@@ -123,7 +123,7 @@ fn route(
         Event::Deadline => {
             consensus.deadline(cx)?;
             operations.tick(cx);
-            Ok(())
+            operations.send_backlogs(cx)
         }
         Event::Persisted(id) => consensus.persisted(cx, id),
         Event::Computed(result) => operations.computed(cx, result),
@@ -150,7 +150,15 @@ fn route(
             Ok(())
         }
         Event::ClientClosed { session } => {
-            operations.client_closed(session);
+            operations.client_closed(cx, session);
+            Ok(())
+        }
+        Event::Mgr { connection, event } => {
+            operations.mgr_event(cx, connection, event);
+            Ok(())
+        }
+        Event::DaemonProbed { probe, result } => {
+            operations.daemon_probed(cx, probe, result);
             Ok(())
         }
         Event::GlobalIdWanted { request } => {
@@ -160,7 +168,7 @@ fn route(
         Event::Admin { request, command } => operations.admin(cx, request, command),
         Event::Disk(disk) => {
             operations.disk(cx, disk);
-            Ok(())
+            consensus.set_disk_full(cx, operations.is_disk_full())
         }
         Event::Settings(config) => {
             consensus.set_config(cx, &config);
@@ -258,7 +266,7 @@ fn apply(
             Ok(())
         }
         Outcome::QuorumChanged(view) => {
-            operations.quorum_changed(&view);
+            operations.quorum_changed(cx, &view);
             Ok(())
         }
         Outcome::QuorumLost => {

@@ -18,14 +18,20 @@ mod answer;
 mod audit;
 mod bundle;
 mod client;
+mod daemon_watch;
 mod digest;
+mod failure_reports;
 mod forward;
 mod gather;
 mod held;
 mod history;
+mod mgr_client;
+mod mgr_proxy;
 mod mon_status;
 mod narrate;
 mod operation;
+mod overview;
+mod pacing;
 mod patience;
 mod peer;
 mod propose;
@@ -51,6 +57,7 @@ use mon_types::id::Version;
 use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
+pub(crate) use self::digest::SUBSCRIPTION as DIGEST_SUBSCRIPTION;
 use self::held::Held;
 use self::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
@@ -62,10 +69,23 @@ use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
 use crate::service::config::ConfigDb;
+use crate::service::fs::Fs;
 use crate::service::health::{self, Health};
+use crate::service::mgr::Mgr;
 use crate::service::osd::Osd;
 use crate::service::{Service, State, auth, log, monmap};
 use crate::status::Status;
+
+/// Counters that are shown from the start.
+const COUNTERS: [&str; 7] = [
+    "election_call",
+    "election_win",
+    "election_lose",
+    "session_add",
+    "session_rm",
+    "session_trim",
+    client::UNHANDLED,
+];
 
 /// The services of a monitor, its sessions, and the operations under way.
 #[derive(Debug)]
@@ -75,6 +95,11 @@ pub struct Operations {
     /// On the leader: writes that wait for the next value, in order.
     queue: VecDeque<Operation>,
     gather: gather::Gather,
+    pacer: pacing::Pacer,
+    daemon_watch: daemon_watch::DaemonWatch,
+    failure_reports: failure_reports::FailureReports,
+    /// When subscribers that are far behind get their next OSD maps.
+    next_backlog: Option<Duration>,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when a quorum ended. Whether they were committed is not known yet.
@@ -89,6 +114,8 @@ pub struct Operations {
     forward_counter: u64,
     /// Operations that arrived without a quorum, and wait for one.
     waiting: VecDeque<Operation>,
+    mgr: mgr_client::MgrClient,
+    mgr_proxy: mgr_proxy::MgrProxy,
     /// Counts of elections and dropped messages since the process started, for the metrics.
     counters: BTreeMap<&'static str, u64>,
     /// Message types without a handler that a warning was logged for.
@@ -123,6 +150,10 @@ impl Operations {
             table: Table::for_release(identity.release),
             queue: VecDeque::new(),
             gather: gather::Gather::default(),
+            pacer: pacing::Pacer::default(),
+            daemon_watch: daemon_watch::DaemonWatch::default(),
+            failure_reports: failure_reports::FailureReports::default(),
+            next_backlog: None,
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
@@ -133,9 +164,9 @@ impl Operations {
             forwarded: BTreeMap::new(),
             forward_counter: 0,
             waiting: VecDeque::new(),
-            counters: ["election_call", "election_win", "election_lose", client::UNHANDLED]
-                .map(|name| (name, 0))
-                .into(),
+            mgr: mgr_client::MgrClient::default(),
+            mgr_proxy: mgr_proxy::MgrProxy::default(),
+            counters: COUNTERS.map(|name| (name, 0)).into(),
             unhandled: BTreeSet::new(),
             consensus_commands: Vec::new(),
             clock_drift_allowed: config.clock_drift_allowed,
@@ -168,17 +199,35 @@ impl Operations {
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let is_first = self.started.is_none();
         self.started.get_or_insert(cx.now.mono);
+        let was_paused = self.state.maps.osd.is_paused();
+        let was_taken_over = self.state.stored.is_taken_over;
         let changed = self.state.refresh(cx)?;
-        if is_first || changed.contains(&ConfigDb::NAME) {
-            cx.out.push(Effect::PublishOptions(self.state.settings.options.clone()));
+        if was_paused && !self.state.maps.osd.is_paused() {
+            // Daemons and clients repeat the messages that the pause dropped only when they reconnect.
+            for session in self.state.sessions.iter().map(|(id, _)| id).collect::<Vec<_>>() {
+                self.close_session(cx, session);
+            }
+        }
+        if is_first || changed.contains(&ConfigDb::NAME) || was_taken_over != self.state.stored.is_taken_over
+        {
+            cx.out.push(Effect::PublishOptions(self.state.stored.clone()));
         }
         if self.in_flight.is_none() || self.unproposed.is_some() {
             // The value was made by somebody else.
             self.highest.forget();
         }
         self.abandon_overtaken_value(cx);
+        if changed.contains(&Mgr::NAME) || changed.contains(&Fs::NAME) {
+            self.watch_daemons(cx);
+        }
         if changed.contains(&Health::NAME) {
             self.send_digests(cx);
+        }
+        if is_first || changed.contains(&Mgr::NAME) || changed.contains(&monmap::Monmap::NAME) {
+            self.follow_mgr(cx);
+        }
+        if is_first || changed.contains(&Osd::NAME) {
+            cx.out.push(Effect::RequireFeatures(self.osdmap().required_features()));
         }
         // Config masks depend on the CRUSH map.
         let follows_crush = |service: &str| service == ConfigDb::NAME && changed.contains(&Osd::NAME);
@@ -239,12 +288,15 @@ impl Operations {
         {
             self.resubmit(cx, operation);
         }
+        self.resend_failure_reports(cx);
+        self.restart_daemon_watch(cx);
         self.notify_subscribers(cx, |_| true)
     }
 
     /// The quorum continues without a member that died. Operations in flight are not affected.
-    pub fn quorum_changed(&mut self, view: &QuorumView) {
+    pub fn quorum_changed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) {
         self.state.quorum = Some(view.clone());
+        self.recount_refusals(cx);
         self.state.upkeep_due = true;
     }
 
@@ -263,6 +315,7 @@ impl Operations {
         for operation in self.reads.take_all() {
             self.waiting.push_back(operation);
         }
+        self.queue.append(&mut self.pacer.held);
         // The peons that forwarded these send them again to the next leader.
         self.queue.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
         self.waiting.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
@@ -270,20 +323,26 @@ impl Operations {
 
     /// Does what is due at [`Operations::next_deadline`].
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
+        self.release_paced(cx.now.mono);
         // A wait must end also when nothing can be proposed.
         self.gathers(cx.now);
+        self.tick_mgr(cx);
         if cx.now.mono < self.next_tick {
             return;
         }
         self.next_tick = cx.now.mono + self.tick_interval();
         for session in self.state.sessions.silent(cx.now.mono, self.state.settings.session_timeout) {
+            self.count("session_trim");
             self.close_session(cx, session);
         }
+        self.drop_abandoned_mgr_commands(cx);
         self.send_home(cx);
         match self.state.quorum {
             Some(_) => self.state.upkeep_due = true,
             None => self.give_up_waiting(cx),
         }
+        self.watch_daemons(cx);
+        self.trim_failure_reports();
         self.state.tick(cx);
         self.send_digests(cx);
     }
@@ -300,7 +359,16 @@ impl Operations {
     /// When [`Operations::tick`] is due, on the monotonic clock.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
-        Some(self.gather.deadline(self.queue.len()).map_or(self.next_tick, |at| at.min(self.next_tick)))
+        [
+            Some(self.next_tick),
+            self.gather.deadline(self.queue.len()),
+            self.pacer.deadline(),
+            self.next_backlog,
+            self.mgr.deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Whether the next value should wait for more writes, until [`Operations::next_deadline`] at the latest.

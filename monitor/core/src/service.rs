@@ -13,12 +13,15 @@
 
 #[macro_use]
 mod registry;
+#[macro_use]
+pub(crate) mod handler;
 
 pub(crate) mod auth;
 pub(crate) mod cluster;
 pub(crate) mod command;
 pub(crate) mod config;
 pub(crate) mod fs;
+mod gone;
 pub(crate) mod health;
 pub(crate) mod kv;
 pub(crate) mod log;
@@ -49,7 +52,7 @@ use rand_chacha::ChaCha20Rng;
 pub(crate) use self::state::State;
 
 use self::command::Command;
-use self::request::{Answer, Prepared, Requester};
+use self::handler::Handler;
 use self::session::Sessions;
 use self::topic::Topic;
 use crate::config::{Identity, Settings};
@@ -80,6 +83,8 @@ pub(crate) trait Service {
     const NAME: &'static str;
     /// Commands: one list for each file, beside the functions.
     const COMMANDS: &'static [&'static [Command]] = &[];
+    /// Messages of clients and daemons.
+    const MESSAGES: &'static [Handler] = &[];
     /// What clients may subscribe to.
     const TOPICS: &'static [Topic] = &[];
     /// Committed state.
@@ -115,21 +120,6 @@ pub(crate) trait Service {
         false
     }
 
-    /// How the service treats a message of a client or daemon; none if the message is not for it.
-    fn takes(_message: &Message) -> Option<Treatment> {
-        None
-    }
-
-    /// Answers a message that `takes` called a [`Treatment::Question`].
-    fn answer(_read: &Read<'_>, _requester: &Requester, _message: &Message) -> Result<Option<Message>, Halt> {
-        Ok(None)
-    }
-
-    /// Handles a message that `takes` called a [`Treatment::Change`]. The service checks the caps.
-    fn prepare(_round: &mut Round<'_>, _requester: &Requester, _message: &Message) -> Result<Prepared, Halt> {
-        Ok(Prepared::Unchanged(Answer::Nothing))
-    }
-
     /// Changes that the leader makes without being asked.
     fn upkeep(_round: &mut Round<'_>) -> Result<(), Halt> {
         Ok(())
@@ -144,15 +134,6 @@ pub(crate) trait Service {
     fn checks(_round: &Round<'_>) -> HealthCheckMap {
         HealthCheckMap::default()
     }
-}
-
-/// How a message is treated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Treatment {
-    /// Answered by any member, from committed state.
-    Question,
-    /// May change something, on the leader.
-    Change,
 }
 
 /// What all functions of services may read.

@@ -25,15 +25,17 @@ use mon_cephx::server::AuthView;
 use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvVersion, Level};
 use mon_core::event::Event;
+use mon_core::mgr_client::MgrEffect;
 use mon_core::monitor::Monitor;
 use mon_core::status::Status;
 use mon_types::log::LogEntry;
-use mon_types::message::{MCommandReply, Message};
+use mon_types::message::{MCommandReply, MMgrReport, Message};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
-use crate::admin::process::{self, Process, Readings};
+use crate::admin::counters::Readings;
+use crate::admin::process::{self, Process};
 use crate::engine::clock::Clock;
 use crate::engine::cluster_log::ClusterLogQueue;
 use crate::engine::feed::Feed;
@@ -67,6 +69,7 @@ pub struct Outlets {
     pub status: watch::Sender<Arc<Status>>,
     pub kv: Arc<Feed<KvVersion>>,
     pub log: Arc<Feed<LogEntry>>,
+    pub history: Arc<crate::http::history::History>,
     pub log_file: ClusterLogQueue,
 }
 
@@ -136,6 +139,30 @@ impl Engine {
         event
     }
 
+    fn readings(&self) -> Readings {
+        let (commit, sync) = self.latencies.metrics().averages();
+        Readings {
+            status: self.outlets.status.borrow().clone(),
+            connections: self.net.counts(),
+            commit,
+            sync,
+        }
+    }
+
+    fn use_mgr(&mut self, effect: MgrEffect) {
+        match effect {
+            MgrEffect::Connect { connection, addrs } => self.net.set_mgr(Some((connection, addrs))),
+            MgrEffect::Disconnect => self.net.set_mgr(None),
+            MgrEffect::Send(message) => self.net.send_mgr(message),
+            MgrEffect::Open { name } => self.net.send_mgr(self.process.mgr_open(name)),
+            MgrEffect::Report { name, priority_min, slow_ops } => {
+                let readings = self.readings();
+                let report = self.process.mgr_report(name, priority_min, &readings);
+                self.net.send_mgr(MMgrReport { health_metrics: vec![slow_ops], ..report });
+            }
+        }
+    }
+
     /// Compacts the store in the background, and answers at the end.
     fn compact(&self, asker: Asker) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
@@ -191,18 +218,20 @@ impl Driver for Engine {
             Effect::CloseSession { session } => self.net.close(session),
             Effect::Peers { rank, peers } => self.net.set_peers(rank, &peers),
             Effect::RenewPeer { peer } => self.net.renew_peer(&peer),
+            Effect::Mgr(effect) => self.use_mgr(*effect),
+            Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
             Effect::GlobalId { request, id } => self.requests.answer_global_id(request, id),
             Effect::AdminReply { request, reply } => self.requests.answer_command(request, reply),
             Effect::ProcessCommand { asker, command: process::COMPACT, .. } => self.compact(asker),
             Effect::ProcessCommand { asker, command, arguments } => {
                 // `log flush` and `log reopen` count on it.
                 self.outlets.log_file.flush();
-                let status = self.outlets.status.borrow().clone();
-                let readings = Readings { status, connections: self.net.counts() };
+                let readings = self.readings();
                 let reply = self.process.answer(command, &arguments, &readings);
                 answer(&self.requests, &self.net, asker, reply);
             }
             Effect::PublishAuth(view) => self.outlets.auth.store(view),
+            Effect::RequireFeatures(features) => self.net.require_features(features),
             Effect::PublishStatus(status) => {
                 self.outlets.status.send_replace(status);
             }
@@ -212,6 +241,7 @@ impl Driver for Engine {
             }
             Effect::ClusterLog(entries) => {
                 self.outlets.log.push_lines(&entries);
+                self.outlets.history.add_log(&entries);
                 self.outlets.log_file.add(entries);
             }
             Effect::KvChanged(versions) => self.outlets.kv.push_versions(versions),

@@ -5,6 +5,7 @@
 //!                                            +--> peer task:   one per monitor, outlives its connections,
 //!                                                              connects by itself
 //!   msgr1 listener --> login (one task each) --> client task
+//!   mgr task: one per connection to the active manager
 //!   connection tasks --- events (decoded) ---> the core's inbox (peers and clients have queues of their own)
 //!   NetHandle <--- sends, replies --- the engine; never waits
 //! ```
@@ -19,23 +20,28 @@ mod dial;
 mod handshake;
 mod listener;
 mod mailbox;
+mod mgr;
 mod msgr1;
 mod peer;
+mod probe;
 mod registry;
 mod socket;
 mod transport;
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
+use mon_core::mgr_client::ConnectionId;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityType;
+use mon_types::features::Features;
 use mon_types::id::Rank;
-use mon_types::message::Envelope;
+use mon_types::message::{DaemonProbe, Envelope};
 use mon_wire::{GlobalSeq, Identity};
 use tokio::task::JoinHandle;
 
@@ -58,9 +64,12 @@ pub(crate) struct Shared {
     global_seq: GlobalSeq,
     /// How this monitor presents itself. Changes with its rank.
     identity: ArcSwap<Identity>,
+    /// The features that the OSD map requires of clients.
+    map_features: AtomicU64,
     registry: Registry,
     budget: Budget,
     bulk_turns: Arc<tokio::sync::Semaphore>,
+    probes: tokio::sync::Semaphore,
     complaints: Complaints,
 }
 
@@ -71,6 +80,7 @@ pub struct NetHandle {
     shared: Arc<Shared>,
     /// Listeners, and what else ends with them.
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
+    mgr: Arc<Mutex<Option<mgr::Outbox>>>,
 }
 
 /// Binds the configured addresses and starts to serve.
@@ -101,6 +111,8 @@ pub(crate) async fn start(
         registry: Registry::new(config.client_limits.unauthenticated_max),
         budget: Budget::new(config.client_bytes_max, config.client_limits.sessions_max),
         bulk_turns: tokio::sync::Semaphore::new(bulk::TURNS).into(),
+        probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
+        map_features: AtomicU64::new(0),
         complaints: Complaints::default(),
         global_seq: GlobalSeq::starting_at(wall.as_secs() * 1000 + u64::from(wall.subsec_millis())),
         config,
@@ -129,7 +141,7 @@ pub(crate) async fn start(
     }
     let complaining = shared.clone();
     tasks.push(tokio::spawn(async move { complaining.complaints.run().await }));
-    Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)) })
+    Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() })
 }
 
 fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
@@ -139,6 +151,14 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
         number: Some(rank.map_or(-1, |rank| i64::from(rank.0))),
         features_supported: config.features.0,
         features_required: 0,
+    }
+}
+
+impl Shared {
+    /// This monitor's identity towards a client, of which its protocol requires `least`.
+    fn identity_for_client(&self, least: Features) -> Identity {
+        let features_required = least.0 | self.map_features.load(Ordering::Relaxed);
+        Identity { features_required, ..Identity::clone(&self.identity.load()) }
     }
 }
 
@@ -162,9 +182,31 @@ impl NetHandle {
         peer::set(&self.shared, peers);
     }
 
+    /// Applies to new sessions only, as in Ceph.
+    pub fn require_features(&self, features: Features) {
+        self.shared.map_features.store(features.0, Ordering::Relaxed);
+    }
+
     /// Replaces the session with a monitor, and drops what is queued in it.
     pub fn renew_peer(&self, peer: &AddrVec) {
         peer::renew(&self.shared, peer);
+    }
+
+    /// Closes the connection to the manager, and opens this one.
+    pub fn set_mgr(&self, to: Option<(ConnectionId, AddrVec)>) {
+        let outbox = to.map(|(connection, addrs)| mgr::connect(self.shared.clone(), connection, addrs));
+        *self.mgr.lock().unwrap_or_else(PoisonError::into_inner) = outbox;
+    }
+
+    pub fn send_mgr(&self, message: impl Into<Box<Envelope>>) {
+        if let Some(outbox) = &*self.mgr.lock().unwrap_or_else(PoisonError::into_inner) {
+            let _closed = outbox.send(message.into());
+        }
+    }
+
+    /// Connects to a manager or MDS, and reports the result as an event.
+    pub fn probe_daemon(&self, probe: DaemonProbe) {
+        tokio::spawn(probe::run(self.shared.clone(), probe));
     }
 
     /// Stops listening and closes all sessions. When it returns the addresses are free again.
@@ -174,6 +216,7 @@ impl NetHandle {
             task.abort();
             let _aborted = task.await;
         }
+        self.set_mgr(None);
         self.shared.registry.clear();
     }
 

@@ -91,6 +91,8 @@ impl Process for Registers {
                 | Event::Admin { .. }
                 | Event::Computed(_)
                 | Event::Disk(_)
+                | Event::DaemonProbed { .. }
+                | Event::Mgr { .. }
                 | Event::Settings(_) => {}
             }
             this.settle(cx)

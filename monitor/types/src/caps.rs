@@ -299,7 +299,8 @@ fn has_class_escape(pattern: &str) -> bool {
 
 impl Network {
     /// Whether the address is in it. No address, or a clause that is not `ADDRESS/BITS`, is outside.
-    fn contains(&self, addr: Option<IpAddr>) -> bool {
+    #[must_use]
+    pub fn contains(&self, addr: Option<IpAddr>) -> bool {
         let inside = || {
             let (base, bits) = self.0.split_once('/')?;
             let bits: u32 = bits.parse().ok()?;

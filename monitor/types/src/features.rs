@@ -45,23 +45,32 @@ impl Features {
     pub const MSG_ADDR2: Self = Self(1 << 59);
     /// cephx with the fixes for CVE-2018-1128 and CVE-2018-1129.
     pub const CEPHX_V2: Self = Self(1 << 61);
+    /// `pg_upmap` and weight sets for single pools.
+    pub const OSDMAP_PG_UPMAP: Self = Self(1 << 57 | 1 << 21);
+    /// CRUSH rules with multi-step retry.
+    pub const CRUSH_MSR: Self = Self(1 << 57 | 1 << 38);
+    /// `pg_upmap_primary`. Ceph calls it `SERVER_REEF`, but 16 shows it, too.
+    pub const PG_UPMAP_PRIMARY: Self = Self(INCARNATION_3 | 1 << 31);
     /// 14.
     pub const SERVER_NAUTILUS: Self = Self(INCARNATION_3 | 1 << 2);
     /// 17. The oldest bit that tells a peer of 18 from one of 16: 16 already shows Reef's bit 31.
     pub const SERVER_QUINCY: Self = Self(INCARNATION_3 | 1 << 33);
+    /// 18. Quincy lacks this bit, but Pacific still has it with an older meaning.
+    pub const SERVER_REEF: Self = Self(INCARNATION_3 | 1 << 31);
     /// 19.
     pub const SERVER_SQUID: Self = Self(INCARNATION_3 | 1 << 49);
     /// 20.
     pub const SERVER_TENTACLE: Self = Self(INCARNATION_3 | 1 << 50);
 
-    /// All that a release shows. Quincy and Squid were not watched; theirs are the sets of the release
-    /// before them with their own server bit.
+    /// All that a release shows. Quincy's set is `CEPH_FEATURES_ALL` of its source; Squid's is Reef's with its
+    /// server bit and `CRUSH_MSR` (38).
     #[must_use]
     pub fn all(release: Release) -> Self {
         Self(match release {
             Release::Pacific => 0x3f01_cfbd_fffd_ffff,
-            Release::Quincy | Release::Reef => 0x3f01_cfbf_fffd_ffff,
-            Release::Squid => 0x3f03_cfbf_fffd_ffff,
+            Release::Quincy => 0x3f01_cfbf_7ffd_ffff,
+            Release::Reef => 0x3f01_cfbf_fffd_ffff,
+            Release::Squid => 0x3f03_cfff_fffd_ffff,
             Release::Tentacle => 0x3f07_ffff_fffd_ffff,
         })
     }
@@ -107,8 +116,8 @@ impl Features {
         [
             (Self::SERVER_TENTACLE, Release::Tentacle),
             (Self::SERVER_SQUID, Release::Squid),
-            // Nothing on the wire tells 17 from 18.
-            (Self::SERVER_QUINCY, Release::Reef),
+            (Self::SERVER_QUINCY | Self::SERVER_REEF, Release::Reef),
+            (Self::SERVER_QUINCY, Release::Quincy),
             (Self::REQUIRED_PACIFIC, Release::Pacific),
         ]
         .into_iter()
@@ -126,7 +135,7 @@ const SHOWN: [(ReleaseNumber, Features); 9] = [
     (ReleaseNumber(10), Features(1 << 58)),
     (ReleaseNumber(11), Features(1 << 59)),
     (ReleaseNumber(12), Features(1 << 57 | 1 << 21)),
-    (ReleaseNumber(18), Features(INCARNATION_3 | 1 << 31)),
+    (ReleaseNumber(18), Features::SERVER_REEF),
     (ReleaseNumber(19), Features::SERVER_SQUID),
 ];
 
@@ -151,14 +160,17 @@ impl MonFeatures {
     /// NVMe-oF gateways may send differences.
     pub const NVMEOF_BEACON_DIFF: Self = Self(1 << 32);
 
-    /// All that a release supports. Each of them becomes persistent once a whole quorum has it.
+    /// Those that came with a point release (19.2.6, 20.2.4): earlier monitors of the same release lack them.
+    pub const OF_POINT_RELEASES: Self = Self(Self::CEPHX_AUTH_AES256K.0 | Self::NVMEOF_BEACON_DIFF.0);
+
+    /// All that the latest point release supports.
     #[must_use]
     pub fn all(release: Release) -> Self {
         Self(match release {
             Release::Pacific => 0xff,
             Release::Quincy => 0x1ff,
             Release::Reef => 0x3ff,
-            Release::Squid => 0x7ff,
+            Release::Squid => 0x8000_07ff,
             Release::Tentacle => 0x1_8000_0fff,
         })
     }
@@ -276,7 +288,7 @@ mod tests {
 
     #[test]
     fn peers_are_told_apart_by_their_bits() {
-        for release in [Release::Pacific, Release::Reef, Release::Squid, Release::Tentacle] {
+        for release in Release::ALL {
             assert_eq!(Features::all(release).release(), Some(release));
         }
         assert_eq!(Features(0).release(), None);
@@ -285,7 +297,7 @@ mod tests {
     #[test]
     fn reports_name_the_releases_that_stock_monitors_name() {
         for (release, name) in
-            [(Release::Pacific, "luminous"), (Release::Reef, "reef"), (Release::Tentacle, "squid")]
+            Release::ALL.into_iter().zip(["luminous", "luminous", "reef", "squid", "squid"])
         {
             assert_eq!(Features::all(release).release_shown(release).name(), name);
         }

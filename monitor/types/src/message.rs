@@ -23,6 +23,7 @@ pub mod kv_data;
 pub mod log;
 pub mod mds;
 pub mod mgr_beacon;
+pub mod mgr_client;
 pub mod mgr_report;
 pub mod mgrmap;
 pub mod mon_ping;
@@ -63,6 +64,7 @@ pub use kv_data::MKVData;
 pub use log::{MLog, MLogAck};
 pub use mds::{MMDSBeacon, MMDSLoadTargets};
 pub use mgr_beacon::MMgrBeacon;
+pub use mgr_client::{MMgrCommand, MMgrCommandReply, MMgrConfigure, MMgrOpen, MMgrReport, MMgrUpdate};
 pub use mgr_report::{MMgrDigest, MMonMgrReport};
 pub use mgrmap::{MMgrMap, MServiceMap};
 pub use mon_ping::{MMonPing, MonPingOp};
@@ -73,7 +75,8 @@ pub use osd::{
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
 pub use own::{
-    Bundle, Bundled, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp, SessionFeatures, StepDown,
+    Bundle, Bundled, DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, ReadIndex,
+    ReadIndexOp, SessionFeatures, StepDown,
 };
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
@@ -176,6 +179,9 @@ macro_rules! messages {
         }
 
         impl Message {
+            /// All known types: the variant, Ceph's name and the type number.
+            pub const TYPES: &[(&str, &str, u16)] = &[$((stringify!($variant), stringify!($body), <$body>::KIND),)*];
+
             /// The type number.
             #[must_use]
             pub fn kind(&self) -> u16 {
@@ -360,12 +366,28 @@ messages! {
     MonMgrReport(MMonMgrReport), PRIORITY_DEFAULT;
     /// Services that registered with the mgr.
     ServiceMap(MServiceMap), PRIORITY_MON;
+    /// A daemon starts to report to the manager.
+    MgrOpen(MMgrOpen), PRIORITY_DEFAULT;
+    /// A daemon's new metadata.
+    MgrUpdate(MMgrUpdate), PRIORITY_DEFAULT;
+    /// What the manager wants to have reported.
+    MgrConfigure(MMgrConfigure), PRIORITY_DEFAULT;
+    /// A daemon's perf counters, options and slow ops.
+    MgrReport(MMgrReport), PRIORITY_DEFAULT;
+    /// A command to the manager.
+    MgrCommand(MMgrCommand), PRIORITY_DEFAULT;
+    /// Its result.
+    MgrCommandReply(MMgrCommandReply), PRIORITY_DEFAULT;
     /// Our own: reads without leases.
     ReadIndex(ReadIndex), PRIORITY_MON;
     /// Our own: the leader gives up its place.
     StepDown(StepDown), PRIORITY_MON;
     /// Our own: the features of a peon's sessions.
     SessionFeatures(SessionFeatures), PRIORITY_MON;
+    /// Our own: whether a manager or MDS still runs.
+    DaemonProbe(DaemonProbe), PRIORITY_MON;
+    /// Our own: the sender's disk is slow or full.
+    DiskStatus(DiskStatus), PRIORITY_MON;
     /// Our own: a learner follows.
     Follow(Follow), PRIORITY_MON;
     /// Our own: the leader's sign of life.

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use mon_types::compat_set::CompatSet;
-use mon_types::encode::DecodeError;
+use mon_types::encode::{Decode, DecodeError, Encode};
 use mon_types::fsmap::{Gid, MdsHealth, MdsMetric, MdsMetricKind, MdsState};
 use mon_types::id::{Epoch, Fsid, GlobalId, Rank, Version};
+use mon_types::message::mgr_client::DaemonConfig;
 use mon_types::message::opaque::Rest;
 use mon_types::message::{
     Bundle, Bundled, Envelope, MAuth, MAuthReply, MGetConfig, MLogAck, MMDSBeacon, MMDSLoadTargets, MMgrMap,
@@ -57,6 +58,7 @@ fn ends_anywhere(message: &Message) -> bool {
         message,
         Message::Unknown(_)
             | Message::MgrMap(_)
+            | Message::MgrConfigure(_)
             | Message::ServiceMap(_)
             | Message::FsMap(_)
             | Message::FsMapUser(_)
@@ -113,10 +115,47 @@ fn fsid() -> Fsid {
     "11111111-2222-3333-4444-555555555555".parse().unwrap()
 }
 
+fn captured(name: &str) -> Message {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("testdata/messages/{name}.json"));
+    Envelope::decode(&sample(&path)).unwrap().message
+}
+
+/// Sent by OSDs whose own encoding of the first epochs had a wrong checksum.
+#[test]
+fn an_osd_asks_for_full_maps() {
+    for release in [16, 18, 20] {
+        let Message::MonGetOsdMap(asked) = captured(&format!("{release}/t6_0")) else { panic!() };
+        let MMonGetOSDMap { full_first, full_last, inc_first, inc_last, .. } = asked;
+        assert!(full_first == 1 && (1..10).contains(&full_last), "{asked:?}");
+        assert_eq!((inc_first, inc_last), (0, 0));
+    }
+}
+
+#[test]
+fn ceph_mon_reports_options_counters_and_slow_ops() {
+    let Message::MgrOpen(open) = captured("20/t1792_0") else { panic!() };
+    let config = DaemonConfig::from_bytes(&open.config).unwrap();
+    let in_file = DaemonConfig::SOURCES.iter().position(|source| *source == "file").unwrap() as i32;
+    assert_eq!(
+        (config.values["mon_op_complaint_time"][&in_file].as_str(), config.to_bytes()),
+        ("2", open.config)
+    );
+    let defaults = BTreeMap::<String, String>::from_bytes(&open.config_defaults).unwrap();
+    assert_eq!(defaults["mon_op_complaint_time"], "30");
+    for release in [16, 18, 20] {
+        let Message::MgrReport(report) = captured(&format!("{release}/t1794_0")) else { panic!() };
+        // 8 bytes for a counter, 24 for an average.
+        let sizes = report.declare_types.iter().map(|counter| if counter.kind & 4 == 0 { 8 } else { 24 });
+        assert_eq!(report.packed.len(), 6 + sizes.sum::<usize>());
+        assert!(report.declare_types.is_sorted_by_key(|counter| &counter.path));
+        let sessions =
+            report.declare_types.iter().find(|counter| counter.path == "mon.num_sessions").unwrap();
+        assert_eq!((sessions.kind, sessions.priority, sessions.unit), (2, 5, 1));
+    }
+}
+
 #[test]
 fn layouts_of_types_that_were_not_captured() {
-    let maps = MMonGetOSDMap { paxos: prefix(), full_first: 1, full_last: 2, inc_first: 3, inc_last: 4 };
-    check_layout(maps, 6, (1, 1), &format!("{PREFIX} 01000000 02000000 03000000 04000000"));
     let ack = MMonSubscribeAck { interval: 60, fsid: fsid() };
     check_layout(ack, 16, (1, 1), &format!("3c000000 {FSID}"));
     let auth =
@@ -287,7 +326,7 @@ proptest! {
 const KINDS: &[u16] = &[
     2, 4, 5, 6, 13, 14, 15, 16, 17, 18, 19, 20, 21, 41, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 58, 59, 60,
     62, 63, 64, 65, 66, 67, 68, 69, 97, 98, 100, 103, 140, 141, 0x20a, 0x608, 0x609, 0x703, 0x704, 0x705,
-    0x706, 0x707, 0x6d01, 0x6d02, 0x6d03, 0x6d04, 0x6d05,
+    0x706, 0x707, 0x700, 0x701, 0x702, 0x709, 0x70a, 0x70b, 0x6d01, 0x6d02, 0x6d03, 0x6d04, 0x6d05,
 ];
 
 fn small_samples() -> &'static Vec<RawMessage> {

@@ -22,6 +22,8 @@ pub enum About {
     Monitor,
     /// The process with its options, logs and counters: the daemon answers it.
     Process,
+    /// Something that only ceph-mon has. The help text says why, and is the error.
+    Unsupported,
 }
 
 /// An argument: name, Ceph's type, and how often it may occur.
@@ -43,6 +45,10 @@ const fn monitor(words: &'static str, help: &'static str) -> SocketCommand {
 
 const fn process(words: &'static str, help: &'static str) -> SocketCommand {
     SocketCommand { words, params: &[], help, about: About::Process, changes: false }
+}
+
+const fn unsupported(words: &'static str, why: &'static str) -> SocketCommand {
+    SocketCommand { words, params: &[], help: why, about: About::Unsupported, changes: false }
 }
 
 impl SocketCommand {
@@ -75,7 +81,7 @@ const LOGGER: [Param; 2] =
     [Param("logger", "CephString", Optional), Param("counter", "CephString", Optional)];
 
 /// Sorted by name.
-const COMMANDS: [SocketCommand; 34] = [
+const COMMANDS: &[SocketCommand] = &[
     monitor("add_bootstrap_peer_hint", "probe this address too")
         .with(&[Param("addr", "CephIPAddr", Once)])
         .changing(),
@@ -105,30 +111,55 @@ const COMMANDS: [SocketCommand; 34] = [
     monitor("dump_historic_ops", "show requests that ended lately"),
     monitor("dump_historic_ops_by_duration", "show requests that took longest"),
     monitor("dump_historic_slow_ops", "show slow requests that ended lately"),
+    process("dump_mempools", "show memory pools; this monitor has none"),
     monitor("dump_ops_in_flight", "show requests that wait"),
     monitor("get_command_descriptions", "show signatures, for programs"),
     monitor("git_version", "show the commit that this is built from"),
+    // The reply of a ceph-mon that is built without tcmalloc.
+    unsupported("heap", "could not issue heap profiler command -- not using tcmalloc!")
+        .with(&[Param("heapcmd", "CephString", Once), Param("value", "CephString", Optional)]),
     monitor("help", "show all commands"),
     process("injectargs", "give options other values until the process ends")
         .with(&[Param("injected_args", "CephString", Many)])
         .changing(),
+    process("log dump", "write out what is logged; no further entries are kept in memory"),
     process("log flush", "write out what is logged"),
     process("log reopen", "open the log file anew"),
+    unsupported("messenger dump", "not supported: see 'sessions' and 'perf dump messenger'").with(&[Param(
+        "msgr",
+        "CephString",
+        Optional,
+    )]),
     monitor("mon_status", "show what this monitor is doing"),
     monitor("ops", "show requests that wait"),
     process("perf dump", "show counters").with(&LOGGER),
+    process("perf histogram dump", "show histogram counters; a monitor has none").with(&LOGGER),
+    process("perf histogram schema", "explain the histogram counters"),
+    process("perf reset", "zero the counters of a logger, or all").with(&[Param("var", "CephString", Once)]),
     process("perf schema", "explain the counters").with(&LOGGER),
     monitor("quorum enter", "take part in the quorum again").changing(),
     monitor("quorum exit", "stay out of the quorum")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
         .changing(),
     monitor("quorum_status", "show the quorum"),
+    unsupported("raise", "not supported: send the signal with kill(1)").with(&[Param(
+        "signal",
+        "CephString",
+        Optional,
+    )]),
     monitor("sessions", "show client sessions"),
+    unsupported("smart", "not supported: this monitor reports no devices; run smartctl on its host")
+        .with(&[Param("devid", "CephString", Optional)]),
     monitor("sync_force", "take over the whole store from another monitor at the next start")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
         .changing(),
     monitor("version", "show the version"),
 ];
+
+#[must_use]
+pub fn all() -> &'static [SocketCommand] {
+    COMMANDS
+}
 
 #[must_use]
 pub fn find(words: &str) -> Option<&'static SocketCommand> {

@@ -20,6 +20,7 @@ use mon_types::log::{CHANNEL_AUDIT, Priority};
 use mon_types::message::{MCommand, Message};
 use mon_types::release::Release;
 use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
 
 use super::Operations;
 use super::operation::Operation;
@@ -110,6 +111,12 @@ impl Operations {
         log::report_told(&mut self.state.here(cx), format!("{from} cmd='{words}': dispatch"));
     }
 
+    /// Logs a write that goes to the manager, whose own audit line names this monitor as the client.
+    pub(super) fn audit_proxied(&mut self, cx: &mut Cx<'_>, requester: &Requester, command: &str) {
+        let text = line(self.state.identity.release, &Sender(requester), command, "dispatch");
+        log::report_audit(&mut self.state.here(cx), Priority::INFO, text);
+    }
+
     /// Logs a command that was rejected for lack of caps: at level info if it needs w or x, as in Ceph.
     pub(super) fn audit_denied(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
         let (Message::MonCommand(command), Answer::Command(reply)) = (&operation.message, answer) else {
@@ -121,8 +128,8 @@ impl Operations {
         let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
         let name = sent.prefix().unwrap_or_default();
         let desc = self.table.find(name);
-        let priority =
-            if desc.is_some_and(|desc| desc.perm == "r") { Priority::DEBUG } else { Priority::INFO };
+        let perm = desc.map(|desc| &desc.perm).or_else(|| Some(&self.mgr_command(name)?.permissions));
+        let priority = if perm.is_some_and(|perm| perm == "r") { Priority::DEBUG } else { Priority::INFO };
         // Only a command that is served here says which of its arguments are secret.
         let is_shown = |argument: &str| {
             desc.zip(find(name)).is_some_and(|(desc, command)| {
@@ -157,9 +164,9 @@ impl Operations {
     ) {
         let mut arguments = sent.to_json();
         arguments.retain(|name, _| name == "prefix" || is_shown(name));
-        let command = shortened(format::spaced(&arguments));
+        let command = shown_object(&arguments);
         let text = line(self.state.identity.release, &Sender(requester), &command, " access denied");
-        log::report_denial(&mut self.state.here(cx), priority, text);
+        log::report_audit(&mut self.state.here(cx), priority, text);
     }
 
     fn note_in_audit(&mut self, cx: &Cx<'_>, text: String) {
@@ -189,6 +196,11 @@ pub(super) fn shown(call: &Call, sent: &str) -> String {
 /// The same for a text that is parsed already.
 pub(super) fn shown_parsed(call: &Call, sent: &Sent) -> String {
     shortened(format::spaced(&Shown { call, sent }))
+}
+
+/// The same for a command from which what may be secret was removed.
+pub(super) fn shown_object(command: &Map<String, Value>) -> String {
+    shortened(format::spaced(command))
 }
 
 fn shortened(mut text: String) -> String {

@@ -1,6 +1,7 @@
 //! Sessions of clients, and their messages.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::Features;
@@ -14,8 +15,9 @@ use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, SessionId};
 use crate::service::cluster::features::session_opened;
+use crate::service::handler::handle_of;
 use crate::service::request::Requester;
-use crate::service::{auth, config, osd, takes};
+use crate::service::{auth, config, osd};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
 pub(super) const UNHANDLED: &str = "unhandled_messages";
@@ -38,7 +40,9 @@ impl Operations {
             // librados does not ask for the monmap after a msgr1 login, because ceph-mon sends it.
             cx.out.reply(session, self.monmap_for(&requester), None);
         }
+        self.daemon_watch.opened(session, &requester);
         self.state.sessions.open(session, requester, cx.now.mono);
+        self.count("session_add");
         session_opened(&mut self.state.here(cx), kind, features);
     }
 
@@ -53,8 +57,11 @@ impl Operations {
     }
 
     /// Its operations that are not prepared yet are dropped when their turn comes.
-    pub fn client_closed(&mut self, session: SessionId) {
-        self.state.sessions.close(session);
+    pub fn client_closed(&mut self, cx: &mut Cx<'_>, session: SessionId) {
+        self.daemon_session_closed(cx, session);
+        if self.state.sessions.close(session).is_some() {
+            self.count("session_rm");
+        }
     }
 
     /// Ends sessions of OSDs that belong to other monitors, which they find by themselves.
@@ -79,6 +86,7 @@ impl Operations {
     pub(super) fn close_session(&mut self, cx: &mut Cx<'_>, session: SessionId) {
         if self.state.sessions.close(session).is_some() {
             cx.out.push(Effect::CloseSession { session });
+            self.count("session_rm");
         }
     }
 
@@ -103,7 +111,11 @@ impl Operations {
         let Envelope { tid, message } = envelope;
         let answer: Message = match message {
             Message::Ping(_) => MPing { report: Some(self.ping_report(cx)) }.into(),
-            Message::MonGetMap(_) => self.monmap_for(&requester).into(),
+            // Without a quorum these two are answered from what is here, as clients need them to find one.
+            Message::MonGetMap(_) if self.state.quorum.is_none() => self.monmap_for(&requester).into(),
+            Message::GetConfig(asked) if self.state.quorum.is_none() => {
+                config::answer(&self.state.read(cx), &asked).into()
+            }
             Message::Subscribe(subscribe) => {
                 let Some(rest) = self.subscribe_without_quorum(cx, session, subscribe)? else {
                     return Ok(());
@@ -121,10 +133,12 @@ impl Operations {
             Message::Auth(auth) => {
                 auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth).into()
             }
-            Message::GetConfig(asked) => config::answer(&self.state.read(cx), &asked).into(),
             Message::Command(command) => return self.tell(cx, session, tid, &command),
             message if is_operation(&message) => {
                 found.operations += 1;
+                if let (Message::OsdFailure(report), EntityType::Osd) = (&message, requester.entity.kind) {
+                    self.note_failure_report(cx.now.mono, session, report);
+                }
                 let origin = Origin::Client(session);
                 return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono), parsed);
             }
@@ -138,7 +152,7 @@ impl Operations {
     }
 
     /// Counts a message that no service handles, and warns of the first one of each type.
-    pub(super) fn drop_unhandled(&mut self, cx: &mut Cx<'_>, from: &EntityName, message: &Message) {
+    pub(super) fn drop_unhandled(&mut self, cx: &mut Cx<'_>, from: impl Display, message: &Message) {
         self.count(UNHANDLED);
         let (kind, name) = (message.kind(), message.name());
         let is_first = self.unhandled.len() < UNHANDLED_WARNINGS_MAX && self.unhandled.insert(kind);
@@ -155,5 +169,5 @@ pub(super) fn osd_of(entity: &EntityName) -> Option<OsdId> {
 /// Whether a message is a command or for a service. Monitors ask to join in their own sessions, not as clients.
 fn is_operation(message: &Message) -> bool {
     matches!(message, Message::MonCommand(_))
-        || (takes(message).is_some() && !matches!(message, Message::Join(_)))
+        || (handle_of(message).is_some() && !matches!(message, Message::Join(_)))
 }

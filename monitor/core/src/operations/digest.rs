@@ -10,7 +10,7 @@ use crate::event::SessionId;
 use crate::service::health::{self, render};
 
 /// What managers subscribe to. It has no versions: there is always something to tell.
-pub(super) const SUBSCRIPTION: &str = "mgrdigest";
+pub(crate) const SUBSCRIPTION: &str = "mgrdigest";
 
 impl Operations {
     /// Sends it to every subscriber. Without a quorum there is nothing certain to send.

@@ -127,7 +127,7 @@ pub(super) struct Form {
 
 impl From<Release> for Form {
     fn from(release: Release) -> Self {
-        Self { continuous: release >= Release::Tentacle }
+        Self { continuous: release >= Release::Squid }
     }
 }
 
@@ -200,6 +200,9 @@ fn describe(operation: &Operation) -> String {
     match (&operation.call, &operation.message) {
         (Some(call), Message::MonCommand(message)) => {
             format!("mon_command({} v 0)", audit::shown(call, &message.cmd.concat()))
+        }
+        (None, Message::MonCommand(_)) if operation.shown.is_some() => {
+            format!("mon_command({} v 0)", operation.shown.as_deref().unwrap_or_default())
         }
         (None, Message::Log(log)) => format!("log({} entries)", log.entries.len()),
         (_, message) => message.name().to_owned(),

@@ -14,8 +14,8 @@ use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::cluster::features;
+use crate::service::handler::handle_of;
 use crate::service::request::Requester;
-use crate::service::takes;
 
 impl Operations {
     /// Handles a message of another monitor that is not for the consensus. Returns it if it is not for a service
@@ -35,11 +35,14 @@ impl Operations {
             Message::Forward(forward) => self.take_forward(cx, from, forward, parsed)?,
             Message::Route(route) => self.take_route(cx, route),
             Message::Bundle(bundle) => self.take_bundle(cx, bundle),
-            message if matches!(message, Message::MonCommand(_)) || takes(&message).is_some() => {
-                self.take_request(cx, from, tid, message);
+            Message::DaemonProbe(probe) => {
+                self.take_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
             }
             // Answers of stock monitors to questions that this one does not ask.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
+            message if matches!(message, Message::MonCommand(_)) || handle_of(&message).is_some() => {
+                self.take_request(cx, from, tid, message);
+            }
             message if self.state.hear(cx, from, &message) => {}
             other => return Ok(Some(other.with_tid(tid))),
         }

@@ -4,11 +4,12 @@ use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
+use super::understand::Understood;
 use crate::bug::{self, Bug};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
-use crate::service::{Treatment, takes};
+use crate::service::handler::{Handle, handle_of};
 
 impl Operations {
     /// Parses a new operation, unless that is done, and submits it, or answers at once if it is refused.
@@ -19,11 +20,15 @@ impl Operations {
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
         match self.understand(cx, &mut operation, parsed)? {
-            Ok(()) => {
+            Understood::ForManager(call) => {
+                self.tell_came(cx, &operation);
+                self.proxy_to_mgr(cx, operation, call);
+            }
+            Understood::Valid => {
                 self.tell_came(cx, &operation);
                 self.submit(cx, operation);
             }
-            Err(answer) => {
+            Understood::Answered(answer) => {
                 self.tell_came(cx, &operation);
                 self.audit_denied(cx, &operation, &answer);
                 self.deliver(cx, &operation, answer);
@@ -34,7 +39,11 @@ impl Operations {
 
     pub(super) fn submit(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
         let settings = &self.state.settings;
-        let waiting = self.queue.len() + self.waiting.len() + self.forwarded.len() + self.reads.count();
+        let waiting = self.queue.len()
+            + self.pacer.held.len()
+            + self.waiting.len()
+            + self.forwarded.len()
+            + self.reads.count();
         let too_much =
             waiting >= settings.operations_max || self.held.bytes() > settings.operations_bytes_max;
         if too_much && let Origin::Client(session) = operation.origin {
@@ -56,7 +65,7 @@ impl Operations {
             }
             (true, _) if bug::is_on(Bug::ReadUnconfirmed) => drop(self.query(cx, operation)),
             (true, _) => self.reads.query(operation),
-            (false, true) => self.queue.push_back(operation),
+            (false, true) => self.enqueue(cx.now.mono, operation),
             (false, false) => self.forward(cx, operation),
         }
     }
@@ -82,9 +91,9 @@ fn only_reads(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => call.command.only_reads(),
         None if matches!(operation.message, Message::Subscribe(_)) => true,
-        None => takes(&operation.message) == Some(Treatment::Question),
+        None => matches!(handle_of(&operation.message), Some(Handle::Query(_))),
     }
 }
 
 /// Memory that an operation takes besides its input, roughly.
-const OPERATION_BYTES: usize = 512;
+pub(super) const OPERATION_BYTES: usize = 512;

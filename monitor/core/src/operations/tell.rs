@@ -8,6 +8,7 @@ use mon_types::message::{MCommand, MCommandReply, Message};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
+use super::operation::Operation;
 use super::propose::InFlight;
 use super::{Operations, history, mon_status, scores};
 use crate::command::arguments::Format;
@@ -88,6 +89,9 @@ impl Operations {
             Some(SocketCommand { about: About::Monitor, words, .. }) => {
                 let reply = self.monitor_command(cx, words, &arguments);
                 xml::socket_reply(words, arguments.get("format"), reply)
+            }
+            Some(SocketCommand { about: About::Unsupported, help, .. }) => {
+                CommandReply::refused(Errno::EOPNOTSUPP, *help)
             }
             None if self.table.find(prefix).is_some() => {
                 CommandReply::refused(Errno::EOPNOTSUPP, format!("'{prefix}' is not served by this monitor"))
@@ -202,10 +206,19 @@ impl Operations {
     }
 
     fn operations(&self, cx: &Cx<'_>) -> Value {
+        history::in_flight(cx.now, history::Form::from(self.state.identity.release), self.ops_in_flight())
+    }
+
+    /// All operations that have no answer yet.
+    pub(super) fn ops_in_flight(&self) -> impl Iterator<Item = &Operation> {
         let proposed = self.in_flight.iter().chain(&self.uncertain).flat_map(InFlight::operations);
-        let in_line = self.queue.iter().chain(&self.waiting).chain(self.forwarded.values().map(Box::as_ref));
-        let waiting = in_line.chain(proposed).chain(self.reads.operations());
-        history::in_flight(cx.now, history::Form::from(self.state.identity.release), waiting)
+        let in_line = self
+            .queue
+            .iter()
+            .chain(&self.pacer.held)
+            .chain(&self.waiting)
+            .chain(self.forwarded.values().map(Box::as_ref));
+        in_line.chain(proposed).chain(self.reads.operations()).chain(self.mgr_proxy.operations())
     }
 }
 

@@ -7,8 +7,8 @@ use mon_types::caps::{self, Access, Request};
 use mon_types::features::Features;
 use mon_types::id::Fsid;
 use mon_types::message::Message;
-use mon_types::mgrmap::MgrMap;
 
+use super::mgr_proxy::MgrCall;
 use super::operation::Operation;
 use super::{Operations, audit};
 use crate::bug::{self, Bug};
@@ -22,54 +22,61 @@ use crate::service::command::{Run, help};
 use crate::service::request::{Answer, Call, Errno, Requester, answered};
 use crate::service::{find, missing};
 
+/// What becomes of a new operation.
+pub(super) enum Understood {
+    Valid,
+    /// It is rejected, or needs no quorum.
+    Answered(Answer),
+    ForManager(MgrCall),
+}
+
 impl Operations {
-    /// Parses an operation's command and checks the caps for it. Returns the answer instead if the command is refused,
-    /// or needs no quorum.
+    /// Parses an operation's command and checks the caps for it.
     pub(super) fn understand(
         &self,
         cx: &Cx<'_>,
         operation: &mut Operation,
         parsed: Option<Box<Parsed>>,
-    ) -> Result<Result<(), Answer>, Halt> {
+    ) -> Result<Understood, Halt> {
+        let reply = |reply| Ok(Understood::Answered(Answer::Command(reply)));
         let requester = &operation.requester;
-        let Message::MonCommand(command) = &operation.message else { return Ok(Ok(())) };
+        let Message::MonCommand(command) = &operation.message else { return Ok(Understood::Valid) };
         let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
         if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
-            return Ok(Err(Answer::Command(self.descriptions(requester.reader()))));
+            return reply(self.descriptions(requester.reader()));
         }
-        let (call, sent) = match self.read_command(requester, command.fsid, parsed, command.input.clone()) {
+        let own_fsid = self.state.identity.fsid;
+        if command.fsid != Fsid::default() && command.fsid != own_fsid {
+            return reply(CommandReply::refused(
+                Errno::EPERM,
+                format!("wrong fsid: this is cluster {own_fsid}"),
+            ));
+        }
+        if let Some(call) = parsed.as_ref().ok().and_then(|parsed| self.mgr_call(requester, parsed)) {
+            return call.map_or_else(reply, |call| Ok(Understood::ForManager(call)));
+        }
+        let (call, sent) = match self.read_command(requester, parsed, command.input.clone()) {
             Ok(call) => call,
-            Err(refusal) => return Ok(Err(Answer::Command(refusal))),
+            Err(refusal) => return reply(refusal),
         };
         if let Run::Fixed(run) = call.command.run {
-            let reply = answered(run(&self.state.read(cx), &call), |refusal| refusal)?;
-            return Ok(Err(Answer::Command(call.formatted(reply))));
+            let result = answered(run(&self.state.read(cx), &call), |refusal| refusal)?;
+            return reply(call.formatted(result));
         }
         // For the audit channel, while the text is parsed anyway.
         operation.shown =
             (self.we_lead() && !call.command.only_reads()).then(|| audit::shown_parsed(&call, &sent));
         operation.call = Some(call);
-        Ok(Ok(()))
+        Ok(Understood::Valid)
     }
 
     fn read_command(
         &self,
         requester: &Arc<Requester>,
-        fsid: Fsid,
         parsed: Result<Parsed, CommandError>,
         input: Bytes,
     ) -> Result<(Call, Sent), CommandReply> {
-        let own_fsid = self.state.identity.fsid;
-        if fsid != Fsid::default() && fsid != own_fsid {
-            let text = format!("wrong fsid: this is cluster {own_fsid}");
-            return Err(CommandReply::refused(Errno::EPERM, text));
-        }
-        let refusal = |error: CommandError| match &error {
-            CommandError::Unknown(name) if self.is_managers(name) => {
-                missing::managers(name, self.manager_map())
-            }
-            _ => CommandReply::refused(errno_of(&error), error.to_string()),
-        };
+        let refusal = |error: CommandError| CommandReply::refused(errno_of(&error), error.to_string());
         let Parsed { sent, checked } = parsed.map_err(refusal)?;
         let name = sent.prefix().unwrap_or_default();
         // As in Ceph, missing caps are reported before invalid arguments.
@@ -94,10 +101,7 @@ impl Operations {
                 let text = format!("'{name}' is a command for one daemon: run 'ceph tell mon.X {name}'");
                 return Err(CommandReply::refused(Errno::EINVAL, text));
             }
-            return Err(match desc.flags.contains(Flags::MGR) {
-                true => missing::managers(name, self.manager_map()),
-                false => missing::refusal(name),
-            });
+            return Err(missing::refusal(name));
         };
         Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }
@@ -109,15 +113,6 @@ impl Operations {
         let managers = &self.state.maps.mgr.commands().0;
         CommandReply::output(self.table.all_descriptions_json(form, help, managers))
     }
-
-    fn manager_map(&self) -> &MgrMap {
-        &self.state.maps.mgr.map
-    }
-
-    /// Whether a module of the manager serves a command that no release has of its own.
-    fn is_managers(&self, name: &str) -> bool {
-        self.state.maps.mgr.commands().0.iter().any(|command| command.prefix() == name)
-    }
 }
 
 /// `get_command_descriptions` is not in the table of commands, and needs no caps.
@@ -125,7 +120,7 @@ pub(super) fn is_descriptions(sent: &Sent) -> bool {
     sent.prefix() == Some("get_command_descriptions")
 }
 
-fn denied(requester: &Requester, name: &str) -> CommandReply {
+pub(super) fn denied(requester: &Requester, name: &str) -> CommandReply {
     let text = format!("access denied: {} has no caps for '{name}'", requester.entity);
     CommandReply::refused(Errno::EACCES, text)
 }

@@ -1,5 +1,6 @@
 //! Commands about the cluster as a whole. They read the state of other services and store none of their own.
 
+mod backup;
 pub(crate) mod features;
 pub(crate) mod quorum;
 mod report;
@@ -15,12 +16,13 @@ use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::command::{Command, Xml, long, order, read};
+use super::handler::Handler;
 use super::monmap::metadata::{counts, last_metadata};
-use super::request::{Call, Failure, Requester};
-use super::{Here, Read, Service, Treatment, fs, mgr, mgrstat, osd, topic};
+use super::request::{Call, Failure};
+use super::{Here, Read, Service, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
-use crate::effect::{CommandReply, Halt};
+use crate::effect::CommandReply;
 use crate::quorum::{ConsensusCommand, QuorumView};
 
 /// The service.
@@ -52,7 +54,21 @@ const COMMANDS: &[Command] = &[
 
 impl Service for Cluster {
     const NAME: &'static str = "cluster";
-    const COMMANDS: &'static [&'static [Command]] = &[COMMANDS, version::COMMANDS];
+    const COMMANDS: &'static [&'static [Command]] = &[COMMANDS, backup::COMMANDS, version::COMMANDS];
+    const MESSAGES: &'static [Handler] = &[
+        // As in Ceph, a request without the caps for it gets no reply.
+        handler!(Query, MonGetVersion, |read, requester, asked| {
+            Ok(requester.may("mon", Access::READ).then(|| map_version(read, asked).into()))
+        }),
+        handler!(Query, Statfs, |read, requester, asked| match requester.may("pg", Access::READ) {
+            true => Ok(mgrstat::statfs(read, asked).map(Message::from)),
+            false => Ok(None),
+        }),
+        handler!(Query, GetPoolStats, |read, requester, asked| match requester.may("pg", Access::READ) {
+            true => Ok(Some(mgrstat::pool_stats(read, asked)?.into())),
+            false => Ok(None),
+        }),
+    ];
     type Map = ();
     type Next = ();
     type Live = features::Reports;
@@ -70,23 +86,6 @@ impl Service for Cluster {
         let Message::SessionFeatures(report) = message else { return false };
         features::take_report(here, from, report.features.clone());
         true
-    }
-
-    fn takes(message: &Message) -> Option<Treatment> {
-        let asked =
-            matches!(message, Message::MonGetVersion(_) | Message::Statfs(_) | Message::GetPoolStats(_));
-        asked.then_some(Treatment::Question)
-    }
-
-    /// As in Ceph, a request without the caps for it gets no reply.
-    fn answer(read: &Read<'_>, requester: &Requester, message: &Message) -> Result<Option<Message>, Halt> {
-        let may_read = |service| requester.may(service, Access::READ);
-        Ok(match message {
-            Message::MonGetVersion(asked) if may_read("mon") => Some(map_version(read, asked).into()),
-            Message::Statfs(asked) if may_read("pg") => mgrstat::statfs(read, asked).map(Message::from),
-            Message::GetPoolStats(asked) if may_read("pg") => Some(mgrstat::pool_stats(read, asked)?.into()),
-            _ => None,
-        })
     }
 }
 
@@ -129,8 +128,8 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     for (version, count) in kinds.iter().filter_map(|(_, counts)| counts.as_object()).flatten() {
         *overall.entry(version.clone()).or_default() += count.as_u64().unwrap_or(0);
     }
-    // From 18 on, empty parts are left out.
-    let shows_all = read.identity.release < Release::Reef;
+    // From 17 on, empty parts are left out.
+    let shows_all = read.identity.release < Release::Quincy;
     let shown = kinds.into_iter().filter(|(_, counts)| shows_all || *counts != json!({}));
     let mut all: Map<_, _> = shown.map(|(kind, counts)| (kind.to_owned(), counts)).collect();
     all.insert("overall".into(), json!(overall));

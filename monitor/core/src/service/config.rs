@@ -9,6 +9,7 @@
 //! which values they take, and for whom a setting applies.
 
 mod change;
+mod origin;
 mod place;
 mod query;
 mod settings;
@@ -18,16 +19,19 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
-use mon_options::{Code, Database, Options, PREFIX, Pending, Refused};
+use mon_options::{Code, Database, PREFIX, Pending, Refused, Schema};
 use mon_types::id::Version;
-use mon_types::kv::{KvRead, Transaction};
+use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::release::Release;
 
+pub(crate) use self::origin::Origin;
 pub(crate) use self::place::{CrushIndex, Place};
-pub(crate) use self::settings::settings;
+pub use self::settings::stored_options;
+pub(crate) use self::settings::{own_values, settings};
 pub(crate) use self::subscribe::answer;
 
 use super::command::Command;
+use super::handler::Handler;
 use super::mgr::options;
 use super::request::{Errno, Failure};
 use super::topic::Topic;
@@ -61,7 +65,7 @@ pub(crate) struct Changes {
 
 impl Committed {
     fn database(&self, release: Release) -> &Database {
-        self.database.get_or_init(|| Database::share(self.stored.clone(), &Options::new(release)).into())
+        self.database.get_or_init(|| Database::share(self.stored.clone(), &Schema::new(release)).into())
     }
 
     /// The newest version. An empty database is at version 1.
@@ -73,6 +77,8 @@ impl Committed {
 impl Service for ConfigDb {
     const NAME: &'static str = "config";
     const COMMANDS: &'static [&'static [Command]] = &[query::COMMANDS, change::COMMANDS];
+    const MESSAGES: &'static [Handler] =
+        &[handler!(Query, GetConfig, |read, _, asked| Ok(Some(answer(read, asked).into())))];
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Changes;
@@ -134,18 +140,12 @@ fn stored_since(
     store: &dyn KvRead,
     keys: Versions,
 ) -> Result<Option<BTreeMap<String, String>>, Halt> {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let changes = match map.keys {
         Some(seen) => kv::changes_since(store, seen, keys)?,
         None => None,
     };
     let Some(changes) = changes else {
-        let mut stored = BTreeMap::new();
-        kv::each(store, PREFIX, "", &mut |key, value| {
-            stored.insert(key[PREFIX.len()..].to_owned(), text(value));
-            ControlFlow::Continue(())
-        })?;
-        return Ok(Some(stored).filter(|stored| *stored != *map.stored));
+        return Ok(Some(read_all(store)?).filter(|stored| *stored != *map.stored));
     };
     let mut stored = None;
     for change in changes.iter().flat_map(|version| version.changes(PREFIX)) {
@@ -157,6 +157,20 @@ fn stored_since(
         };
     }
     Ok(stored)
+}
+
+/// All stored settings by key.
+fn read_all(store: &dyn KvRead) -> Result<BTreeMap<String, String>, StoreError> {
+    let mut stored = BTreeMap::new();
+    kv::each(store, PREFIX, "", &mut |key, value| {
+        stored.insert(key[PREFIX.len()..].to_owned(), text(value));
+        ControlFlow::Continue(())
+    })?;
+    Ok(stored)
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// The committed database.

@@ -26,23 +26,24 @@ mod upkeep;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use mon_options::opt;
 use mon_types::encode::Encode;
 use mon_types::fsmap::{FsMap, Gid, MdsHealth, MdsMap, MdsState};
 use mon_types::health::HealthCheckMap;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::Transaction;
-use mon_types::message::Message;
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::exists;
+pub(crate) use self::upkeep::proven_dead;
 
 use super::command::Command;
-use super::request::{Answer, Prepared, Requester};
+use super::handler::Handler;
 use super::topic::Topic;
 use super::versions::{Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service, Treatment};
+use super::{Changed, Here, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -85,6 +86,10 @@ impl Service for Fs {
         commands::DAEMONS,
         commands::RANKS,
     ];
+    const MESSAGES: &'static [Handler] = &[
+        handler!(Update, MdsBeacon, |round, from, told| Ok(beacon::beacon(round, from, told))),
+        handler!(Update, MdsLoadTargets, |round, from, told| Ok(beacon::load_targets(round, from, told))),
+    ];
     const TOPICS: &'static [Topic] = share::TOPICS;
     type Map = Committed;
     type Next = Changes;
@@ -124,18 +129,6 @@ impl Service for Fs {
         here.live.fs = upkeep::Live::default();
     }
 
-    fn takes(message: &Message) -> Option<Treatment> {
-        matches!(message, Message::MdsBeacon(_) | Message::MdsLoadTargets(_)).then_some(Treatment::Change)
-    }
-
-    fn prepare(round: &mut Round<'_>, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        Ok(match message {
-            Message::MdsBeacon(told) => beacon::beacon(round, requester, told),
-            Message::MdsLoadTargets(told) => beacon::load_targets(round, requester, told),
-            _ => Prepared::Unchanged(Answer::Nothing),
-        })
-    }
-
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         if round.view.maps.fs.versions.last.0 > 0 {
             upkeep::upkeep(round);
@@ -155,11 +148,12 @@ impl Service for Fs {
         let epoch = map.epoch;
         for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
             fs.version = fs.version.max(MdsMap::version_of(release));
-            if fs.epoch == epoch && release >= Release::Tentacle {
+            if fs.epoch == epoch && release >= Release::Squid {
                 quiesce(fs);
             }
         }
-        let version = committed.versions.advance(Self::NAME, value, EPOCHS_KEPT, EPOCHS_SLACK);
+        let kept = round.option(opt::MON_MAX_MDSMAP_EPOCHS).unsigned_abs();
+        let version = committed.versions.advance(Self::NAME, value, kept, EPOCHS_SLACK);
         debug_assert_eq!(MapEpoch(version.0 as u32), epoch);
         value.put_version(Self::NAME, version, map.to_bytes());
         for (gid, told) in health.iter().filter(|(gid, _)| map.daemon(**gid).is_some()) {
@@ -184,7 +178,5 @@ fn quiesce(fs: &mut MdsMap) {
 }
 
 const HEALTH_PREFIX: &str = "mds_health";
-/// Epochs that are kept besides the newest (`mon_max_mdsmap_epochs`).
-const EPOCHS_KEPT: u64 = 500;
 /// How many more may gather before they are removed together (`paxos_service_trim_min`).
 const EPOCHS_SLACK: u64 = 250;

@@ -13,6 +13,7 @@
 mod changes;
 mod check;
 mod commands;
+mod filestore;
 mod mute;
 mod netsplit;
 mod old_version;
@@ -76,10 +77,13 @@ pub(crate) struct Told {
     /// A stock leader may have written checks of services without a new version of health.
     is_stale: bool,
     pub(crate) disk: DiskUse,
+    /// How long syncs take, while the disk is slow.
+    pub(crate) slow_sync: Option<std::time::Duration>,
     pub(crate) skews: ClockSkews,
     pub(crate) links: netsplit::Links,
     logged: changes::Logged,
     versions: old_version::Scan,
+    backends: filestore::Backends,
 }
 
 impl Service for Health {

@@ -32,12 +32,13 @@ pub(crate) use self::scrub::report_scrub;
 
 use self::deferred::Deferred;
 use super::command::Command;
-use super::request::{Answer, Prepared, Requester};
+use super::handler::Handler;
+use super::request::{Answer, Prepared};
 use super::topic::Topic;
 use super::versions::{Versions, stored, stored_as};
-use super::{Here, Round, Service, Treatment};
+use super::{Here, Round, Service};
 use crate::cx::Cx;
-use crate::effect::{Effect, Halt};
+use crate::effect::{Effect, Halt, Level};
 use crate::quorum::QuorumView;
 
 /// The service.
@@ -67,6 +68,12 @@ pub(crate) struct Own {
 impl Service for Log {
     const NAME: &'static str = "logm";
     const COMMANDS: &'static [&'static [Command]] = &[commands::COMMANDS];
+    const MESSAGES: &'static [Handler] = &[handler!(Update, Log, |round, requester, log| {
+        Ok(match requester.may("log", Access::WRITE) {
+            true => take_entries(round, log),
+            false => Prepared::Unchanged(Answer::Nothing),
+        })
+    })];
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Vec<LogEntry>;
@@ -89,6 +96,9 @@ impl Service for Log {
         let full = cx.store.read_version(Self::NAME, KEY_FULL_LATEST)?;
         let behind = map.versions.last;
         let gapless = map.loaded && behind <= versions.last && behind.next() >= versions.first;
+        if map.loaded && !gapless {
+            write_backlog(cx, behind, versions)?;
+        }
         let from = if gapless { behind } else { map.load(cx.store, full)? };
         for version in from.next().max(versions.first).0..=versions.last.0 {
             let log = stored_version(cx.store, version)?;
@@ -134,17 +144,6 @@ impl Service for Log {
         true
     }
 
-    fn takes(message: &Message) -> Option<Treatment> {
-        matches!(message, Message::Log(_)).then_some(Treatment::Change)
-    }
-
-    fn prepare(round: &mut Round<'_>, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        match message {
-            Message::Log(log) if requester.may("log", Access::WRITE) => Ok(take_entries(round, log)),
-            _ => Ok(Prepared::Unchanged(Answer::Nothing)),
-        }
-    }
-
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         let deferred = &round.live.log.deferred;
         // Entries that only wait for a value do not make one.
@@ -158,6 +157,27 @@ impl Service for Log {
         }
         Ok(())
     }
+}
+
+/// After a full sync: gives the log files the versions after `written` that the store still has.
+fn write_backlog(cx: &mut Cx<'_>, written: Version, versions: Versions) -> Result<(), Halt> {
+    let (mut backlog, mut bytes, mut first) = (Vec::new(), 0, versions.last.next());
+    while first > written.next().max(versions.first) && bytes < BACKLOG_BYTES_MAX {
+        first = Version(first.0 - 1);
+        let log = stored_version(cx.store, first.0)?;
+        bytes += log.size_bytes();
+        backlog.extend((log.count() > 0).then_some(log));
+    }
+    if written.0 > 0 && first > written.next() {
+        let text = format!(
+            "the cluster log files of this monitor lack versions {} to {}",
+            written.next(),
+            first.0 - 1
+        );
+        cx.out.log(Level::Warn, text);
+    }
+    backlog.into_iter().rev().for_each(|log| cx.out.push(Effect::ClusterLog(log)));
+    Ok(())
 }
 
 fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
@@ -223,8 +243,8 @@ pub(crate) fn report_read(here: &mut Here<'_>, text: String) {
     }
 }
 
-/// Adds an audit entry about a denied command. One above level debug is committed by the next tick.
-pub(crate) fn report_denial(here: &mut Here<'_>, priority: Priority, text: String) {
+/// Adds an audit entry about a denied or proxied command. One above level debug is committed by the next tick.
+pub(crate) fn report_audit(here: &mut Here<'_>, priority: Priority, text: String) {
     let entry = entry::own(&here.view, &mut here.live.log.seq, priority, CHANNEL_AUDIT, text);
     here.live.log.deferred.note_read(entry, here.view.now.mono);
     if priority > Priority::DEBUG {
@@ -307,6 +327,8 @@ impl Committed {
     }
 }
 
+/// Of a larger backlog the newest part is written, as it is done in one turn.
+const BACKLOG_BYTES_MAX: usize = 16 << 20;
 const KEY_FULL_LATEST: &str = "full_latest";
 /// Entries per channel in a summary of 16, and keys that duplicates are looked for among
 /// (`mon_log_max_summary`: 50).

@@ -25,26 +25,28 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mon_options::Options;
+use mon_options::{Schema, opt};
 use mon_types::command_desc::ManagerCommands;
 use mon_types::encode::Encode;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::Transaction;
+use mon_types::message::MMgrMap;
 use mon_types::message::opaque::Rest;
-use mon_types::message::{MMgrMap, Message};
 use mon_types::metadata::Metadata;
 use mon_types::mgrmap::MgrMap;
 use mon_types::release::Release;
 
+pub(crate) use self::failover::proven_dead;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::modules::options;
 
 use super::command::Command;
-use super::request::{Answer, Prepared, Requester};
+use super::handler::Handler;
+use super::request::{Answer, Prepared};
 use super::topic::Topic;
 use super::versions::{Versions, stored, stored_optional};
-use super::{Here, Round, Service, Treatment};
+use super::{Here, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -62,7 +64,7 @@ pub(crate) struct Committed {
     /// Commands of the last available manager.
     commands: ManagerCommands,
     /// Parsed from the map when first needed.
-    options: OnceLock<Options>,
+    options: OnceLock<Schema>,
 }
 
 /// What a round changes.
@@ -83,6 +85,10 @@ pub(crate) struct Heard {
     checked: Option<Duration>,
     /// When the last manager became unavailable.
     inactive_since: Option<Duration>,
+    /// The manager whose death is proven or reported, and since when.
+    dead: Option<(u64, Duration)>,
+    /// The manager that was active when the set of modules changed. It restarts itself for that, and keeps its place.
+    respawning: Option<(u64, Duration)>,
 }
 
 const TOPIC: Topic = Topic {
@@ -108,6 +114,12 @@ impl Service for Mgr {
     const NAME: &'static str = "mgr";
     const COMMANDS: &'static [&'static [Command]] =
         &[query::COMMANDS, metadata::COMMANDS, modules::COMMANDS, change::COMMANDS];
+    const MESSAGES: &'static [Handler] = &[handler!(Update, MgrBeacon, |round, requester, beacon| {
+        Ok(match beacon::is_allowed(round, requester, beacon) {
+            true => beacon::prepare(round, beacon),
+            false => Prepared::Unchanged(Answer::Nothing),
+        })
+    })];
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
     type Next = Changes;
@@ -117,12 +129,19 @@ impl Service for Mgr {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut Heard, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, heard: &mut Heard, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions {
             return Ok(false);
         }
         let new: MgrMap = stored(cx.store, Self::NAME, &versions.last.to_string())?;
+        let old = &map.map;
+        if (&old.modules, &old.always_on, &old.force_disabled)
+            != (&new.modules, &new.always_on, &new.force_disabled)
+            && old.active_gid != 0
+        {
+            heard.respawning = Some((old.active_gid, cx.now.mono));
+        }
         // The list is long, and only changes when a manager becomes available.
         let are_new = new.available && (!map.map.available || map.map.active_gid != new.active_gid);
         let commands = match are_new || map.versions.last.0 == 0 {
@@ -136,20 +155,7 @@ impl Service for Mgr {
 
     /// This leader does not know beacons that went to another one.
     fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
-        here.live.mgr = Heard::default();
-    }
-
-    fn takes(message: &Message) -> Option<Treatment> {
-        matches!(message, Message::MgrBeacon(_)).then_some(Treatment::Change)
-    }
-
-    fn prepare(round: &mut Round<'_>, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        Ok(match message {
-            Message::MgrBeacon(beacon) if beacon::is_allowed(round, requester, beacon) => {
-                beacon::prepare(round, beacon)
-            }
-            _ => Prepared::Unchanged(Answer::Nothing),
-        })
+        here.live.mgr = Heard { respawning: here.live.mgr.respawning, ..Heard::default() };
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
@@ -166,7 +172,8 @@ impl Service for Mgr {
         }
         let Changes { map, metadata, commands } = std::mem::take(&mut round.next.mgr);
         if let Some(map) = map {
-            let version = versions.advance(Self::NAME, value, EPOCHS_KEPT, EPOCHS_SLACK);
+            let kept = round.option(opt::MON_MAX_MGRMAP_EPOCHS).unsigned_abs();
+            let version = versions.advance(Self::NAME, value, kept, EPOCHS_SLACK);
             value.put_version(Self::NAME, version, map.to_bytes());
             if map.active_gid != 0 {
                 value.put_u64(Self::NAME, "ever_had_active_mgr", 1);
@@ -201,15 +208,15 @@ fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
     round.next.mgr.map.get_or_insert_with(|| {
         let mut map = view.maps.mgr.map.clone();
         if map.epoch == MapEpoch(0) {
-            map.modules = modules::initial(release);
+            map.modules = modules::initial(&view);
             map.always_on = modules::always_on(release);
         }
         map.epoch = map.epoch.next();
         // Maps of older releases lack these.
-        if release >= Release::Reef {
+        if release >= Release::Quincy {
             map.flags.get_or_insert_default();
         }
-        if release >= Release::Tentacle {
+        if release >= Release::Squid {
             map.force_disabled.get_or_insert_default();
         }
         map
@@ -218,7 +225,5 @@ fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
 
 const METADATA_PREFIX: &str = "mgr_metadata";
 const COMMANDS_PREFIX: &str = "mgr_command_descs";
-/// Epochs that are kept besides the newest (`mon_max_mgrmap_epochs`).
-const EPOCHS_KEPT: u64 = 500;
 /// More epochs than this are removed together (`paxos_service_trim_min`).
 const EPOCHS_SLACK: u64 = 250;

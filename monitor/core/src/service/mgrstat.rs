@@ -24,8 +24,8 @@ use mon_types::encode::Encode;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
+use mon_types::message::MServiceMap;
 use mon_types::message::opaque::Rest;
-use mon_types::message::{MServiceMap, Message};
 use mon_types::mgrstat::MgrStat;
 
 pub(crate) use self::df::{pool_stats, statfs};
@@ -33,10 +33,11 @@ pub(crate) use self::digest::json as digest_json;
 pub(crate) use self::services::{json as service_map, summaries, task_status};
 
 use super::command::Command;
-use super::request::{Answer, Prepared, Requester};
+use super::handler::Handler;
+use super::request::{Answer, Prepared};
 use super::topic::Topic;
 use super::versions::{Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service, Treatment};
+use super::{Changed, Here, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -76,6 +77,12 @@ impl Service for Mgrstat {
     const NAME: &'static str = "mgrstat";
     const COMMANDS: &'static [&'static [Command]] =
         &[df::COMMANDS, services::COMMANDS, availability::COMMANDS];
+    const MESSAGES: &'static [Handler] = &[handler!(Update, MonMgrReport, |round, requester, report| {
+        Ok(match report::is_allowed(round, requester, report) {
+            true => report::prepare(round, report),
+            false => Prepared::Unchanged(Answer::Nothing),
+        })
+    })];
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
     type Next = Option<report::Report>;
@@ -107,19 +114,6 @@ impl Service for Mgrstat {
         // The health service reads the same value, and stops the process if it is damaged.
         let checks = stored_optional(here.store, "health", Self::NAME).ok().flatten().unwrap_or_default();
         here.live.mgrstat = Found { checks, are_new: false };
-    }
-
-    fn takes(message: &Message) -> Option<Treatment> {
-        matches!(message, Message::MonMgrReport(_)).then_some(Treatment::Change)
-    }
-
-    fn prepare(round: &mut Round<'_>, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        Ok(match message {
-            Message::MonMgrReport(report) if report::is_allowed(round, requester, report) => {
-                report::prepare(round, report)
-            }
-            _ => Prepared::Unchanged(Answer::Nothing),
-        })
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {

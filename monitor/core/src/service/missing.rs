@@ -1,25 +1,11 @@
 //! Commands of stock monitors that are not served here, with the reasons.
 
-use mon_types::mgrmap::MgrMap;
-
 use super::request::Errno;
 use crate::effect::CommandReply;
 
 /// First words of the command, and the reason.
 const MISSING: &[(&str, &str)] =
     &[("nvme-gw", "gateways for NVMe are not known here"), ("tell", "the ceph command does this itself")];
-
-/// Refuses a command that a manager serves. Clients send these to the manager by themselves as soon as there is one.
-pub(crate) fn managers(name: &str, map: &MgrMap) -> CommandReply {
-    let text = match map.available {
-        true => format!(
-            "'{name}' is served by ceph-mgr: send it to mgr.{} at {}",
-            map.active_name, map.active_addrs
-        ),
-        false => format!("'{name}' is served by ceph-mgr, and none is active"),
-    };
-    CommandReply::refused(Errno::EOPNOTSUPP, text)
-}
 
 /// Refuses a command that is not served.
 pub(crate) fn refusal(name: &str) -> CommandReply {
@@ -52,7 +38,7 @@ mod tests {
     #[test]
     fn every_command_of_stock_is_served_or_has_a_reason() {
         let mut used = BTreeSet::new();
-        for release in [Release::Pacific, Release::Reef, Release::Tentacle] {
+        for release in Release::ALL {
             for desc in Table::for_release(release).commands() {
                 let name = desc.signature.prefix();
                 let for_others = [Flags::MGR, Flags::OBSOLETE, Flags::TELL];

@@ -28,15 +28,16 @@ use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
-use mon_types::message::{MMonMap, Message};
+use mon_types::message::MMonMap;
 use mon_types::monmap::{CipherPolicy, MonMap};
 use mon_types::release::Release;
 
 use super::command::Command;
-use super::request::{Answer, Failure, Prepared, Requester};
+use super::handler::Handler;
+use super::request::Failure;
 use super::topic::Topic;
 use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service, Treatment};
+use super::{Changed, Here, Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -75,7 +76,7 @@ pub(crate) struct Seen {
     warned_of_osd_release: bool,
 }
 
-const KEY_LEARNERS: &str = "learners";
+pub(crate) const KEY_LEARNERS: &str = "learners";
 
 const TOPIC: Topic = Topic {
     name: "monmap",
@@ -103,6 +104,12 @@ impl Service for Monmap {
         learner::COMMANDS,
         address::COMMANDS,
         settings::COMMANDS,
+    ];
+    const MESSAGES: &'static [Handler] = &[
+        handler!(Query, MonGetMap, |read, requester, _| {
+            Ok(Some(MMonMap { monmap: read.monmap().to_bytes_for(requester.reader()) }.into()))
+        }),
+        handler!(Update, Join, |round, _, join| Ok(join::prepare(round, join))),
     ];
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
@@ -150,17 +157,6 @@ impl Service for Monmap {
         here.live.monmap.metadata_due = quorum.we_lead;
         here.live.monmap.warned_of_osd_release = false;
         join::claim_entry(here);
-    }
-
-    fn takes(message: &Message) -> Option<Treatment> {
-        matches!(message, Message::Join(_)).then_some(Treatment::Change)
-    }
-
-    fn prepare(round: &mut Round<'_>, _: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        match message {
-            Message::Join(join) => Ok(join::prepare(round, join)),
-            _ => Ok(Prepared::Unchanged(Answer::Nothing)),
-        }
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {

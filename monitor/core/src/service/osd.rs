@@ -17,10 +17,10 @@ mod epoch;
 mod erasure;
 mod fullness;
 mod health;
-mod number;
 mod pg;
 mod pool;
 mod query;
+pub(crate) mod restore;
 mod snaps;
 mod stretch;
 
@@ -30,10 +30,10 @@ use std::sync::{Arc, OnceLock};
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::placement::{Compiled, Placement};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
+use mon_types::caps::Access;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
-use mon_types::message::Message;
 use mon_types::metadata::Metadata;
 
 use self::daemons::beacon::Beacon;
@@ -44,20 +44,20 @@ use self::pg::creating::Creating;
 use self::pg::last_epoch_clean::LastEpochClean;
 use self::pg::{creating, pg_temp, prime};
 use super::command::Command;
-use super::request::{Answer, Prepared, Requester};
+use super::handler::Handler;
 use super::topic::Topic;
 use super::versions::Versions;
-use super::{Changed, Here, Read, Round, Service, Treatment};
+use super::{Changed, Here, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::turn_away;
 pub(crate) use self::epoch::prune::pinned_epochs;
-pub(crate) use self::epoch::share::maps_from;
+pub(crate) use self::epoch::share::{is_catching_up, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::take_index;
-pub(crate) use self::query::{all_metadata, counts, hosts, summary, summary_json};
+pub(crate) use self::query::{all_metadata, counts, hosts, objectstore, summary, summary_json};
 pub(crate) use self::stretch::osds_elsewhere;
 
 /// The service.
@@ -76,6 +76,8 @@ pub(crate) struct Committed {
     /// What health has to say of this map.
     found: Arc<health::Found>,
     compiled: OnceLock<Arc<Compiled>>,
+    /// Set after a restore, until no OSD has a newer map.
+    pause: Option<restore::Pause>,
 }
 
 impl Committed {
@@ -93,7 +95,7 @@ pub(crate) struct Changes {
     /// The next CRUSH map. It goes into `inc` when that is sealed.
     crush: Option<Arc<CrushMap>>,
     /// Whether there is to be a next map. Refused operations may have looked at `inc`.
-    is_due: bool,
+    pub(super) is_due: bool,
     /// Whether the round has had its upkeep.
     has_upkeep: bool,
     /// What OSDs tell of themselves; none forgets it.
@@ -104,6 +106,7 @@ pub(crate) struct Changes {
     recreated: Vec<PgId>,
     /// Ids that the removal of a self-managed snapshot has used up. They count as purged.
     unused_snap_ids: Vec<(PoolId, u64)>,
+    restore: restore::Changes,
 }
 
 /// What the leader has heard of OSDs.
@@ -154,6 +157,29 @@ impl Service for Osd {
         pool::TIER,
         stretch::COMMANDS,
         stretch::POOLS,
+        restore::COMMANDS,
+    ];
+    const MESSAGES: &'static [Handler] = &[
+        handler!(Query, MonGetOsdMap, |read, requester, asked| share::ranges(&read.view, requester, asked)
+            .map(Some)),
+        handler!(Query, GetPurgedSnaps, |read, requester, asked| match requester.may("osd", Access::READ) {
+            true => Ok(Some(snaps::purged(&read.view, asked)?.into())),
+            false => Ok(None),
+        }),
+        handler!(Update, OsdBoot, |round, from, told| Ok(boot::boot(round, from, told))),
+        handler!(Update, OsdFailure, |round, from, told| Ok(failure::report(round, from, told))),
+        handler!(Update, OsdAlive, |round, from, told| Ok(beacon::alive(round, from, told))),
+        handler!(Update, OsdMarkMeDown, |round, from, told| Ok(failure::mark_me_down(round, from, told))),
+        handler!(Update, OsdMarkMeDead, |round, from, told| Ok(failure::mark_me_dead(round, from, told))),
+        handler!(Update, OsdFull, |round, from, told| Ok(beacon::full(round, from, told))),
+        handler!(Update, OsdBeacon, |round, from, told| Ok(beacon::beacon(round, from, told))),
+        handler!(Update, OsdPgTemp, |round, from, told| Ok(pg_temp::wish(round, from, told))),
+        handler!(Update, OsdPgCreated, |round, from, told| Ok(creating::created(round, from, told))),
+        handler!(Update, OsdPgReadyToMerge, |round, from, told| Ok(pg_temp::ready_to_merge(
+            round, from, told
+        ))),
+        handler!(Update, PoolOp, |round, from, asked| pool::operation(round, from, asked)),
+        handler!(Update, RemoveSnaps, |round, from, asked| snaps::remove(round, from, asked)),
     ];
     const TOPICS: &'static [Topic] = &[share::OSDMAP, creating::TOPIC];
     type Map = Committed;
@@ -165,7 +191,8 @@ impl Service for Osd {
     }
 
     fn refresh(map: &mut Arc<Committed>, _: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
-        load::refresh(map, cx)
+        let is_new = load::refresh(map, cx)?;
+        Ok(restore::refresh(map, cx)? || is_new)
     }
 
     fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
@@ -192,53 +219,6 @@ impl Service for Osd {
         }
     }
 
-    fn takes(message: &Message) -> Option<Treatment> {
-        match message {
-            Message::MonGetOsdMap(_) | Message::GetPurgedSnaps(_) => Some(Treatment::Question),
-            Message::OsdBoot(_)
-            | Message::OsdFailure(_)
-            | Message::OsdAlive(_)
-            | Message::OsdMarkMeDown(_)
-            | Message::OsdMarkMeDead(_)
-            | Message::OsdFull(_)
-            | Message::OsdBeacon(_)
-            | Message::OsdPgTemp(_)
-            | Message::OsdPgCreated(_)
-            | Message::OsdPgReadyToMerge(_)
-            | Message::RemoveSnaps(_)
-            | Message::PoolOp(_) => Some(Treatment::Change),
-            _ => None,
-        }
-    }
-
-    fn answer(read: &Read<'_>, requester: &Requester, message: &Message) -> Result<Option<Message>, Halt> {
-        match message {
-            Message::MonGetOsdMap(asked) => share::ranges(&read.view, requester, asked).map(Some),
-            Message::GetPurgedSnaps(asked) if requester.may("osd", mon_types::caps::Access::READ) => {
-                snaps::purged(&read.view, asked).map(|reply| Some(reply.into()))
-            }
-            _ => Ok(None),
-        }
-    }
-
-    fn prepare(round: &mut Round<'_>, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-        Ok(match message {
-            Message::OsdBoot(boot) => boot::boot(round, requester, boot),
-            Message::OsdFailure(failure) => failure::report(round, requester, failure),
-            Message::OsdAlive(alive) => beacon::alive(round, requester, alive),
-            Message::OsdMarkMeDown(down) => failure::mark_me_down(round, requester, down),
-            Message::OsdMarkMeDead(dead) => failure::mark_me_dead(round, requester, dead),
-            Message::OsdFull(full) => beacon::full(round, requester, full),
-            Message::OsdBeacon(beacon) => beacon::beacon(round, requester, beacon),
-            Message::OsdPgTemp(wish) => pg_temp::wish(round, requester, wish),
-            Message::OsdPgCreated(created) => creating::created(round, requester, created),
-            Message::OsdPgReadyToMerge(ready) => pg_temp::ready_to_merge(round, requester, ready),
-            Message::PoolOp(asked) => pool::operation(round, requester, asked)?,
-            Message::RemoveSnaps(asked) => snaps::remove(round, requester, asked)?,
-            _ => Prepared::Unchanged(Answer::Nothing),
-        })
-    }
-
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         round.next.osd.has_upkeep = true;
         beacon::upkeep(round);
@@ -250,12 +230,17 @@ impl Service for Osd {
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+        if !restore::encode(round, value)? {
+            return Ok(());
+        }
         seal::seal(round, value)?;
         trim::trim(round, value)
     }
 
     fn checks(round: &Round<'_>) -> HealthCheckMap {
-        health::checks(&round.view, &round.view.maps.osd)
+        let mut checks = health::checks(&round.view, &round.view.maps.osd);
+        restore::check(&round.view.maps.osd, &mut checks);
+        checks
     }
 }
 

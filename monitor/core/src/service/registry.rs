@@ -61,25 +61,9 @@ macro_rules! services {
             }
         }
 
-        impl Read<'_> {
-            fn answer(&self, requester: &Requester, message: &Message) -> Result<Option<Message>, Halt> {
-                $(if <$service>::takes(message).is_some() {
-                    return <$service>::answer(self, requester, message);
-                })*
-                Ok(None)
-            }
-        }
-
         impl Round<'_> {
-            fn prepare(&mut self, requester: &Requester, message: &Message) -> Result<Prepared, Halt> {
-                $(if <$service>::takes(message).is_some() {
-                    return <$service>::prepare(self, requester, message);
-                })*
-                Ok(Prepared::Unchanged(Answer::Nothing))
-            }
-
             fn upkeep(&mut self) -> Result<(), Halt> {
-                $(<$service>::upkeep(self)?;)*
+                $(osd::restore::guard(self, <$service>::upkeep).transpose()?;)*
                 Ok(())
             }
 
@@ -94,9 +78,8 @@ macro_rules! services {
             }
         }
 
-        /// How a message is treated; none if it is for no service.
-        pub(crate) fn takes(message: &Message) -> Option<Treatment> {
-            None$(.or_else(|| <$service>::takes(message)))*
+        pub(crate) fn handlers() -> impl Iterator<Item = &'static Handler> {
+            [$(<$service>::MESSAGES,)*].into_iter().flatten()
         }
 
         pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
@@ -104,7 +87,7 @@ macro_rules! services {
         }
 
         /// Every topic, with the name of its service.
-        fn topics() -> impl Iterator<Item = (&'static str, &'static Topic)> {
+        pub(crate) fn topics() -> impl Iterator<Item = (&'static str, &'static Topic)> {
             [$((<$service>::NAME, <$service>::TOPICS),)*]
                 .into_iter()
                 .flat_map(|(name, topics)| topics.iter().map(move |topic| (name, topic)))

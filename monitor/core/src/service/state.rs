@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
+use mon_options::Stored;
+use mon_options::{Key, Value};
 use mon_types::addr::AddrVec;
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use super::config::{self, ConfigDb};
+use super::config::{self, ConfigDb, Origin};
+use super::handler::{Handle, handle_of};
 use super::monmap::{self, Monmap};
-use super::request::{Call, Failure, Prepared, Requester, answered};
+use super::osd::restore;
+use super::request::{Answer, Call, Failure, Prepared, Requester, answered};
 use super::session::Sessions;
 use super::{Changed, Here, Live, Maps, Next, Read, Round, Service, View};
 use crate::bug::{self, Bug};
@@ -27,6 +31,9 @@ pub(crate) struct State {
     /// The settings that apply: those at the start, changed by the configuration database.
     pub(crate) settings: Settings,
     started_with: Settings,
+    /// What the store contributes to the settings.
+    pub(crate) stored: Stored,
+    pub(crate) origin: Origin,
     pub(crate) rng: ChaCha20Rng,
     pub(crate) quorum: Option<QuorumView>,
     /// When the quorum was formed or lost.
@@ -56,9 +63,11 @@ macro_rules! view {
 impl State {
     pub(crate) fn new(identity: Identity, settings: Settings, seed: [u8; 32]) -> Self {
         Self {
+            settings: config::settings(&settings, &Stored::default(), identity.release),
+            started_with: settings,
+            stored: Stored::default(),
+            origin: Origin::default(),
             identity,
-            started_with: settings.clone(),
-            settings,
             rng: ChaCha20Rng::from_seed(seed),
             quorum: None,
             quorum_changed: Duration::ZERO,
@@ -73,11 +82,21 @@ impl State {
     /// Changes the settings that the monitor was started with. The configuration database still applies on top.
     pub(crate) fn set_settings(&mut self, settings: Settings) {
         self.started_with = settings;
-        self.settings = config::settings(&self.started_with, &self.identity, &self.maps, &self.live.config);
+        self.settings = config::settings(&self.started_with, &self.stored, self.identity.release);
     }
 
     pub(crate) fn we_lead(&self) -> bool {
         self.quorum.as_ref().is_some_and(|quorum| quorum.we_lead)
+    }
+
+    /// The same as [`View::option`].
+    pub(crate) fn option<T: Value>(&self, key: Key<T>) -> T {
+        key.find(&self.settings.options).unwrap_or_else(|| key.default(self.identity.release))
+    }
+
+    /// Whether this round makes an OSD map epoch so far.
+    pub(crate) fn changes_osdmap(&self) -> bool {
+        self.next.osd.is_due
     }
 
     /// Whether the cluster has its first maps. The leader makes them with its first value, and prepares nothing before
@@ -131,9 +150,12 @@ impl State {
         if has_moved {
             self.sessions.relocate(&self.live.config);
         }
-        if has_moved || changed.contains(&ConfigDb::NAME) {
-            self.settings =
-                config::settings(&self.started_with, &self.identity, &self.maps, &self.live.config);
+        self.origin.refresh(cx.store)?;
+        let is_taken_over = self.origin.is_taken_over();
+        if has_moved || changed.contains(&ConfigDb::NAME) || is_taken_over != self.stored.is_taken_over {
+            let values = config::own_values(&self.identity, &self.maps, &self.live.config);
+            self.stored = Stored { values, is_taken_over };
+            self.settings = config::settings(&self.started_with, &self.stored, self.identity.release);
         }
         Ok(changed)
     }
@@ -141,6 +163,7 @@ impl State {
     /// The store was filled again. Maps that are built from changes must start again, because the copied store may have
     /// had other changes. Watchers of keys and log see no gap, unless what they saw is void.
     pub(crate) fn forget_maps(&mut self, anew: bool) {
+        self.origin = Origin::default();
         let before = std::mem::take(&mut self.maps);
         if !anew {
             (self.maps.kv, self.maps.log) = (before.kv, before.log);
@@ -178,7 +201,10 @@ impl State {
         requester: &Requester,
         message: &Message,
     ) -> Result<Option<Message>, Halt> {
-        self.read(cx).answer(requester, message)
+        match handle_of(message) {
+            Some(Handle::Query(run)) => run(&self.read(cx), requester, message),
+            Some(Handle::Update(_)) | None => Ok(None),
+        }
     }
 
     /// Forgets the changes of a round whose value will not be proposed.
@@ -193,7 +219,10 @@ impl State {
         requester: &Requester,
         message: &Message,
     ) -> Result<Prepared, Halt> {
-        self.round(cx).prepare(requester, message)
+        restore::prepare(&mut self.round(cx), requester, message, |round| match handle_of(message) {
+            Some(Handle::Update(run)) => run(round, requester, message),
+            Some(Handle::Query(_)) | None => Ok(Prepared::Unchanged(Answer::Nothing)),
+        })
     }
 
     /// On the leader: prepares a command that may change something. A refused command leaves the round as it was, however
@@ -206,7 +235,8 @@ impl State {
     ) -> Result<Prepared, Halt> {
         // Those that come by the thousand check everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
-        let prepared = answered(run(&mut self.round(cx), call), Prepared::unchanged)?;
+        let result = restore::guard(&mut self.round(cx), |round| run(round, call));
+        let prepared = answered(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {
             self.next = before;
         }

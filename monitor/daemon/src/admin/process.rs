@@ -2,26 +2,23 @@
 //! caps.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use mon_core::command::xml;
 use mon_core::effect::CommandReply;
-use mon_core::status::Status;
+use mon_types::message::mgr_client::DaemonConfig;
+use mon_types::message::{MMgrOpen, MMgrReport};
 use serde_json::{Value, json};
 
+use crate::admin::counters::{self, Counter, Counters, Readings};
+use crate::admin::mgr_report::MgrReporter;
 use crate::admin::option_commands::OptionCommands;
-use crate::net::Counts;
 use crate::startup::logging::Logs;
 
 pub struct Process {
     options: OptionCommands,
     logs: Logs,
-}
-
-/// State that counters are read from.
-pub struct Readings {
-    pub status: Arc<Status>,
-    pub connections: Counts,
+    counters: Counters,
+    reporter: MgrReporter,
 }
 
 /// The event loop answers this one, as it has the store.
@@ -32,12 +29,28 @@ const EINVAL: i32 = -22;
 impl Process {
     /// With these options in effect.
     pub fn new(options: OptionCommands, logs: Logs) -> Self {
-        Self { options, logs }
+        Self { options, logs, counters: Counters::default(), reporter: MgrReporter::default() }
     }
 
     /// Applies the options that the configuration database has for this monitor.
-    pub fn apply_database(&mut self, options: BTreeMap<String, String>) {
-        self.options.apply_database(options);
+    pub fn apply_database(&mut self, stored: mon_options::Stored) {
+        self.options.apply_database(stored);
+    }
+
+    /// The first message to a manager.
+    pub fn mgr_open(&mut self, name: String) -> MMgrOpen {
+        self.reporter.open(name, self.daemon_config(), &self.options.options().defaults())
+    }
+
+    pub fn mgr_report(&mut self, name: String, priority_min: u32, readings: &Readings) -> MMgrReport {
+        self.reporter.report(name, self.daemon_config(), &self.counters.read(readings), priority_min)
+    }
+
+    fn daemon_config(&self) -> DaemonConfig {
+        let options = self.options.options();
+        // ceph-mon leaves these two out as well.
+        let set = options.levels().into_iter().filter(|(name, _)| !matches!(name.as_str(), "fsid" | "host"));
+        DaemonConfig { values: set.collect(), ignored: options.ignored_database() }
     }
 
     /// Answers a command of the kind `About::Process`.
@@ -47,6 +60,7 @@ impl Process {
         arguments: &BTreeMap<String, Value>,
         readings: &Readings,
     ) -> CommandReply {
+        let all = self.counters.read(readings);
         let mut message = String::new();
         let found = match command {
             "config set" | "config unset" | "injectargs" => {
@@ -58,15 +72,25 @@ impl Process {
             "config show" | "config diff" | "config get" | "config diff get" | "config help" => {
                 self.options.show(command, arguments)
             }
-            "log flush" => Ok(json!({})),
+            "log flush" | "log dump" => Ok(json!({})),
             "log reopen" => {
                 self.logs.reopen();
                 Ok(json!({}))
             }
-            "perf dump" => Ok(select(readings, arguments, |counter| json!(counter.value))),
-            "perf schema" => Ok(select(readings, arguments, Counter::schema)),
-            "counter dump" => Ok(labelled(readings, |counter| json!(counter.value))),
-            "counter schema" => Ok(labelled(readings, Counter::schema)),
+            "perf dump" => Ok(counters::select(&all, arguments, Counter::dump)),
+            "perf schema" => Ok(counters::select(&all, arguments, Counter::schema)),
+            "counter dump" => Ok(counters::labelled(&all, Counter::dump)),
+            "counter schema" => Ok(counters::labelled(&all, Counter::schema)),
+            "perf histogram dump" | "perf histogram schema" => Ok(counters::histograms(&all, arguments)),
+            "perf reset" => match arguments.get("var").and_then(Value::as_str) {
+                Some(var) if self.counters.reset(readings, var) => {
+                    Ok(json!({ "success": format!("perf reset {var}") }))
+                }
+                // ceph-mon reports this with result 0, too.
+                Some(var) => Ok(json!({ "error": format!("Not find: {var}") })),
+                None => Err(refused(EINVAL, "name a logger, or all: perf reset LOGGER".into())),
+            },
+            "dump_mempools" => Ok(json!({"mempool": {"by_pool": {}, "total": {"items": 0, "bytes": 0}}})),
             other => Err(refused(EINVAL, format!("unknown command '{other}': see 'help'"))),
         };
         found.map_or_else(
@@ -86,112 +110,34 @@ pub(crate) fn refused(code: i32, message: String) -> CommandReply {
     CommandReply { code, message, ..CommandReply::default() }
 }
 
-/// A counter, with Ceph's name if it has one.
-struct Counter {
-    logger: &'static str,
-    name: &'static str,
-    is_gauge: bool,
-    help: &'static str,
-    value: u64,
-}
-
-impl Counter {
-    fn schema(&self) -> Value {
-        // Ceph's bits: 2 for an integer, 8 for a counter that only grows.
-        let (kind, word) = if self.is_gauge { (2, "gauge") } else { (10, "counter") };
-        json!({
-            "type": kind,
-            "metric_type": word,
-            "value_type": "integer",
-            "description": self.help,
-            "nick": "",
-            "priority": 5,
-            "units": "none",
-        })
-    }
-}
-
-fn counters(readings: &Readings) -> Vec<Counter> {
-    let Readings { status, connections } = readings;
-    let gauge = |logger, name, help, value| Counter { logger, name, is_gauge: true, help, value };
-    let count = |name, ours: &str, help| {
-        let value = status.counters.get(ours).copied().unwrap_or(0);
-        Counter { logger: "mon", name, is_gauge: false, help, value }
-    };
-    let size = |size: usize| u64::try_from(size).unwrap_or(u64::MAX);
-    let voters = status.members.iter().filter(|member| member.rank.is_some()).count();
-    vec![
-        gauge("cluster", "num_mon", "monitors in the monmap", size(voters)),
-        gauge("cluster", "num_mon_quorum", "monitors in quorum", size(status.quorum.len())),
-        gauge("messenger", "connections_clients", "authenticated clients", size(connections.clients)),
-        gauge("messenger", "connections_peers", "other monitors", size(connections.peers)),
-        gauge(
-            "messenger",
-            "connections_unauthenticated",
-            "not authenticated yet",
-            size(connections.handshakes),
-        ),
-        gauge("mon", "num_sessions", "open client sessions", status.sessions),
-        count("num_elections", "election_call", "elections that we took part in"),
-        count("election_call", "election_call", "elections that we took part in"),
-        count("election_win", "election_win", "elections that we won"),
-        count("election_lose", "election_lose", "elections that another won"),
-        gauge("paxos", "first_committed", "the oldest value kept", status.paxos.first_committed.0),
-        Counter {
-            logger: "paxos",
-            name: "commit",
-            is_gauge: false,
-            help: "values committed in the cluster's life",
-            value: status.paxos.last_committed.0,
-        },
-        gauge("store", "bytes", "what the store takes", status.disk.bytes_store),
-        gauge("store", "disk_bytes_available", "what is free under the store", status.disk.bytes_available),
-        gauge("store", "disk_bytes_total", "the file system under the store", status.disk.bytes_total),
-    ]
-}
-
-/// Counters by logger and name. Arguments may select one logger or one counter.
-fn select(
-    readings: &Readings,
-    arguments: &BTreeMap<String, Value>,
-    show: impl Fn(&Counter) -> Value,
-) -> Value {
-    let is = |argument: &str, name: &str| {
-        arguments.get(argument).and_then(Value::as_str).is_none_or(|wanted| wanted == name)
-    };
-    let mut out: BTreeMap<&str, BTreeMap<&str, Value>> = BTreeMap::new();
-    for counter in counters(readings) {
-        if is("logger", counter.logger) && is("counter", counter.name) {
-            out.entry(counter.logger).or_default().insert(counter.name, show(&counter));
-        }
-    }
-    json!(out)
-}
-
-/// The form for counters with labels. There are none here.
-fn labelled(readings: &Readings, show: impl Fn(&Counter) -> Value) -> Value {
-    let Value::Object(all) = select(readings, &BTreeMap::new(), show) else { return json!({}) };
-    let wrapped =
-        all.into_iter().map(|(logger, counters)| (logger, json!([{ "labels": {}, "counters": counters }])));
-    Value::Object(wrapped.collect())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use mon_core::command::socket;
+    use mon_core::status::Status;
 
     use super::*;
-    use crate::config::options::{Options, Who};
+    use crate::net::Counts;
+    use mon_options::{Options, Who};
 
     fn process() -> Process {
         let options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
-        Process::new(OptionCommands::new(options, true, Logs::default(), Box::new(|_| {})), Logs::default())
+        Process::new(
+            OptionCommands::new(
+                crate::config::Settings::from_options(&options, true).unwrap(),
+                Logs::default(),
+                Box::new(|_| {}),
+            ),
+            Logs::default(),
+        )
     }
 
     fn readings() -> Readings {
         let mut status = Status { sessions: 3, ..Status::default() };
         status.counters.insert("election_win", 2);
-        Readings { status: Arc::new(status), connections: Counts { handshakes: 1, clients: 2, peers: 4 } }
+        let connections = Counts { handshakes: 1, clients: 2, peers: 4 };
+        Readings { status: Arc::new(status), connections, ..Readings::default() }
     }
 
     fn ask(command: &str, arguments: &[(&str, &str)]) -> Result<Value, i32> {
@@ -209,6 +155,24 @@ mod tests {
             let reply = process().answer(words, &BTreeMap::new(), &readings());
             assert!(!reply.message.starts_with("unknown command"), "{words}: {}", reply.message);
         }
+    }
+
+    /// The replies are those of ceph-mon 16, 18 and 20.
+    #[test]
+    fn perf_reset_zeroes_counters_but_not_gauges() {
+        let mut process = process();
+        let mut ask = |command, var| {
+            let reply = process.answer(command, &[("var".into(), json!(var))].into(), &readings());
+            serde_json::from_slice::<Value>(&reply.output).unwrap()
+        };
+        assert_eq!(ask("perf reset", "x"), json!({"error": "Not find: x"}));
+        assert_eq!(ask("perf reset", "mon"), json!({"success": "perf reset mon"}));
+        let dump = ask("perf dump", "");
+        assert_eq!(
+            [&dump["mon"]["election_win"], &dump["mon"]["num_sessions"], &dump["paxos"]["start_leader"]],
+            [0, 3, 2]
+        );
+        assert_eq!(ask("perf histogram dump", "")["paxos"], json!({}));
     }
 
     #[test]

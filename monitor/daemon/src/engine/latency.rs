@@ -29,6 +29,10 @@ impl Latencies {
         Self { metrics, waiting: BTreeMap::new(), proposal: None, now: Instant::now() }
     }
 
+    pub fn metrics(&self) -> &Metrics {
+        &self.metrics
+    }
+
     /// An event is about to reach the core.
     pub fn heard(&mut self, now: Instant, event: &Event) {
         self.now = now;

@@ -4,6 +4,7 @@
 //! alerts look for (`ceph_mon_*`, `ceph_health_*`), as far as a monitor knows them. ceph-mgr exports counters without
 //! the `_total` that OpenMetrics wants of them; under its names their type is therefore unknown.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::extract::State;
@@ -20,6 +21,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
 
 use super::AppState;
+use crate::admin::counters::Average;
 
 /// What is measured as it happens; everything else is read from the status when somebody looks.
 #[derive(Debug)]
@@ -34,6 +36,29 @@ pub struct Metrics {
     turn: Histogram,
     /// When the certificate of the endpoint ends, in seconds since 1970; 0 without one.
     certificate: Gauge,
+    /// `commit` and `fsync` again, as perf counters: a histogram cannot be read back.
+    commit_total: Total,
+    fsync_total: Total,
+}
+
+#[derive(Debug, Default)]
+struct Total {
+    nanoseconds: AtomicU64,
+    count: AtomicU64,
+}
+
+impl Total {
+    fn add(&self, took: Duration) {
+        self.nanoseconds.fetch_add(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn average(&self) -> Average {
+        Average {
+            nanoseconds: self.nanoseconds.load(Ordering::Relaxed),
+            count: self.count.load(Ordering::Relaxed),
+        }
+    }
 }
 
 impl Default for Metrics {
@@ -46,6 +71,8 @@ impl Default for Metrics {
             commit: histogram(),
             turn: histogram(),
             certificate: Gauge::default(),
+            commit_total: Total::default(),
+            fsync_total: Total::default(),
         }
     }
 }
@@ -54,6 +81,7 @@ impl Metrics {
     /// A synced write took so long.
     pub fn observe_fsync(&self, took: Duration) {
         self.fsync.observe(took.as_secs_f64());
+        self.fsync_total.add(took);
     }
 
     /// A client's command took so long from arrival to answer.
@@ -64,6 +92,12 @@ impl Metrics {
     /// A value took so long from its proposal to its commit.
     pub fn observe_commit(&self, took: Duration) {
         self.commit.observe(took.as_secs_f64());
+        self.commit_total.add(took);
+    }
+
+    /// The latencies of commits and of synced writes.
+    pub fn averages(&self) -> (Average, Average) {
+        (self.commit_total.average(), self.fsync_total.average())
     }
 
     /// The core took so long for one event.
@@ -78,7 +112,10 @@ impl Metrics {
 
     /// The whole text.
     pub fn render(&self, status: &Status) -> String {
-        let mut registry = Registry::default();
+        self.render_with(Registry::default(), status)
+    }
+
+    fn render_with(&self, mut registry: Registry, status: &Status) -> String {
         let seconds = Unit::Seconds;
         registry.register_with_unit(
             "moncluster_turn",
@@ -123,7 +160,11 @@ impl Metrics {
 
 /// Answers a scrape.
 pub(super) async fn show(State(state): State<AppState>) -> Response {
-    let text = state.metrics.render(&state.core.status());
+    let mut registry = Registry::default();
+    if let Some(backups) = &state.backups {
+        backups.record.view().register(&mut registry);
+    }
+    let text = state.metrics.render_with(registry, &state.core.status());
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], text).into_response()
 }

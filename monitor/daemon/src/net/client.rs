@@ -9,7 +9,7 @@ use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::features::Features;
 use mon_types::message::Envelope;
-use mon_wire::{Identity, Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
+use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tracing::debug;
 
 use super::Shared;
@@ -43,10 +43,7 @@ pub(super) async fn serve(
     remote: SocketAddr,
 ) {
     let limits = shared.config.client_limits.clone();
-    let identity = Identity {
-        features_required: Features::REQUIRED_OF_CLIENTS.0,
-        ..Identity::clone(&shared.identity.load())
-    };
+    let identity = shared.identity_for_client(Features::REQUIRED_OF_CLIENTS);
     let global_seq = shared.global_seq.clone();
     let mut session =
         Session::new(Policy::Server, Arc::new(identity), AddrVec::default(), limits, global_seq);

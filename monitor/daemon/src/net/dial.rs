@@ -1,4 +1,4 @@
-//! Calls another monitor: connects and proves that we have the `mon.` key, where that is asked.
+//! Calls another monitor or the manager: connects and authenticates as `mon.`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use mon_cephx::authorizer::{Authorizer, unproven_request};
 use mon_types::addr::EntityAddr;
+use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityType;
 use mon_wire::auth::{AuthMethod, Mode};
-use mon_wire::{Connection, ConnectionError, Event, Secret, Side};
+use mon_wire::{Connection, ConnectionError, Event, Limits, Secret, Side};
 use tokio::net::TcpStream;
 
 use super::Shared;
@@ -24,22 +25,61 @@ pub(super) async fn dial(
     shared: Arc<Shared>,
     to: SocketAddr,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    tokio::time::timeout(DIAL_MAX, connect(&shared, to)).await.map_err(|_| HandshakeError::TooSlow)?
+    let view = shared.auth.load_full();
+    let with_either_key = async {
+        match (connect(&shared, to, &view.mon.key, view.ttl.service).await, &view.mon_fallback) {
+            (Err(HandshakeError::RefusedUs(_)), Some(key)) => {
+                connect(&shared, to, key, view.ttl.service).await
+            }
+            (result, _) => result,
+        }
+    };
+    tokio::time::timeout(DIAL_MAX, with_either_key).await.map_err(|_| HandshakeError::TooSlow)?
 }
 
-async fn connect(shared: &Shared, to: SocketAddr) -> Result<(Connection, Socket), HandshakeError> {
-    let mut socket = Socket::new(TcpStream::connect(to).await?)?;
-    let limits = shared.config.peer_limits.clone();
-    let now = shared.clock.now();
-    let remote = EntityAddr::msgr2(to);
-    let mut connection = Connection::new(Side::Connector, EntityType::Mon, remote, limits, now.mono);
+/// The same for the active manager, within the time that `limits` give a handshake.
+pub(super) async fn dial_mgr(
+    shared: &Shared,
+    to: SocketAddr,
+    limits: Arc<Limits>,
+) -> Result<(Connection, Socket), HandshakeError> {
     let proof = match &shared.config.unproven {
         Some(_) => None,
         None => {
-            let view = shared.auth.load_full();
-            Some(Authorizer::for_monitor(&view.mon.key, view.ttl.service, now.wall, &mut rand::rng())?)
+            let made =
+                Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
+            Some(made.map_err(HandshakeError::NotNow)?)
         }
     };
+    let timeout = limits.handshake_age_max;
+    tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
+        .await
+        .map_err(|_| HandshakeError::TooSlow)?
+}
+
+async fn connect(
+    shared: &Shared,
+    to: SocketAddr,
+    key: &CryptoKey,
+    ttl: Duration,
+) -> Result<(Connection, Socket), HandshakeError> {
+    let proof = match &shared.config.unproven {
+        Some(_) => None,
+        None => Some(Authorizer::for_monitor(key, ttl, shared.clock.now().wall, &mut rand::rng())?),
+    };
+    authenticate(shared, to, shared.config.peer_limits.clone(), proof).await
+}
+
+async fn authenticate(
+    shared: &Shared,
+    to: SocketAddr,
+    limits: Arc<Limits>,
+    proof: Option<Authorizer>,
+) -> Result<(Connection, Socket), HandshakeError> {
+    let mut socket = Socket::new(TcpStream::connect(to).await?)?;
+    let remote = EntityAddr::msgr2(to);
+    let mut connection =
+        Connection::new(Side::Connector, EntityType::Mon, remote, limits, shared.clock.mono());
     loop {
         match handshake::next_event(&mut connection, &mut socket, shared).await? {
             Event::Hello(_) => match (&proof, &shared.config.unproven) {

@@ -17,7 +17,7 @@ use mon_types::id::GlobalId;
 use mon_types::message::{Envelope, MAuth, MAuthReply, Message, Payload};
 use mon_wire::auth::Mode;
 use mon_wire::msgr1::{Msgr1Error, Session};
-use mon_wire::{ConnectionError, Identity, SessionEvent};
+use mon_wire::{ConnectionError, SessionEvent};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -104,10 +104,7 @@ fn public_address(addrs: &AddrVec, local: SocketAddr) -> SocketAddr {
 
 impl<'a> Login<'a> {
     fn new(shared: &'a Shared, stream: TcpStream, remote: SocketAddr) -> std::io::Result<Self> {
-        let identity = Identity {
-            features_required: Features::REQUIRED_OF_MSGR1_CLIENTS.0,
-            ..Identity::clone(&shared.identity.load())
-        };
+        let identity = shared.identity_for_client(Features::REQUIRED_OF_MSGR1_CLIENTS);
         let public = public_address(&shared.config.addrs, stream.local_addr()?);
         let limits = shared.config.client_limits.clone();
         let session = Session::new(identity.into(), public, remote, limits, shared.clock.mono());

@@ -6,6 +6,8 @@ use crate::row::Kind::{Path, Percent, Secret, Size};
 use crate::row::{Group, Key, Row, ceph, own};
 
 options! {
+    DAEMON_ROWS;
+
     [Identity]
     FSID: String = ceph("fsid", "Cluster UUID; must match the store").written("").local();
     MON_DATA: String = ceph("mon_data", "Data directory").of(Path).local();
@@ -38,9 +40,11 @@ options! {
     PID_FILE: String = ceph("pid_file", "File to write the process ID to").of(Path).local();
     RUN_DIR: String = ceph("run_dir", "Directory of the admin socket").of(Path).local();
     ADMIN_SOCKET: String = ceph("admin_socket", "Path of the admin socket; empty disables the socket").of(Path).local();
+    MON_COMPACT_ON_START: bool = ceph("mon_compact_on_start", "Compact the store in the background at startup").restart();
+    MON_TICK_INTERVAL: Duration = ceph("mon_tick_interval", "Seconds between periodic checks of timeouts, health and trimming").min("1");
     MON_THREADS: i64 = own("mon_threads", "0", "Worker threads; 0: one thread on up to two CPUs, otherwise one per CPU, up to 8").restart();
     MON_POLL_TIME: Duration = own("mon_poll_time", "0.0006",
-        "Seconds to busy-poll between back-to-back writes, which can use a whole CPU; 0 disables polling, as does a single CPU").restart();
+        "Seconds to busy-poll between back-to-back writes, which can use a whole CPU; 0 disables polling, as does a single CPU. Unless set, it is 0 under a CPU quota").restart();
 
     [Log]
     LOG_FILE: String = ceph("log_file", "Log file of the daemon").of(Path);
@@ -52,6 +56,9 @@ options! {
     MON_LOG_LEVEL: String = own("mon_log_level", "",
         "Log filter that overrides the debug levels: error, warn, info, debug, trace, or tracing-subscriber directives");
     MON_LOG_FORMAT: String = own("mon_log_format", "text", "Format of the daemon log: text or json").local();
+    MON_LOG_ROTATE_SIZE: i64 = own("mon_log_rotate_size", "0",
+        "Size at which a daemon or cluster log file is renamed to FILE.1, replacing the previous one; 0 leaves rotation to logrotate").of(Size).local();
+    MON_MAX_LOG_EPOCHS: i64 = ceph("mon_max_log_epochs", "Cluster log versions to keep in the store").min("1");
     MON_CLUSTER_LOG_FILE: String = ceph("mon_cluster_log_file", "Cluster log file, per channel").of(Path);
     MON_CLUSTER_LOG_TO_FILE: bool = ceph("mon_cluster_log_to_file", "Write the cluster log to mon_cluster_log_file");
     MON_CLUSTER_LOG_LEVEL: String = ceph("mon_cluster_log_level",
@@ -75,11 +82,24 @@ options! {
     MON_HTTP_TLS_CERT: String = own("mon_http_tls_cert", "", "TLS certificate chain (PEM); reloaded when the file changes").of(Path).local();
     MON_HTTP_TLS_KEY: String = own("mon_http_tls_key", "", "TLS private key (PEM)").of(Path).local();
     MON_HTTP_TOKEN_FILE: String = own("mon_http_token_file", "", "File with the bearer token that /v1 requires").of(Path).local();
+    MON_HTTP_READ_TOKEN_FILE: String = own("mon_http_read_token_file", "",
+        "File with a second bearer token that can read the status and open /ui, but no keys or backups").of(Path).local();
     MON_HTTP_CONNECTIONS_MAX: i64 = own("mon_http_connections_max", "256",
         "Maximum HTTP connections; at the limit the oldest idle connection is closed. /v1 requests may use three quarters").min("4").restart();
     MON_HTTP_TIMEOUT: Duration = own("mon_http_timeout", "10",
         "Timeout in seconds for the TLS handshake, the request headers, the request body, and a client that stops reading")
         .min("0.1").alias("mon_http_patience").restart();
+
+    [Backup]
+    MON_BACKUP_PATH: String = own("mon_backup_path", "/var/backups/ceph/mon/$cluster-$id", "Directory or s3://BUCKET/PREFIX for backups").of(Path).local();
+    MON_BACKUP_INTERVAL: Duration = own("mon_backup_interval", "0", "Seconds between scheduled backups; 0 disables them").local();
+    MON_BACKUP_KEEP_LAST: i64 = own("mon_backup_keep_last", "6", "Number of newest backups to keep").min("1").local();
+    MON_BACKUP_KEEP_HOURLY: i64 = own("mon_backup_keep_hourly", "5", "Number of hours whose newest backup is kept").local();
+    MON_BACKUP_KEEP_DAILY: i64 = own("mon_backup_keep_daily", "7", "Number of days (UTC) whose newest backup is kept").local();
+    MON_BACKUP_MIN_AVAIL: i64 = own("mon_backup_min_avail", "10",
+        "Percentage of the backup directory's file system that must be free for a backup to start").of(Percent).local();
+    MON_BACKUP_KEY_FILE: String = own("mon_backup_key_file", "", "File with the key that encrypts backups; empty disables encryption").of(Path).local();
+    MON_BACKUP_S3_CONFIG_FILE: String = own("mon_backup_s3_config_file", "", "File with the S3 endpoint and credentials").of(Path).local();
 
     [Security]
     AUTH_CLUSTER_REQUIRED: String = ceph("auth_cluster_required", "Authentication between monitors: cephx or none; must match on all monitors").local();
@@ -88,6 +108,7 @@ options! {
     AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM: bool = ceph("auth_allow_insecure_global_id_reclaim",
         "Allow clients without the fix for CVE-2021-20288 to reclaim their global_id without proof")
         .differs("false", "A new cluster starts secure. A cluster that was taken over from ceph-mon keeps Ceph's default.");
+    MON_AUTH_VALIDATE_ALL_CAPS: bool = ceph("mon_auth_validate_all_caps", "Validate the syntax of osd, mds and mgr caps, not only of mon caps");
     MON_AUTH_ALLOW_INSECURE_KEY: bool = ceph("mon_auth_allow_insecure_key", "Allow creating keys of an insecure type");
     MON_AUTH_EMERGENCY_ALLOWED_CIPHERS: String = ceph("mon_auth_emergency_allowed_ciphers",
         "Key types that may authenticate regardless of the monmap, to recover from a lockout");
@@ -102,6 +123,7 @@ options! {
         "Percentage of free disk space at which MON_DISK_CRIT is raised and writes are rejected").of(Percent);
     MON_CONFIG_KEY_MAX_ENTRY_SIZE: i64 = ceph("mon_config_key_max_entry_size", "Maximum size of a config-key value").of(Size).min("1");
     MON_SESSION_TIMEOUT: Duration = ceph("mon_session_timeout", "Seconds without a message after which a client session is closed").min("1").restart();
+    MON_OP_COMPLAINT_TIME: Duration = ceph("mon_op_complaint_time", "Seconds after which a pending operation counts towards SLOW_OPS");
     MON_OP_HISTORY_SIZE: i64 = ceph("mon_op_history_size", "Completed operations to keep for dump_historic_ops; the slowest are kept");
     MON_OP_HISTORY_DURATION: Duration = ceph("mon_op_history_duration", "Seconds that a completed operation stays in the history");
     MON_OP_HISTORY_SLOW_OP_SIZE: i64 = ceph("mon_op_history_slow_op_size", "Slow operations to keep for dump_historic_slow_ops");

@@ -3,17 +3,22 @@
 use std::time::Duration;
 
 use crate::row::Kind::Size;
-use crate::row::{Group, Key, Row, ceph};
+use crate::row::{Group, Key, Row, ceph, own};
 
 options! {
+    SERVICES_ROWS;
+
     [Health]
     MON_HEALTH_TO_CLOG: bool = ceph("mon_health_to_clog", "Log health changes and summaries to the cluster log");
     MON_HEALTH_DETAIL_TO_CLOG: bool = ceph("mon_health_detail_to_clog", "Include health detail in the summaries in the cluster log");
     MON_HEALTH_LOG_UPDATE_PERIOD: Duration = ceph("mon_health_log_update_period",
         "Minimum seconds between cluster log entries about one health check");
+    MON_HEALTH_MAX_DETAIL: i64 = ceph("mon_health_max_detail", "Maximum clients that AUTH_INSECURE_GLOBAL_ID_RECLAIM lists");
     MON_DATA_SIZE_WARN: i64 = ceph("mon_data_size_warn", "Store size above which MON_DISK_BIG is raised").of(Size);
     MON_DOWN_MKFS_GRACE: Duration = ceph("mon_down_mkfs_grace", "Seconds after cluster creation during which MON_DOWN is not raised");
     MON_NETSPLIT_GRACE_PERIOD: Duration = ceph("mon_netsplit_grace_period", "Seconds that a netsplit must last before MON_NETSPLIT is raised");
+    MON_WARN_ON_DEGRADED_STRETCH_MODE: bool = ceph("mon_warn_on_degraded_stretch_mode", "Raise DEGRADED_STRETCH_MODE and RECOVERING_STRETCH_MODE");
+    MON_WARN_ON_FILESTORE_OSDS: bool = ceph("mon_warn_on_filestore_osds", "Raise OSD_FILESTORE at releases 17 to 19");
     MON_WARN_ON_OLDER_VERSION: bool = ceph("mon_warn_on_older_version", "Raise DAEMON_OLD_VERSION when daemons run different versions");
     MON_WARN_OLDER_VERSION_DELAY: Duration = ceph("mon_warn_older_version_delay",
         "Seconds that versions must differ before DAEMON_OLD_VERSION is raised");
@@ -39,9 +44,16 @@ options! {
     ENABLE_AVAILABILITY_TRACKING: bool = ceph("enable_availability_tracking", "Track pool availability for `ceph osd pool availability-status`");
 
     [Manager]
+    MON_FAST_FAILOVER: bool = own("mon_fast_failover", "true",
+        "Replace a manager or MDS without the beacon grace when its death is proven or reported");
+    MGR_INITIAL_MODULES: String = ceph("mgr_initial_modules", "Manager modules that a new cluster enables").local();
+    MON_MAX_MGRMAP_EPOCHS: i64 = ceph("mon_max_mgrmap_epochs", "Manager map epochs to keep").min("1");
+    MGR_TICK_PERIOD: Duration = ceph("mgr_tick_period", "Seconds between manager beacons");
     MON_MGR_BEACON_GRACE: Duration = ceph("mon_mgr_beacon_grace", "Seconds without a beacon after which a manager is failed").min("3");
     MON_MGR_INACTIVE_GRACE: Duration = ceph("mon_mgr_inactive_grace", "Seconds without an active manager after which MGR_DOWN becomes an error");
     MON_MGR_MKFS_GRACE: Duration = ceph("mon_mgr_mkfs_grace", "Seconds that a new cluster may run without a manager before MGR_DOWN is raised");
+    MGR_CONNECT_RETRY_INTERVAL: Duration = ceph("mgr_connect_retry_interval", "Seconds between attempts to connect to the active manager");
+    MON_MGR_PROXY_CLIENT_BYTES_RATIO: f64 = ceph("mon_mgr_proxy_client_bytes_ratio", "Fraction of mon_client_bytes_max that commands waiting for the manager may hold");
     MON_MGR_BLOCKLIST_INTERVAL: Duration = ceph("mon_mgr_blocklist_interval", "Seconds that a failed manager stays blocklisted").min("0");
 
     [Mds]
@@ -50,5 +62,6 @@ options! {
     MDS_BEACON_MON_DOWN_GRACE: Duration = ceph("mds_beacon_mon_down_grace",
         "Extra seconds of MDS beacon grace after an election while a monitor is down");
     MDS_ENFORCE_UNIQUE_NAME: bool = ceph("mds_enforce_unique_name", "Fail an MDS when another MDS boots with the same name");
+    MON_MAX_MDSMAP_EPOCHS: i64 = ceph("mon_max_mdsmap_epochs", "FSMap epochs to keep").min("1");
     MON_MDS_BLOCKLIST_INTERVAL: Duration = ceph("mon_mds_blocklist_interval", "Seconds that a failed MDS stays blocklisted");
 }

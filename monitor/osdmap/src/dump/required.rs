@@ -1,5 +1,6 @@
 //! The oldest clients that can follow a map.
 
+use mon_types::features::Features;
 use mon_types::release::ReleaseNumber;
 
 use crate::crush::{Alg, ChooseArgs, CrushMap, DEFAULT_CHOOSE_ARGS, Op, Rule, RuleType};
@@ -13,6 +14,7 @@ const FIREFLY: ReleaseNumber = ReleaseNumber(6);
 const HAMMER: ReleaseNumber = ReleaseNumber(8);
 const JEWEL: ReleaseNumber = ReleaseNumber(10);
 const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
+const NAUTILUS: ReleaseNumber = ReleaseNumber(14);
 const REEF: ReleaseNumber = ReleaseNumber(18);
 const SQUID: ReleaseNumber = ReleaseNumber(19);
 
@@ -34,11 +36,30 @@ impl OsdMap {
         ])
         .max(of_crush(&self.crush))
     }
+
+    /// The features that a client needs for this map, beyond those of Jewel. One without them would send I/O to the
+    /// wrong OSDs.
+    #[must_use]
+    pub fn required_features(&self) -> Features {
+        let has_weight_sets = self.crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args));
+        let needs = [
+            (
+                has_weight_sets || !self.pg_upmap.is_empty() || !self.pg_upmap_items.is_empty(),
+                Features::OSDMAP_PG_UPMAP,
+            ),
+            (!self.pg_upmap_primaries.is_empty(), Features::PG_UPMAP_PRIMARY),
+            (self.crush.rules.iter().flatten().any(is_msr), Features::CRUSH_MSR),
+            (self.require_min_compat_client >= NAUTILUS, Features::CEPHX_V2),
+        ];
+        needs
+            .into_iter()
+            .filter(|(is_used, _)| *is_used)
+            .fold(Features::default(), |all, (_, bits)| all | bits)
+    }
 }
 
 fn of_crush(crush: &CrushMap) -> ReleaseNumber {
     let tunables = &crush.tunables;
-    let is_msr = |rule: &Rule| [RuleType::MSR_FIRSTN, RuleType::MSR_INDEP].contains(&rule.rule_type);
     newest([
         (crush.rules.iter().flatten().any(is_msr), SQUID),
         (crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args)), LUMINOUS),
@@ -47,6 +68,10 @@ fn of_crush(crush: &CrushMap) -> ReleaseNumber {
         (tunables.chooseleaf_vary_r != 0, FIREFLY),
         (tunables.chooseleaf_descend_once != 0, DUMPLING),
     ])
+}
+
+fn is_msr(rule: &Rule) -> bool {
+    [RuleType::MSR_FIRSTN, RuleType::MSR_INDEP].contains(&rule.rule_type)
 }
 
 /// Whether a weight-set can be given to old clients as ordinary bucket weights.

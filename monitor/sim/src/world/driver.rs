@@ -85,8 +85,10 @@ impl<P: Process> World<P> {
                 let at = self.now + self.micros(self.plan.weather.delay);
                 self.plan_for(at, SimEvent::Answered { id: request.0, reply: Box::new(reply) });
             }
+            Effect::ProbeDaemon(probe) => self.probe_daemon(node, probe),
             Effect::Halt(halt) => self.halted(node, halt),
             Effect::Log(level, text) => {
+                self.check_death(&text);
                 self.trace.mix_bytes(text.as_bytes());
                 if level != Level::Debug || self.trace.is_readable() {
                     self.trace.line(self.now, || format!("{} {level:?}: {text}", name(node)));
@@ -101,6 +103,8 @@ impl<P: Process> World<P> {
             }
             Effect::ProcessCommand { .. }
             | Effect::KeepCopy
+            | Effect::RequireFeatures(_)
+            | Effect::Mgr(_)
             | Effect::PublishAuth(_)
             | Effect::PublishStatus(_)
             | Effect::PublishOptions(_)

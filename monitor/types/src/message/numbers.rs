@@ -63,10 +63,14 @@ numbers! {
     MMDSLoadTargets = 0x20a, 1/1;
     MMonHealthChecks = 0x608, 1/1;
     MTimeCheck2 = 0x609, 1/1;
+    MMgrOpen = 0x700, 3/1;
+    MMgrConfigure = 0x701, 4/1;
+    MMgrReport = 0x702, 9/1;
     MMgrBeacon = 0x703, 11/8;
     MMgrMap = 0x704, 1/1;
     MMgrDigest = 0x705, 1/1;
     MServiceMap = 0x707, 1/1;
+    MMgrUpdate = 0x70b, 2/1;
     ReadIndex = 0x6d01, 1/1;
     StepDown = 0x6d02, 1/1;
     Follow = 0x6d03, 1/1;
@@ -74,4 +78,6 @@ numbers! {
     HeartbeatAck = 0x6d05, 1/1;
     Bundle = 0x6d06, 1/1;
     SessionFeatures = 0x6d10, 1/1;
+    DaemonProbe = 0x6d20, 1/1;
+    DiskStatus = 0x6d21, 1/1;
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::case::{OURS, plan};
 use crate::cluster::{Cluster, Plan};
@@ -50,8 +50,8 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// A manager shows the monitors to Prometheus, and does not start anew when their leader dies, nor for `MANAGER_MINUTES`
-/// after that.
+/// A manager takes the monitors' commands and reports, shows them to Prometheus, and does not start anew when their leader
+/// dies, nor for `MANAGER_MINUTES` after that.
 pub(crate) fn stay_active(world: &World) -> Result<()> {
     let minutes = std::env::var("MANAGER_MINUTES").map_or(Ok(0), |text| text.parse());
     let minutes = minutes.context("MANAGER_MINUTES is no number")?;
@@ -64,6 +64,7 @@ pub(crate) fn stay_active(world: &World) -> Result<()> {
             ("mgr/prometheus/server_addr", "127.0.0.1"),
             ("mgr/prometheus/server_port", &port.to_string()),
             ("mgr/prometheus/cache", "false"),
+            ("mgr/prometheus/exclude_perf_counters", "false"),
         ],
     )?;
     cluster.ceph(&["mgr", "module", "enable", "prometheus", "--force"])?.ok()?;
@@ -71,6 +72,7 @@ pub(crate) fn stay_active(world: &World) -> Result<()> {
     daemons.new_manager(&cluster, "x")?;
     daemons.new_osd(&cluster, 0)?;
     shows_quorum(port, None)?;
+    serves_through_monitors(&cluster)?;
     let first = active_gid(&cluster)?;
 
     let leader = cluster.wait_for_quorum(&ALL)?;
@@ -88,6 +90,17 @@ pub(crate) fn stay_active(world: &World) -> Result<()> {
         // Time itself is what is tried here: tickets and rotating keys expire.
         wait::hold(Duration::from_mins(1));
     }
+}
+
+/// `rados_mon_command` reaches built-in commands and modules, and the manager knows each monitor's options.
+fn serves_through_monitors(cluster: &Cluster) -> Result<()> {
+    let mut commands = vec![json!({"prefix": "osd pool stats"}), json!({"prefix": "crash ls"})];
+    commands.extend(ALL.map(|name| json!({"prefix": "config show", "who": format!("mon.{name}")})));
+    wait::until("the manager's replies to mon_command", PATIENCE, || {
+        let replies = cluster.rados(&commands)?;
+        let has_options = replies[2..].iter().all(|(_, _, output)| output.contains("mon_data"));
+        Ok((has_options && replies.iter().all(|(code, ..)| *code == 0)).then_some(()))
+    })
 }
 
 /// Forced, as the options of modules are known only when a manager has told of them.
@@ -121,6 +134,8 @@ fn shows_quorum(port: u16, without: Option<&str>) -> Result<()> {
             let about = format!("ceph_mon_metadata{{ceph_daemon=\"mon.{name}\"");
             metrics.contains(&format!("ceph_mon_quorum_status{{ceph_daemon=\"mon.{name}\"}} {is_in}.0"))
                 && metrics.lines().any(|line| line.starts_with(&about) && line.contains("ceph version"))
+                && (is_in == 0
+                    || metrics.contains(&format!("ceph_mon_num_sessions{{ceph_daemon=\"mon.{name}\"}}")))
         };
         Ok(ALL.into_iter().all(shows).then_some(()))
     })

@@ -206,12 +206,6 @@ fn what_makes_no_sense_is_refused_at_once() {
     let session = world.open_session(1, "client.admin", "allow *");
     assert_eq!(world.ask(session, &json!({"prefix": "bogus"})).code, -22);
     assert_eq!(world.ask(session, &json!({"prefix": "osd pool create", "pool": ""})).code, -22);
-    let said = |world: &mut World, prefix: &str| {
-        let reply = world.ask(session, &json!({"prefix": prefix}));
-        assert_eq!(reply.code, -95, "{prefix}");
-        reply.message
-    };
-    assert_eq!(said(&mut world, "pg stat"), "'pg stat' is served by ceph-mgr, and none is active");
     let reply = world.ask(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
     let text = "'nvme-gw show' is not supported: gateways for NVMe are not known here";
     assert_eq!((reply.code, reply.message.as_str()), (-95, text));

@@ -1,7 +1,7 @@
 //! The first answer to a subscription has everything that was acknowledged before it.
 
 use mon_types::id::Version;
-use mon_types::message::{MMonSubscribe, Message, SubscribeItem};
+use mon_types::message::{MGetConfig, MMonGetMap, MMonSubscribe, Message, SubscribeItem};
 use serde_json::json;
 
 use super::harness::World;
@@ -40,6 +40,28 @@ fn every_topic_waits_for_a_confirmed_read() {
         assert_eq!(world.heard(session), [], "{name}");
         world.settle();
         assert_ne!(world.heard(session), [], "{name}");
+    }
+}
+
+#[test]
+fn requests_for_the_monmap_and_the_config_wait_for_a_confirmed_read_if_there_is_a_quorum() {
+    let config =
+        MGetConfig { name: "osd.0".parse().unwrap(), host: String::new(), device_class: String::new() };
+    for message in [Message::from(MMonGetMap {}), config.into()] {
+        let mut world = World::new();
+        let session = world.open_session(1, "client.nobody", "allow command fsid");
+        let ask = |world: &mut World| {
+            world.with(|services, cx| {
+                services.client_message(cx, session, message.clone().into(), None).unwrap()
+            });
+            world.heard(session)
+        };
+        assert_eq!(ask(&mut world), []);
+        world.settle();
+        let confirmed = world.heard(session);
+        assert_eq!(confirmed.len(), 1);
+        world.lose_quorum();
+        assert_eq!(ask(&mut world), confirmed);
     }
 }
 

@@ -83,7 +83,7 @@ fn mkfs(store: &MemoryStore, release: Release) {
         fsid: fsid(),
         created: UTime { sec: 1_000_000, nsec: 0 },
         min_mon_release: release.number(),
-        persistent_features: MonFeatures::all(release),
+        persistent_features: MonFeatures::all(release).without(MonFeatures::OF_POINT_RELEASES),
         ..MonMap::default()
     };
     for (name, port) in [("a", 3300), ("b", 3301), ("c", 3302)] {
@@ -134,13 +134,12 @@ impl World {
         let store = MemoryStore::new();
         mkfs(&store, release);
         let mut config = Config::default();
+        // Time stands still in most tests.
+        config.services.osdmap_burst = u32::MAX;
         config.services.mon_key = EntityAuth::new(CryptoKey::aes(UTime::default(), [3; 16]), release);
         config.services.mon_key.set_caps("mon", "allow *");
         let options = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         config.services.options = options.collect();
-        if let Some(seconds) = config.services.options.get("mon_mgr_mkfs_grace") {
-            config.services.manager.mkfs_grace = Duration::from_secs(seconds.parse().unwrap());
-        }
         let identity = identity("a", release);
         let services = Operations::new(&identity, &config, seed, &store).unwrap();
         let metadata: BTreeMap<_, _> = (0..3).map(|rank| (Rank(rank), identity.metadata.clone())).collect();
@@ -255,6 +254,7 @@ impl World {
         self.now.mono += Duration::from_secs(seconds);
         self.now.wall.sec += seconds as u32;
         self.with(|services, cx| services.tick(cx));
+        self.with(|services, cx| services.send_backlogs(cx).unwrap());
         self.settle();
     }
 
@@ -319,6 +319,15 @@ impl World {
         };
         let session = SessionId(id);
         self.with(|services, cx| services.client_opened(cx, session, client));
+        session
+    }
+
+    /// The session of a daemon with these addresses.
+    pub(super) fn open_session_at(&mut self, entity: &str, caps: &str, addrs: &str) -> SessionId {
+        let session = self.open_session(500, entity, caps);
+        if let Some(found) = self.services.state.sessions.find_mut(session) {
+            std::sync::Arc::make_mut(&mut found.requester).addrs = addrs.parse().unwrap();
+        }
         session
     }
 

@@ -7,17 +7,17 @@ use serde_json::{Value, json};
 use super::harness::{World, fsid};
 use crate::event::DiskUse;
 
-fn run(world: &mut World, command: Value) {
+pub(super) fn run(world: &mut World, command: Value) {
     let reply = world.run(&command);
     assert_eq!(reply.code, 0, "{command}: {}", reply.message);
 }
 
-fn set(world: &mut World, name: &str, value: &str) {
+pub(super) fn set(world: &mut World, name: &str, value: &str) {
     run(world, json!({"prefix": "config set", "who": "mon", "name": name, "value": value}));
 }
 
 /// The summary and the details of a check after the next tick; empty if it is not raised.
-fn check(world: &mut World, code: &str) -> Vec<String> {
+pub(super) fn check(world: &mut World, code: &str) -> Vec<String> {
     world.pass(5);
     let check = &world.json(json!({"prefix": "health", "detail": "detail"}))["checks"][code];
     let lines = [&check["summary"]].into_iter().chain(check["detail"].as_array().into_iter().flatten());

@@ -1,6 +1,6 @@
 //! What is wrong with file systems.
 
-use mon_types::fsmap::{FsId, FsMap, MdsMap, MdsState};
+use mon_types::fsmap::{FsFlags, FsId, FsMap, MdsMap, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::choose::substitute;
@@ -46,6 +46,18 @@ const ROWS: &[Row] = &[
             let (count, wanted) = (fs.inside.len(), fs.max_mds);
             let is_less = i32::try_from(count).is_ok_and(|count| count < wanted);
             is_less.then(|| format!("has {count} MDS online, but wants {wanted}"))
+        },
+    ),
+    (
+        "MULTIMDS_WITH_OLDSNAPS",
+        Severity::Error,
+        "filesystem is multi-active mds with old snapshots",
+        "filesystems are multi-active mds with old snapshots",
+        |_, _, fs| {
+            let had_snapshots = u32::from(fs.ever_allowed) & FsFlags::ALLOW_SNAPS.0 != 0;
+            let is_unsafe =
+                fs.max_mds > 1 && had_snapshots && !fs.flags.contains(FsFlags::ALLOW_MULTIMDS_SNAPS);
+            is_unsafe.then(|| "has several active MDS, and may have snapshots from before Mimic".into())
         },
     ),
     (

@@ -6,7 +6,9 @@ use mon_options::opt;
 use mon_types::health::{HealthCheckMap, HealthMutes, QuorumChecks, Severity};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{CHECKING_SERVICES, Pending, changes, check, mute, netsplit, old_version, render, stretch};
+use super::{
+    CHECKING_SERVICES, Pending, changes, check, filestore, mute, netsplit, old_version, render, stretch,
+};
 use crate::effect::Halt;
 use crate::service::{Round, log};
 
@@ -34,6 +36,7 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
     stretch::check(&round.view, &mut leader);
     netsplit::check(round, quorum, &mut leader);
     old_version::check(round, &mut leader)?;
+    filestore::check(round, &mut leader)?;
     let logged = current.logged.clone();
     let mut wanted = Pending { quorum: members, leader, services, mutes: current.mutes.clone(), logged };
     let all = check::merge(round.monmap(), &wanted.quorum, &wanted.leader, &wanted.services);

@@ -29,6 +29,8 @@ struct Options {
     redundancy: bool,
     power_of_two: bool,
     failsafe_full_ratio: f64,
+    public_network: String,
+    degraded_stretch_mode: bool,
 }
 
 impl Options {
@@ -42,6 +44,8 @@ impl Options {
             hit_sets: view.option(opt::MON_WARN_ON_CACHE_POOLS_WITHOUT_HIT_SETS),
             redundancy: view.option(opt::MON_WARN_ON_POOL_NO_REDUNDANCY),
             power_of_two: view.option(opt::MON_WARN_ON_POOL_PG_NUM_NOT_POWER_OF_TWO),
+            public_network: view.option(opt::PUBLIC_NETWORK),
+            degraded_stretch_mode: view.option(opt::MON_WARN_ON_DEGRADED_STRETCH_MODE),
             failsafe_full_ratio: view.option(opt::OSD_FAILSAFE_FULL_RATIO),
         }
     }

@@ -12,7 +12,7 @@ pub(super) use self::overview::COMMANDS as OVERVIEW;
 pub(super) use self::placement::COMMANDS as PLACEMENT;
 pub(super) use self::tree::{COMMANDS as TREE, begin_row, label, weight};
 
-pub(crate) use self::metadata::{all_metadata, counts, hosts};
+pub(crate) use self::metadata::{all_metadata, counts, hosts, objectstore};
 pub(crate) use self::overview::{summary, summary_json};
 
 use mon_osdmap::{OsdId, OsdMap};

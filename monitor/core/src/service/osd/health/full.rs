@@ -8,10 +8,10 @@ use super::{Options, add};
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     out_of_order(checks, map, options);
-    for (state, code, severity, word) in [
-        (OsdState::FULL, "OSD_FULL", Severity::Error, "full"),
-        (OsdState::BACKFILLFULL, "OSD_BACKFILLFULL", Severity::Warning, "backfillfull"),
-        (OsdState::NEARFULL, "OSD_NEARFULL", Severity::Warning, "nearfull"),
+    for (state, code, severity, word, spaced) in [
+        (OsdState::FULL, "OSD_FULL", Severity::Error, "full", "full"),
+        (OsdState::BACKFILLFULL, "OSD_BACKFILLFULL", Severity::Warning, "backfillfull", "backfill full"),
+        (OsdState::NEARFULL, "OSD_NEARFULL", Severity::Warning, "nearfull", "near full"),
     ] {
         // Of several states the worst counts.
         let worst = |osd: &mon_osdmap::osd::Osd| {
@@ -19,18 +19,20 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
             all.into_iter().find(|state| osd.state.contains(*state))
         };
         let found = map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in() && worst(osd) == Some(state));
-        let lines = found.map(|(id, _)| format!("osd.{id} is {word}")).collect();
+        let lines = found.map(|(id, _)| format!("osd.{id} is {spaced}")).collect();
         add(checks, code, severity, lines, |count| format!("{count} {word} osd(s)"));
     }
 }
 
 /// A ratio below the one that has to come first works as if it were that one.
 fn out_of_order(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+    // The option may be a percentage.
+    let failsafe = options.failsafe_full_ratio;
     let ratios = [
         ("nearfull_ratio", f64::from(map.nearfull_ratio)),
         ("backfillfull_ratio", f64::from(map.backfillfull_ratio)),
         ("full_ratio", f64::from(map.full_ratio)),
-        ("osd_failsafe_full_ratio", options.failsafe_full_ratio),
+        ("osd_failsafe_full_ratio", if failsafe > 1.0 { failsafe / 100.0 } else { failsafe }),
     ];
     let (mut before, mut detail) = (ratios[0], Vec::new());
     for (name, ratio) in ratios.into_iter().skip(1) {

@@ -3,6 +3,8 @@
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
+use mon_types::addr::EntityAddr;
+use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::{Release, ReleaseNumber};
 
@@ -26,9 +28,35 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
     add(checks, "OSD_FLAGS", Severity::Warning, flagged(map), |count| {
         format!("{count} OSDs or CRUSH {{nodes, device-classes}} have {{NOUP,NODOWN,NOIN,NOOUT}} flags set")
     });
-    sites(checks, map);
+    if options.degraded_stretch_mode {
+        sites(checks, map);
+    }
     tunables(checks, map, options);
     upgrade(checks, map, options);
+    unreachable(checks, map, options);
+    if map.epoch.0 > 0 && !map.flags.contains(MapFlags::SORTBITWISE) {
+        checks.add("OSD_NO_SORTBITWISE", Severity::Warning, "'sortbitwise' flag is not set").count = 0;
+    }
+}
+
+/// OSDs with a public address outside `public_network`. Like ceph-mon, this skips OSDs with only one address.
+fn unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+    let listed = options.public_network.split([',', ';', ' ', '\t']).filter(|network| !network.is_empty());
+    let networks: Vec<Network> = listed.map(|network| Network(network.into())).collect();
+    if networks.is_empty() || options.release < Release::Reef {
+        return;
+    }
+    let is_outside = |addr: &EntityAddr| {
+        !networks.iter().any(|network| network.contains(addr.socket.map(|socket| socket.ip())))
+    };
+    let outside = map.existing().filter(|(_, osd)| {
+        let addrs = &osd.addrs.client.0;
+        osd.is_up() && addrs.len() >= 2 && addrs.iter().take(2).any(is_outside)
+    });
+    let line = |id| format!("osd.{id}'s public address is not in '{}' subnet", options.public_network);
+    add(checks, "OSD_UNREACHABLE", Severity::Error, outside.map(|(id, _)| line(id)).collect(), |count| {
+        format!("{count} osds(s) {} not reachable", if count == 1 { "is" } else { "are" })
+    });
 }
 
 /// A stretched cluster that does with fewer sites.
@@ -44,7 +72,7 @@ fn sites(checks: &mut HealthCheckMap, map: &OsdMap) {
     let (needed, all) = (mode.degraded, mode.bucket_count);
     let summary =
         format!("We are {verb} stretch mode buckets, only requiring {needed} of {all} buckets to peer");
-    checks.add(code, Severity::Warning, summary.clone()).detail.push(summary);
+    checks.add(code, Severity::Warning, summary).count = 0;
 }
 
 fn flagged(map: &OsdMap) -> Vec<String> {
@@ -76,11 +104,13 @@ fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
         let summary =
             format!("crush map has legacy tunables (require {least}, min is {})", options.required_tunables);
         let check = checks.add("OLD_CRUSH_TUNABLES", Severity::Warning, summary);
+        check.count = 0;
         check.detail.push("see 'ceph osd crush tunables': newer ones move data, and place it better".into());
     }
     if options.straw_version && map.crush.tunables.straw_calc_version == 0 {
         let summary = "crush map has straw_calc_version=0";
         let check = checks.add("OLD_CRUSH_STRAW_CALC_VERSION", Severity::Warning, summary);
+        check.count = 0;
         check.detail.push("see 'ceph osd crush set-tunable straw_calc_version 1'".into());
     }
 }

@@ -23,6 +23,7 @@ use mon_types::time::UTime;
 
 use self::history::{History, Interval, PastIntervals};
 use crate::effect::Halt;
+use crate::service::osd::daemons::beacon::osd_of;
 use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::session::Session;
@@ -124,6 +125,19 @@ impl Creating {
         list.last_scan_epoch = before.epoch;
         list.finish_pools(next, inc);
         list
+    }
+
+    /// The list after a map was imported. The PGs of a pool without the `creating` flag exist, and may hold data.
+    pub(in crate::service::osd) fn after_import(&self, before: &OsdMap, next: &OsdMap) -> Self {
+        let is_creating =
+            |id: &PoolId| next.pool(*id).is_some_and(|pool| pool.flags.contains(PoolFlags::CREATING));
+        let mut list = self.clone();
+        list.groups.retain(|pg, _| is_creating(&pg.pool));
+        list.queue.retain(|id, _| is_creating(id));
+        let pools = next.pools.iter().map(|(id, _)| *id);
+        list.created_pools = pools.filter(|id| self.created_pools.contains(id) || !is_creating(id)).collect();
+        let mut scratch = Incremental { modified: next.modified, ..Incremental::after(before) };
+        list.advance(before, next, (&BTreeSet::new(), &[]), true, &mut scratch)
     }
 
     /// Lists more groups where there is room. Each pool has a share, so that one whose groups are stuck holds up no other.
@@ -261,7 +275,7 @@ pub(in crate::service::osd) fn created(
     message: &MOSDPGCreated,
 ) -> Prepared {
     let is_known = round.maps.osd.creating.has(message.pg) && !round.next.osd.created.contains(&message.pg);
-    if !is_known || !requester.may("osd", Access::EXECUTE) {
+    if !is_known || osd_of(requester).is_none() {
         return Prepared::Unchanged(Answer::Nothing);
     }
     Arc::make_mut(&mut round.next.osd.created).insert(message.pg);

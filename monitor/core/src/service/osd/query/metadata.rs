@@ -59,6 +59,11 @@ pub(crate) fn counts(view: &View<'_>, property: &str) -> Result<BTreeMap<String,
     Ok(counts)
 }
 
+/// The backend that an OSD had when it booted last.
+pub(crate) fn objectstore(view: &View<'_>, id: OsdId) -> Result<Option<String>, Halt> {
+    Ok(of(view, id)?.and_then(|mut told| told.remove("osd_objectstore")))
+}
+
 /// Which OSDs run on which host.
 pub(crate) fn hosts(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<i32>> = BTreeMap::new();

@@ -1,0 +1,188 @@
+//! Manager commands that arrive as `MMonCommand`: any monitor passes them on to the active manager, as ceph-mon does.
+//!
+//! The manager lets a monitor do anything, so the client's `mon` caps are the only check. A client's command waits
+//! while no manager is available, and is sent again on each new connection until it has a reply.
+
+use std::collections::BTreeMap;
+
+use mon_options::opt;
+use mon_types::caps::{self, Access};
+use mon_types::command_desc::CommandDesc as MgrCommandDesc;
+use mon_types::message::{MCommand, MCommandReply, MMgrCommand, MMgrCommandReply, Message};
+use serde_json::Value;
+
+use super::mgr_client::emit;
+use super::operation::{Operation, Origin};
+use super::submit::OPERATION_BYTES;
+use super::understand::denied;
+use super::{Operations, audit};
+use crate::command::parsed::Parsed;
+use crate::command::table::Flags;
+use crate::cx::Cx;
+use crate::effect::CommandReply;
+use crate::mgr_client::MgrEffect;
+use crate::service::find;
+use crate::service::request::{Answer, Errno, Requester};
+
+/// Commands without a reply, by their transaction id towards the manager.
+#[derive(Debug, Default)]
+pub(super) struct MgrProxy {
+    waiting: BTreeMap<u64, Proxied>,
+    last_tid: u64,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Proxied {
+    operation: Operation,
+    text: String,
+    bytes: usize,
+}
+
+/// A manager command that the client's caps allow.
+#[derive(Debug)]
+pub(super) struct MgrCall {
+    /// Encoded again from what was checked, so that the manager's JSON parser cannot read something else in it.
+    text: String,
+    /// For the audit log and `ops`.
+    shown: String,
+    only_reads: bool,
+}
+
+/// Fewer than a connection can queue.
+const COMMANDS_MAX: usize = 8192;
+
+impl MgrProxy {
+    pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
+        self.waiting.values().map(|proxied| &proxied.operation)
+    }
+
+    fn remove(&mut self, tid: u64) -> Option<Operation> {
+        let proxied = self.waiting.remove(&tid)?;
+        self.bytes -= proxied.bytes;
+        Some(proxied.operation)
+    }
+}
+
+impl Proxied {
+    fn send(&self, cx: &mut Cx<'_>, tid: u64) {
+        let Message::MonCommand(asked) = &self.operation.message else { return };
+        let command =
+            MCommand { cmd: vec![self.text.clone()], input: asked.input.clone(), ..MCommand::default() };
+        emit(cx, MgrEffect::Send(Message::from(MMgrCommand(command)).with_tid(tid).into()));
+    }
+}
+
+impl Operations {
+    /// Checks the caps for a command of the manager; none if it is not one. The manager checks the arguments.
+    pub(super) fn mgr_call(
+        &self,
+        requester: &Requester,
+        parsed: &Parsed,
+    ) -> Option<Result<MgrCall, CommandReply>> {
+        if parsed.checked.as_ref().is_ok_and(|(desc, _)| !desc.flags.contains(Flags::MGR)) {
+            return None;
+        }
+        let name = parsed.sent.prefix()?;
+        let built_in = self.table.find(name);
+        if built_in.is_some_and(|desc| !desc.flags.contains(Flags::MGR) || find(name).is_some()) {
+            return None;
+        }
+        // The manager may be of another release than this monitor, so its own list comes first.
+        let (service, permissions, flags) = match self.mgr_command(name) {
+            Some(desc) => (&desc.module, &desc.permissions, Flags(desc.flags)),
+            None => built_in.map(|desc| (&desc.module, &desc.perm, desc.flags))?,
+        };
+        let letters: String = permissions.matches(['r', 'w', 'x']).collect();
+        let need = Access::from_letters(&letters).unwrap_or(Access::ALL);
+        let mut arguments = parsed.sent.to_json();
+        if !requester.may_run(service, name, &caps::arguments(&arguments), need) {
+            return Some(Err(denied(requester, name)));
+        }
+        if flags.contains(Flags::OBSOLETE) {
+            let text = "command is obsolete; please check usage and/or man page";
+            return Some(Err(CommandReply::refused(Errno::EOPNOTSUPP, text)));
+        }
+        let text = Value::Object(arguments.clone()).to_string();
+        // Nothing says which arguments of a module's command are secret.
+        let is_public = |argument: &str| {
+            built_in.is_some_and(|desc| desc.signature.params.iter().any(|param| param.name == argument))
+        };
+        arguments.retain(|argument, _| argument == "prefix" || is_public(argument));
+        Some(Ok(MgrCall {
+            text,
+            shown: audit::shown_object(&arguments),
+            only_reads: !letters.contains(['w', 'x']),
+        }))
+    }
+
+    /// A command that the last available manager has listed.
+    pub(super) fn mgr_command(&self, name: &str) -> Option<&MgrCommandDesc> {
+        let all = &self.state.maps.mgr.commands().0;
+        all.iter().find(|desc| desc.signature.starts_with(name) && desc.prefix() == name)
+    }
+
+    pub(super) fn proxy_to_mgr(&mut self, cx: &mut Cx<'_>, mut operation: Operation, call: MgrCall) {
+        let MgrCall { text, shown, only_reads } = call;
+        if !only_reads {
+            self.audit_proxied(cx, &operation.requester, &shown);
+        }
+        operation.shown = Some(shown);
+        let ratio = self.state.read(cx).option(opt::MON_MGR_PROXY_CLIENT_BYTES_RATIO);
+        let bytes_max = (self.state.settings.operations_bytes_max as f64 * ratio) as usize;
+        let bytes = OPERATION_BYTES + operation.size_bytes() + text.len();
+        if self.mgr_proxy.bytes + bytes > bytes_max || self.mgr_proxy.waiting.len() >= COMMANDS_MAX {
+            let reply = CommandReply::refused(Errno::EAGAIN, "hit limit on proxied mgr commands");
+            return self.deliver(cx, &operation, Answer::Command(reply));
+        }
+        if !self.can_wait_for_mgr(&operation) {
+            return self.deliver(cx, &operation, no_manager());
+        }
+        self.tell_of(cx, &operation, || "goes to the manager");
+        let (proxied, proxy) = (Proxied { operation, text, bytes }, &mut self.mgr_proxy);
+        proxy.last_tid += 1;
+        if self.mgr.is_connected() {
+            proxied.send(cx, proxy.last_tid);
+        }
+        proxy.bytes += bytes;
+        proxy.waiting.insert(proxy.last_tid, proxied);
+    }
+
+    pub(super) fn resend_mgr_commands(&mut self, cx: &mut Cx<'_>) {
+        self.drop_abandoned_mgr_commands(cx);
+        self.mgr_proxy.waiting.iter().for_each(|(tid, proxied)| proxied.send(cx, *tid));
+    }
+
+    pub(super) fn mgr_replied(&mut self, cx: &mut Cx<'_>, tid: u64, reply: MMgrCommandReply) {
+        if let Some(operation) = self.mgr_proxy.remove(tid) {
+            let MCommandReply { code, message, output } = reply.0;
+            self.deliver(cx, &operation, Answer::Command(CommandReply { code, message, output }));
+        }
+    }
+
+    /// A command whose client has gone must not run when a manager returns hours later.
+    pub(super) fn drop_abandoned_mgr_commands(&mut self, cx: &mut Cx<'_>) {
+        let waiting = self.mgr_proxy.waiting.iter();
+        let abandoned = waiting.filter(|(_, proxied)| !self.can_wait_for_mgr(&proxied.operation));
+        for tid in abandoned.map(|(tid, _)| *tid).collect::<Vec<_>>() {
+            if let Some(operation) = self.mgr_proxy.remove(tid) {
+                self.deliver(cx, &operation, no_manager());
+            }
+        }
+    }
+
+    /// Only a session shows whether its client still waits.
+    fn can_wait_for_mgr(&self, operation: &Operation) -> bool {
+        match operation.origin {
+            Origin::Client(_) => self.is_wanted(operation),
+            Origin::Peer { .. } | Origin::Admin(_) => self.state.maps.mgr.map.available,
+        }
+    }
+}
+
+fn no_manager() -> Answer {
+    Answer::Command(CommandReply::refused(
+        Errno::EOPNOTSUPP,
+        "the command is served by ceph-mgr, and none is active",
+    ))
+}

@@ -1,0 +1,39 @@
+//! The cluster log files of a monitor that catches up by a full sync.
+
+use mon_store::KvStore;
+use mon_types::kv::Transaction;
+use serde_json::json;
+
+use super::harness::World;
+use crate::effect::{Effect, Level};
+
+#[test]
+fn what_the_store_still_has_is_written_once_and_the_gap_is_named() {
+    let (mut behind, mut ahead) = (World::new(), World::new());
+    let mut versions = Vec::new();
+    for text in ["line 1", "line 2", "line 3"] {
+        assert_eq!(ahead.run(&json!({"prefix": "log", "logtext": [text]})).code, 0);
+        versions.push(ahead.services.versions()["logm"].0);
+    }
+    let mut trim = Transaction::default();
+    trim.put_u64("logm", "first_committed", versions[1]);
+    ahead.store.apply(&[trim], true).unwrap();
+
+    behind.store = ahead.store;
+    behind.effects.clear();
+    behind.services.forget_maps(false);
+    behind.with(|services, cx| services.refresh(cx).and_then(|()| services.refresh(cx)).unwrap());
+    let mut written = Vec::new();
+    for effect in &behind.effects {
+        if let Effect::ClusterLog(log) = effect {
+            written.extend(
+                log.iter().map(|entry| entry.to_entry().message).filter(|text| text.starts_with("line")),
+            );
+        }
+    }
+    assert_eq!(written, ["line 2", "line 3"]);
+    let gap = format!("to {}", versions[0]);
+    assert!(
+        behind.effects.iter().any(|it| matches!(it, Effect::Log(Level::Warn, text) if text.ends_with(&gap)))
+    );
+}

@@ -1,0 +1,86 @@
+//! What follows from the OSD map and the OSDs' metadata: health checks, and the features required of clients.
+
+use mon_osdmap::OsdId;
+use mon_types::features::Features;
+use mon_types::message::MOSDBoot;
+use mon_types::release::Release;
+use serde_json::{Value, json};
+
+use super::harness::{World, fsid};
+use super::health_checks::{check, run, set};
+use crate::effect::Effect;
+
+const UUID: &str = "7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e10";
+
+fn with_osd(release: Release, addrs: &str, objectstore: &str) -> World {
+    let mut world = World::of_release(release);
+    run(&mut world, json!({"prefix": "osd new", "uuid": UUID}));
+    let session = world.open_session_at("osd.0", "allow profile osd", addrs);
+    let mut boot = MOSDBoot { osd_features: Features::all(release).0, ..Default::default() };
+    (boot.superblock.cluster, boot.superblock.whoami) = (fsid(), OsdId(0));
+    boot.superblock.osd = UUID.parse().unwrap();
+    boot.metadata.insert("osd_objectstore".into(), objectstore.into());
+    world.say(session, 1, boot);
+    assert_eq!(world.json(json!({"prefix": "osd stat"}))["num_up_osds"], 1);
+    world
+}
+
+/// The texts are those of ceph-mon 18 and 20.
+#[test]
+fn an_osd_outside_the_public_network_is_an_error() {
+    let unreachable = |release, addrs, network| {
+        let mut world = with_osd(release, addrs, "bluestore");
+        set(&mut world, "public_network", network);
+        check(&mut world, "OSD_UNREACHABLE")
+    };
+    let (both, networks) = ("[v2:127.0.0.1:6800/1,v1:127.0.0.1:6801/1]", "10.9.0.0/16, fd00::/64");
+    let lines =
+        ["1 osds(s) is not reachable", "osd.0's public address is not in '10.9.0.0/16, fd00::/64' subnet"];
+    assert_eq!(unreachable(Release::Reef, both, networks), lines);
+    assert_eq!(unreachable(Release::Tentacle, both, networks), lines);
+    assert!(unreachable(Release::Pacific, both, networks).is_empty());
+    assert!(unreachable(Release::Tentacle, both, "10.9.0.0/16,127.0.0.0/8").is_empty());
+    assert!(unreachable(Release::Tentacle, "[v2:[fd00::1]:6800/1,v1:[fd00::1]:6801/1]", networks).is_empty());
+    assert!(unreachable(Release::Tentacle, "v2:127.0.0.1:6800/1", networks).is_empty());
+}
+
+#[test]
+fn filestore_is_a_warning_at_release_18() {
+    let addrs = "v2:127.0.0.1:6800/1";
+    for (release, backend) in [(Release::Pacific, "filestore"), (Release::Reef, "bluestore")] {
+        assert!(check(&mut with_osd(release, addrs, backend), "OSD_FILESTORE").is_empty());
+    }
+    let mut world = with_osd(Release::Reef, addrs, "filestore");
+    assert_eq!(check(&mut world, "OSD_FILESTORE")[0], "1 osd(s) is running Filestore [Deprecated]");
+    set(&mut world, "mon_warn_on_filestore_osds", "false");
+    assert!(check(&mut world, "OSD_FILESTORE").is_empty());
+    set(&mut world, "mon_warn_on_filestore_osds", "true");
+    run(&mut world, json!({"prefix": "osd down", "ids": ["0"]}));
+    assert!(!check(&mut world, "OSD_FILESTORE").is_empty());
+    run(&mut world, json!({"prefix": "osd rm", "ids": ["0"]}));
+    assert!(check(&mut world, "OSD_FILESTORE").is_empty());
+}
+
+/// The bits are those that ceph-mon 20 logs as it adjusts its messenger's policy.
+#[test]
+fn required_features_follow_the_map() {
+    let mut world = World::new();
+    let mut after = |command: Value| {
+        run(&mut world, command);
+        let required =
+            |effect: &Effect| if let Effect::RequireFeatures(bits) = effect { Some(bits.0) } else { None };
+        world.effects.iter().rev().find_map(required).unwrap()
+    };
+    let compat = |version| json!({"prefix": "osd set-require-min-compat-client", "version": version});
+    assert_eq!(after(compat("luminous")), 0);
+    assert_eq!(after(compat("squid")), 0x2000_0000_0000_0000);
+    let msr = ["k=2", "m=2", "crush-osds-per-failure-domain=2", "crush-num-failure-domains=2"];
+    after(json!({"prefix": "osd erasure-code-profile set", "name": "m", "profile": msr}));
+    let rule = json!({"prefix": "osd crush rule create-erasure", "name": "m", "profile": "m"});
+    assert_eq!(after(rule), 0x2200_0040_0000_0000);
+    assert_eq!(after(json!({"prefix": "osd crush rule rm", "name": "m"})), 0x2000_0000_0000_0000);
+
+    let mut map = world.services.osdmap().clone();
+    map.pg_upmap_primaries.insert("1.0".parse().unwrap(), OsdId(0));
+    assert_eq!(map.required_features().0, 0x2200_0000_9000_0000);
+}

@@ -1,0 +1,57 @@
+//! `OSD_FILESTORE`: OSDs with the deprecated backend. Monitors of 16 and 20 have no such check.
+
+use std::collections::BTreeMap;
+
+use mon_options::opt;
+use mon_osdmap::osd::OsdState;
+use mon_types::health::{HealthCheckMap, Severity};
+use mon_types::id::MapEpoch;
+use mon_types::osd::OsdId;
+use mon_types::release::Release;
+
+use crate::effect::Halt;
+use crate::service::{Round, osd};
+
+/// What the leader has read of the OSDs' metadata, which changes only when they boot.
+#[derive(Debug, Default)]
+pub(super) struct Backends {
+    epoch: MapEpoch,
+    /// The epoch in which each OSD booted, and whether it has Filestore.
+    osds: BTreeMap<OsdId, (MapEpoch, bool)>,
+    count: usize,
+}
+
+pub(super) fn check(round: &mut Round<'_>, checks: &mut HealthCheckMap) -> Result<(), Halt> {
+    let (view, known) = (round.view, &mut round.live.health.backends);
+    if !(Release::Quincy..=Release::Squid).contains(&view.identity.release)
+        || !view.option(opt::MON_WARN_ON_FILESTORE_OSDS)
+    {
+        return Ok(());
+    }
+    let map = &view.maps.osd.map;
+    if known.epoch != map.epoch {
+        let mut osds = BTreeMap::new();
+        for (id, osd) in map.existing().filter(|(_, osd)| !osd.state.contains(OsdState::DESTROYED)) {
+            let backend = match known.osds.get(&id).filter(|(booted, _)| *booted == osd.info.up_from) {
+                Some(backend) => *backend,
+                None => (osd.info.up_from, osd::objectstore(&view, id)?.as_deref() == Some("filestore")),
+            };
+            osds.insert(id, backend);
+        }
+        let count = osds.values().filter(|(_, is_filestore)| *is_filestore).count();
+        *known = Backends { epoch: map.epoch, osds, count };
+    }
+    if known.count > 0 {
+        let head = format!(
+            "{} osd(s) {} running Filestore",
+            known.count,
+            if known.count == 1 { "is" } else { "are" }
+        );
+        let check = checks.add("OSD_FILESTORE", Severity::Warning, format!("{head} [Deprecated]"));
+        check.count = i64::try_from(known.count).unwrap_or(i64::MAX);
+        check
+            .detail
+            .push(format!("{head}, which is deprecated: redeploy with BlueStore before upgrading to 18"));
+    }
+    Ok(())
+}
