@@ -5,24 +5,9 @@
 //! Decoders have to give a value or an error, and a value must survive being encoded and decoded again.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a target fails by panicking")]
 
-#[cfg(not(test))]
-extern crate self as mon_daemon;
-#[cfg(not(test))]
-mod startup {
-    pub(crate) use crate::exit;
-}
-
-// Files of the daemon, without its tests: those run there.
-#[cfg(not(test))]
-mod args;
 mod cephx;
 mod command;
-#[cfg(not(test))]
 mod conf;
-#[cfg(not(test))]
-mod config;
-#[cfg(not(test))]
-mod exit;
 mod message;
 mod msgr1;
 mod osdmap;
@@ -54,11 +39,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "keyring", run: text::keyring, cost: 1 },
     Target { name: "caps", run: text::caps, cost: 1 },
     Target { name: "name", run: text::name, cost: 1 },
-    #[cfg(not(test))]
     Target { name: "ceph_conf", run: conf::ceph_conf, cost: 4 },
-    #[cfg(not(test))]
     Target { name: "yaml", run: conf::yaml, cost: 8 },
-    #[cfg(not(test))]
     Target { name: "command_line", run: conf::command_line, cost: 8 },
     Target { name: "command", run: command::command, cost: 4 },
     Target { name: "signature", run: command::signature, cost: 1 },

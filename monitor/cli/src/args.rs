@@ -2,21 +2,20 @@
 
 pub(crate) mod ceph_mon;
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::builder::PossibleValuesParser;
-use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand};
+use mon_types::addr::AddrVec;
 
 use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
-use mon_daemon::config::options::{Options, Source, Who};
-use mon_daemon::config::spec::{Kind, Spec};
-use mon_daemon::config::table::TABLE;
-use mon_daemon::config::yaml::YamlConf;
 use mon_daemon::startup::exit::Failed;
+use mon_options::{BadYaml, Group, Kind, Options, Row, Source, Update, Who, YamlConf, flag_name};
+use mon_types::release::Release;
 
 /// What the command line of `ceph-mon` asks for.
 #[derive(Debug)]
@@ -37,6 +36,8 @@ pub(crate) enum Action {
     ExtractMonmap(PathBuf),
     /// Make the monmap in a file the newest of the store.
     InjectMonmap(PathBuf),
+    /// Create the data directory from a backup.
+    Restore { backup: String, members: Vec<(String, AddrVec)> },
     /// Leave only these members in the newest monmap of the store, some at new addresses.
     ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)> },
 }
@@ -125,6 +126,29 @@ pub(crate) enum Command {
         #[arg(long, value_name = "NAME=IP:PORT", value_delimiter = ',', value_parser = moved)]
         moved: Vec<(String, SocketAddr)>,
     },
+    /// Create the data directory of a monitor from a backup, when all stores are lost
+    ///
+    /// Run it for every monitor, with the same backup and the same --member flags. The OSD map then stays paused until every
+    /// OSD has reported; see `mon restore-maps`.
+    #[command(after_help = "Examples:\n  \
+        mon restore --name a --ceph-conf /etc/ceph/ceph.conf /srv/backups/NAME.backup\n  \
+        mon restore --name d --member d=10.1.0.1 NAME.backup    one monitor, at a new address")]
+    Restore {
+        #[command(flatten)]
+        monitor: MonitorArgs,
+        /// Path or S3 URL of the backup
+        backup: String,
+        /// A monitor of the restored cluster, once for each; without this flag those of the backup
+        #[arg(long, value_name = "NAME=ADDRESS", value_parser = member)]
+        member: Vec<(String, AddrVec)>,
+    },
+    /// List what would not work if a running Ceph cluster moved to these monitors
+    ///
+    /// Only reads. Exits with 1 if there is a problem, or if the cluster cannot be read.
+    #[command(after_help = "Examples:\n  \
+        mon check-takeover\n  \
+        mon check-takeover --conf ceph.conf --name client.check --keyring check.keyring")]
+    CheckTakeover(crate::takeover::TakeoverArgs),
     #[command(flatten)]
     Ctl(Ctl),
     /// Measure a cluster, beside stock Ceph if wanted
@@ -173,9 +197,9 @@ pub(crate) struct MonitorArgs {
     options: OptionFlags,
 }
 
-/// A flag for every option of the table, each with its environment variable.
+/// A flag for every option of the table.
 #[derive(Debug, Clone, Default)]
-struct OptionFlags(Vec<(String, String, ValueSource)>);
+struct OptionFlags(Vec<(String, String, Source)>);
 
 /// Where the values of options come from.
 #[derive(Debug, Default)]
@@ -187,34 +211,47 @@ pub(crate) struct Sources {
     /// Whether the command line is that of `ceph-mon`, which looks in the usual places when no file is given.
     pub(crate) as_ceph_mon: bool,
     pub(crate) yaml: Option<YamlConf>,
-    /// From the command line.
-    pub(crate) options: Vec<(String, String)>,
-    /// From `--default-NAME`.
-    pub(crate) defaults: Vec<(String, String)>,
+    /// Name, value and source of the options on the command line.
+    pub(crate) options: Vec<(String, String, Source)>,
 }
 
 impl Sources {
     /// Reads the files and puts everything together.
     pub(crate) fn gather(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
-        let mut options =
-            Options::new(Who { id: self.id, cluster: self.cluster }).given_to_ceph_mon(self.as_ceph_mon);
-        for (name, value) in self.defaults {
-            options.set(&name, value, Source::DefaultFlag);
-        }
+        let mut options = Options::new(Who { id: self.id, cluster: self.cluster })
+            .given_to_ceph_mon(self.as_ceph_mon)
+            .in_process(short_host_name(), std::process::id());
         let found = || usual_ceph_conf(&options.who().cluster, &variable);
         let path = self.ceph_conf.or_else(|| if self.as_ceph_mon { found() } else { None });
         if let Some(path) = path {
-            options.set_from_ceph_conf(&CephConf::read(&path)?, &path);
+            options.set_from_ceph_conf(CephConf::read(&path)?.entries(), &path);
         }
         if let Some(yaml) = self.yaml {
             yaml.set(&mut options)?;
         }
+        if let Some(keyring) = variable("CEPH_KEYRING").filter(|_| self.as_ceph_mon) {
+            options.set("keyring", keyring, Source::Environment("CEPH_KEYRING".into()));
+        }
         options.set_from_environment(variable);
-        for (name, value) in self.options {
-            options.set(&name, value, Source::CommandLine);
+        for (name, value, source) in self.options {
+            options.set(&name, value, source);
         }
         Ok(options)
     }
+}
+
+/// The host name up to the first dot.
+fn short_host_name() -> String {
+    let system = rustix::system::uname();
+    system.nodename().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
+}
+
+fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {
+    let text = std::fs::read_to_string(path).map_err(|error| BadYaml {
+        path: path.into(),
+        why: format!("cannot be read: {error}; name another file, or let this user read it"),
+    })?;
+    YamlConf::parse(path, &text)
 }
 
 /// Where Ceph programs look for their file.
@@ -228,36 +265,28 @@ fn usual_ceph_conf(cluster: &str, variable: impl Fn(&str) -> Option<String>) -> 
 impl MonitorArgs {
     /// The options, with those of the configuration files.
     pub(crate) fn options(self) -> Result<Options, Failed> {
-        let yaml = self.config.as_deref().map(YamlConf::read).transpose()?;
+        let yaml = self.config.as_deref().map(read_yaml).transpose()?;
         let from_yaml = |key| yaml.as_ref().and_then(|yaml: &YamlConf| yaml.name_key(key)).map(str::to_owned);
         let Some(id) = self.name.or_else(|| from_yaml("name")) else {
             let message = "which monitor? give its name with --name NAME, or as 'name' in the configuration";
             return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
         };
         let cluster = self.cluster.or_else(|| from_yaml("cluster")).unwrap_or_else(|| "ceph".into());
-        let (command_line, environment): (Vec<_>, Vec<_>) =
-            self.options.0.into_iter().partition(|(_, _, source)| *source == ValueSource::CommandLine);
         let sources = Sources {
             id,
             cluster,
             ceph_conf: self.ceph_conf,
             as_ceph_mon: false,
             yaml,
-            options: command_line.into_iter().map(|(name, value, _)| (name, value)).collect(),
-            defaults: Vec::new(),
+            options: self.options.0,
         };
-        sources.gather(|variable| {
-            let of_variable = |(name, ..): &&(String, String, ValueSource)| {
-                Spec::named(name).is_some_and(|spec| spec.env() == variable)
-            };
-            environment.iter().find(of_variable).map(|(_, value, _)| value.clone())
-        })
+        sources.gather(|name| std::env::var(name).ok())
     }
 }
 
 impl Args for OptionFlags {
     fn augment_args(command: clap::Command) -> clap::Command {
-        TABLE.iter().fold(command, |command, spec| command.arg(flag(spec)))
+        command.args(mon_options::rows().map(flag))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
@@ -267,9 +296,8 @@ impl Args for OptionFlags {
 
 impl FromArgMatches for OptionFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = TABLE.iter().filter_map(|spec| {
-            let value = matches.get_one::<String>(spec.name)?;
-            Some((spec.name.to_owned(), value.clone(), matches.value_source(spec.name)?))
+        let given = mon_options::rows().filter_map(|row| {
+            Some((row.name.to_owned(), matches.get_one::<String>(row.name)?.clone(), Source::CommandLine))
         });
         Ok(Self(given.collect()))
     }
@@ -280,24 +308,22 @@ impl FromArgMatches for OptionFlags {
     }
 }
 
-fn flag(spec: &'static Spec) -> Arg {
-    let default = match spec.default {
-        "" => String::new(),
-        default => format!(" [default: {default}]"),
+fn flag(row: &'static Row) -> Arg {
+    let default = match row.spec(Release::Tentacle) {
+        spec if spec.daemon_default.unwrap_or(spec.default).is_empty() => String::new(),
+        spec => format!(" [default: {}]", spec.daemon_default.unwrap_or(spec.default)),
     };
-    let arg = Arg::new(spec.name)
-        .long(spec.flag())
-        .env(spec.env())
-        .help(format!("{}{default}", spec.meaning()))
-        .help_heading(spec.group.heading())
-        .hide_env(true)
-        .hide_short_help(!spec.is_common());
-    let arg = if !spec.from_ceph || spec.flag() == spec.name {
-        arg
-    } else {
-        arg.alias(spec.name.replace('_', "-"))
-    };
-    match spec.kind {
+    let runtime = if row.update == Update::Runtime { " [runtime]" } else { "" };
+    let long = flag_name(row.name);
+    let spellings = row.names().flat_map(|name| [flag_name(name), name.replace('_', "-")]);
+    let aliases: BTreeSet<String> = spellings.filter(|alias| *alias != long).collect();
+    let arg = Arg::new(row.name)
+        .long(long)
+        .aliases(aliases)
+        .help(format!("{}{default}{runtime}", row.help))
+        .help_heading(row.group.heading())
+        .hide_short_help(!matches!(row.group, Group::Identity | Group::Http));
+    match row.kind {
         Kind::Bool => arg
             .value_name("BOOL")
             .num_args(0..=1)
@@ -307,10 +333,20 @@ fn flag(spec: &'static Spec) -> Arg {
         Kind::Path => arg.value_name("PATH"),
         Kind::Size => arg.value_name("SIZE"),
         Kind::Duration => arg.value_name("DURATION"),
-        Kind::Integer | Kind::Number => arg.value_name("N"),
+        Kind::Integer | Kind::Percent | Kind::Float => arg.value_name("N").allow_negative_numbers(true),
         Kind::Text => arg.value_name("VALUE"),
-        Kind::Secret => arg.value_name("SECRET").hide_env_values(true),
+        Kind::Secret => arg.value_name("SECRET"),
     }
+}
+
+/// `NAME=ADDRESS`, with the address as in `mon_host`.
+fn member(text: &str) -> Result<(String, AddrVec), String> {
+    let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, address) = parts.ok_or("write NAME=ADDRESS, such as a=10.0.0.1 or a=v2:10.0.0.1:3300")?;
+    Ok((
+        name.into(),
+        mon_daemon::config::address::parse_addrs(address, true).map_err(|error| error.to_string())?,
+    ))
 }
 
 /// `NAME=IP:PORT`.
@@ -325,6 +361,7 @@ mod help_test;
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
+    use mon_options::opt;
 
     use super::*;
 
@@ -351,11 +388,18 @@ mod tests {
             format!("mon run -c {} --ceph-conf {} --lease 3 --learner", yaml.display(), conf.display());
         let options = options(&line);
         assert_eq!(options.who().id, "x");
-        assert_eq!(options.text("mon_lease"), Some("3".into()));
-        assert_eq!(options.text("mon_data"), Some("/from/yaml".into()));
-        assert_eq!(options.text("keyring"), Some("/from/conf".into()));
-        assert_eq!(options.integer::<u8>("paxos_min"), Ok(9));
-        assert_eq!(options.boolean("mon_learner"), Ok(true));
+        assert_eq!(options.get(opt::MON_LEASE).as_secs(), 3);
+        assert_eq!(options.text(opt::MON_DATA), Some("/from/yaml".into()));
+        assert_eq!(options.text(opt::KEYRING), Some("/from/conf".into()));
+        assert_eq!(options.get(opt::PAXOS_MIN), 9);
+        assert!(options.get(opt::MON_LEARNER));
+    }
+
+    #[test]
+    fn the_old_name_of_a_flag_works() {
+        for flag in ["--http-patience", "--http-timeout", "--mon-http-timeout"] {
+            assert_eq!(options(&format!("mon run -n a {flag} 3")).get(opt::MON_HTTP_TIMEOUT).as_secs(), 3);
+        }
     }
 
     #[test]
@@ -363,27 +407,5 @@ mod tests {
         let cli = Cli::try_parse_from(["mon", "ceph-mon", "--id", "a", "--help", "-f"]).unwrap();
         let Command::CephMon { arguments } = cli.command else { panic!() };
         assert_eq!(arguments, ["--id", "a", "--help", "-f"]);
-    }
-
-    #[test]
-    fn the_documentation_lists_every_option() {
-        let mut table = String::new();
-        let mut group = None;
-        for spec in TABLE {
-            if group != Some(spec.group) {
-                group = Some(spec.group);
-                table.push_str(&format!("### {}\n", spec.group.heading()));
-                table.push_str("| option | default | flag | variable | meaning |\n|---|---|---|---|---|\n");
-            }
-            let star = if spec.from_ceph { "" } else { " *" };
-            let default = if spec.default.is_empty() { String::new() } else { format!("`{}`", spec.default) };
-            let (flag, env) = (spec.flag(), spec.env());
-            table.push_str(&format!(
-                "| `{}`{star} | {default} | `--{flag}` | `{env}` | {} |\n",
-                spec.name,
-                spec.meaning()
-            ));
-        }
-        mon_daemon::docs::check("configuration.md", &table);
     }
 }

@@ -16,7 +16,6 @@ use crate::ctl;
 use crate::ctl::CtlError;
 use crate::dev;
 use mon_daemon::config::Settings;
-use mon_daemon::config::options::Options;
 use mon_daemon::offline::mkfs;
 use mon_daemon::offline::mkfs::Made;
 use mon_daemon::offline::monmap_store;
@@ -27,6 +26,7 @@ use mon_daemon::startup::host;
 use mon_daemon::startup::release;
 use mon_daemon::startup::run;
 use mon_daemon::startup::user;
+use mon_options::Options;
 
 /// Reads the command line of this process and does what it says.
 pub(crate) fn main() -> Result<Exit, Failed> {
@@ -45,6 +45,9 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::ShrinkMonmap { monitor, keep, moved } => {
             perform(Action::ShrinkMonmap { keep, moved }, &monitor.options()?)
         }
+        Command::Restore { monitor, backup, member } => {
+            perform(Action::Restore { backup, members: member }, &monitor.options()?)
+        }
         Command::Ctl(ctl) => {
             match ctl::run(ctl, &mut std::io::stdout().lock()) {
                 // Whoever reads it has enough.
@@ -53,6 +56,7 @@ pub(crate) fn main() -> Result<Exit, Failed> {
                 Ok(()) => Ok(Exit::Success),
             }
         }
+        Command::CheckTakeover(args) => crate::takeover::run(args),
         Command::Bench(args) => run_bench(args),
         Command::Dev(arguments) => dev::run(arguments),
         Command::CephMon { arguments } => ceph_mon(arguments),
@@ -67,14 +71,17 @@ fn run_bench(args: BenchArgs) -> Result<Exit, Failed> {
 }
 
 fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed> {
-    match ceph_mon::parse(arguments, |name| std::env::var(name).ok())? {
+    let release = mon_daemon::startup::replaced::detect()?.map(|replaced| replaced.release);
+    // First, so that every other source of the option overrides it.
+    let default = release.map(|release| format!("--default-mon-release={release}"));
+    match ceph_mon::parse(default.into_iter().chain(arguments), |name| std::env::var(name).ok())? {
         Job::Do { action, options } => perform(action, &options),
         Job::Help => {
             println!("{}", ceph_mon::HELP);
             Ok(Exit::Success)
         }
         Job::Version => {
-            println!("{}", host::version_text(Release::Tentacle));
+            println!("{}", host::version_text(release.unwrap_or(Release::Tentacle)));
             Ok(Exit::Success)
         }
     }
@@ -103,6 +110,16 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
                     println!("{data} already holds a monitor of cluster {fsid}; left as it is")
                 }
             }
+        }
+        Action::Restore { backup, members } => {
+            let (summary, monmap) = mon_daemon::offline::restore::restore(&settings, &backup, &members)?;
+            let (name, data, all) = (&settings.name, settings.data.display(), monmap.ranks.join(", "));
+            println!("restored mon.{name} of cluster {} in {data}, with monitors {all}", monmap.fsid);
+            println!("backup checksum {:.16}: it must be the same on every monitor", summary.checksum);
+            let epoch = summary.manifest.osdmap_epoch;
+            println!(
+                "the OSD map is paused at epoch {epoch}: start the monitors, then see `ceph health detail`"
+            );
         }
         Action::ExtractMonmap(path) => extract_monmap(&settings, &path)?,
         Action::InjectMonmap(path) => inject_monmap(&settings, &path)?,

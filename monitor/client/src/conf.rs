@@ -1,8 +1,9 @@
 //! The few lines of a `ceph.conf` that a client needs.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
+use mon_types::addr::{AddrType, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 use mon_types::entity::EntityName;
 
 use crate::ceph_conf::CephConf;
@@ -53,52 +54,15 @@ impl Conf {
 /// they would need a resolver).
 #[must_use]
 pub fn monitor_addresses(mon_host: &str) -> Vec<SocketAddr> {
-    let all: Vec<Found> = mon_host.split([',', ';', ' ', '\t']).filter_map(address).collect();
-    let is_known = |ip| all.iter().any(|found| matches!(found, Found::Msgr2(socket) if socket.ip() == ip));
-    let socket = |found: &Found| match *found {
-        Found::Msgr2(socket) => Some(socket),
-        Found::Legacy(ip) => (!is_known(ip)).then(|| (ip, PORT).into()),
+    let all = mon_options::hosts::numeric_addrs(mon_host);
+    let msgr2 = |addr: &EntityAddr| addr.socket.filter(|_| addr.kind == AddrType::Msgr2);
+    let has_msgr2 = |ip| all.iter().filter_map(msgr2).any(|socket| socket.ip() == ip);
+    let beside_legacy = |addr: &EntityAddr| {
+        let legacy = addr.socket.filter(|socket| socket.port() == PORT_LEGACY && !has_msgr2(socket.ip()))?;
+        Some(SocketAddr::new(legacy.ip(), PORT_MSGR2))
     };
-    all.iter().filter_map(socket).collect()
+    all.iter().filter_map(|addr| msgr2(addr).or_else(|| beside_legacy(addr))).collect()
 }
-
-/// What an address says of where msgr2 is.
-enum Found {
-    Msgr2(SocketAddr),
-    /// At the usual port of msgr1, so it is at its own.
-    Legacy(IpAddr),
-}
-
-fn address(token: &str) -> Option<Found> {
-    let mut token = token.trim();
-    // The bracket of a group, not that of an IPv6 address.
-    if token.starts_with("[v") {
-        token = &token[1..];
-    }
-    while token.matches(']').count() > token.matches('[').count() {
-        token = token.strip_suffix(']')?;
-    }
-    let (version, token) = match token.split_at_checked(3) {
-        Some(("v1:", rest)) => (Some(1), rest),
-        Some(("v2:", rest)) => (Some(2), rest),
-        _ => (None, token),
-    };
-    let token = token.split('/').next()?;
-    let socket = match token.parse::<SocketAddr>() {
-        Ok(socket) => socket,
-        Err(_) => SocketAddr::new(token.trim_matches(['[', ']']).parse::<IpAddr>().ok()?, PORT),
-    };
-    match (version, socket.port()) {
-        (None | Some(1), PORT_LEGACY) => Some(Found::Legacy(socket.ip())),
-        (Some(1), _) => None,
-        (Some(_) | None, _) => Some(Found::Msgr2(socket)),
-    }
-}
-
-/// The port of msgr2 monitors.
-const PORT: u16 = 3300;
-/// That of msgr1.
-const PORT_LEGACY: u16 = 6789;
 
 #[cfg(test)]
 mod tests {

@@ -8,7 +8,6 @@ mod settings;
 use std::time::Duration;
 
 pub use self::identity::Identity;
-pub use self::options::{default_value, is_read, normal_value};
 pub use self::settings::{HistoryLimits, ManagerTimes, Settings};
 
 /// The settings of the core.
@@ -39,6 +38,11 @@ pub struct Config {
     pub ping_interval: Duration,
     /// After how much silence a peer counts as dead. Default 2 s (`mon_elector_ping_timeout`).
     pub ping_silence_max: Duration,
+
+    /// The longest disk sync that elections and heartbeats wait for; 0 keeps timeouts fixed. Default 5 s.
+    pub sync_time_max: Duration,
+    /// A disk whose syncs keep taking this long is slow. Default 500 ms.
+    pub sync_time_warn: Duration,
 
     /// How long a lease lasts beside stock monitors. Default 5 s (`mon_lease`).
     pub lease: Duration,
@@ -133,6 +137,8 @@ impl Default for Config {
             peon_silence_max: sec(2),
             ping_interval: sec(1),
             ping_silence_max: sec(2),
+            sync_time_max: sec(5),
+            sync_time_warn: ms(500),
             lease: sec(5),
             lease_renew_interval: sec(3),
             lease_ack_timeout: sec(10),

@@ -2,19 +2,14 @@
 
 pub mod address;
 mod auth;
+pub mod backup;
 mod cluster_log;
 #[cfg(test)]
 mod config_test;
 mod network;
-pub mod options;
-pub mod spec;
-pub mod table;
-mod values;
 mod whereabouts;
 mod words;
-pub mod yaml;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -22,20 +17,19 @@ use std::time::Duration;
 /// The file format is the clients', too.
 pub use mon_client::ceph_conf;
 use mon_core::config::Config as CoreConfig;
-use mon_core::config::{HistoryLimits, ManagerTimes};
-use mon_store::DiskLimits;
+use mon_options::{InvalidOption, Options, Source, opt};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
 use mon_types::monmap::CipherPolicy;
 use mon_types::release::Release;
 use mon_wire::auth::Mode;
 use mon_wire::limits::Limits;
+use tracing_subscriber::EnvFilter;
 
 pub use crate::config::auth::AuthSettings;
 pub use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
-use crate::config::options::{BadValue, Options};
 pub use crate::config::whereabouts::Whereabouts;
-use crate::config::words::{list, parse_cipher_policy, parse_debug_level, parse_modes, parse_pairs};
+use crate::config::words::{list, parse_cipher_policy, parse_modes, parse_pairs};
 
 /// Everything that the run loop needs to know, checked.
 #[derive(Debug, Clone)]
@@ -59,8 +53,6 @@ pub struct Settings {
     pub crush_location: Vec<(String, String)>,
     /// The release to present. If `mon_release` is unset this is the newest, until [`crate::startup::release::resolve`] has read the store.
     pub release: Release,
-    /// What is set of Ceph's options that services read.
-    pub of_services: BTreeMap<String, String>,
     /// The cipher policy of a new cluster.
     pub ciphers: CipherPolicy,
     /// Timeouts and limits of the core.
@@ -68,8 +60,8 @@ pub struct Settings {
     pub auth: AuthSettings,
     pub modes: ModeSettings,
     pub limits: LimitSettings,
-    pub disk: DiskLimits,
     pub http: HttpSettings,
+    pub backup: backup::BackupSettings,
     pub log: LogSettings,
     pub process: ProcessSettings,
     /// The options that all this was read from.
@@ -96,14 +88,8 @@ pub struct LimitSettings {
     pub peer: Limits,
     /// A client that is silent for this long is forgotten.
     pub session_timeout: Duration,
-    /// Largest value of a config-key in bytes.
-    pub config_key_bytes_max: usize,
     /// Most bytes that all clients together may make us keep.
     pub client_bytes_max: usize,
-    /// What is remembered of operations that ended.
-    pub history: HistoryLimits,
-    /// When managers count as failed.
-    pub manager: ManagerTimes,
 }
 
 /// The HTTP endpoint.
@@ -114,11 +100,12 @@ pub struct HttpSettings {
     /// Certificate chain and key.
     pub tls: Option<(PathBuf, PathBuf)>,
     pub token_file: Option<PathBuf>,
+    pub read_token_file: Option<PathBuf>,
     /// Where to write its address.
     pub address_file: Option<PathBuf>,
     pub connections_max: usize,
-    /// How long a client may take.
-    pub patience: Duration,
+    /// `mon_http_timeout`.
+    pub timeout: Duration,
 }
 
 /// What is logged, and where.
@@ -153,11 +140,33 @@ impl Settings {
     ///
     /// # Errors
     /// The first value that is not what its option needs.
-    pub fn from_options(options: &Options, foreground: bool) -> Result<Self, BadValue> {
+    pub fn from_options(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
+        Self::read_leniently(options, foreground, None)
+    }
+
+    /// The settings after options have changed. Host names are not resolved again.
+    ///
+    /// # Errors
+    /// As [`Settings::from_options`].
+    pub fn reload(&self, options: &Options) -> Result<Self, InvalidOption> {
+        Self::read_leniently(options, self.process.foreground, Some(&self.whereabouts))
+    }
+
+    /// The warnings about invalid values in the config database.
+    pub fn database_warnings(&self) -> impl Iterator<Item = &String> {
+        let origin = format!("({})", Source::Database);
+        self.warnings.iter().filter(move |warning| warning.contains(&origin))
+    }
+
+    fn read_leniently(
+        options: &Options,
+        foreground: bool,
+        known: Option<&Whereabouts>,
+    ) -> Result<Self, InvalidOption> {
         let mut options = options.clone();
         let mut ignored = Vec::new();
         loop {
-            match Self::read(&options, foreground) {
+            match Self::read(&options, foreground, known) {
                 Ok(mut settings) => {
                     settings.warnings.append(&mut ignored);
                     return Ok(settings);
@@ -170,57 +179,62 @@ impl Settings {
         }
     }
 
-    fn read(options: &Options, foreground: bool) -> Result<Self, BadValue> {
+    fn read(options: &Options, foreground: bool, known: Option<&Whereabouts>) -> Result<Self, InvalidOption> {
         let who = options.who();
         check_name(&who.id)?;
+        options.check()?;
         let mut warnings = Vec::new();
         let unknown: Vec<&str> = options.unknown().collect();
         if !unknown.is_empty() {
-            warnings.push(format!("these options have no effect here: {}", unknown.join(", ")));
+            warnings.push(format!("these options are unknown and have no effect: {}", unknown.join(", ")));
         }
-        let release = options.parse_optional("mon_release", str::parse)?.unwrap_or(Release::Tentacle);
-        let of_services = options.of_services(release, &mut warnings);
-        let whereabouts = Whereabouts::from_options(options, &mut warnings)?;
+        let release =
+            options.parse_optional(opt::MON_RELEASE, str::parse)?.unwrap_or_else(|| options.release());
+        let whereabouts =
+            known.cloned().map_or_else(|| Whereabouts::from_options(options, &mut warnings), Ok)?;
         let auth = AuthSettings::from_options(options, &mut warnings)?;
         Ok(Self {
             name: who.id.clone(),
-            fsid: options.parse_optional("fsid", |text| {
+            fsid: options.parse_optional(opt::FSID, |text| {
                 text.parse().map_err(
                     |_| "not a UUID: use that of the cluster (`ceph fsid`), or a new one (`uuidgen`)",
                 )
             })?,
-            data: options.path("mon_data").ok_or_else(|| options.bad("mon_data", "must not be empty"))?,
-            keyring: keyring(options).ok_or_else(|| options.bad("keyring", "must not be empty"))?,
-            key: options.parse_optional("key", str::parse)?,
+            data: options
+                .path(opt::MON_DATA)
+                .ok_or_else(|| options.invalid(opt::MON_DATA, "must not be empty"))?,
+            keyring: keyring(options).ok_or_else(|| options.invalid(opt::KEYRING, "must not be empty"))?,
+            key: options.parse_optional(opt::KEY, str::parse)?,
             whereabouts,
-            mon_initial_members: list(options.text("mon_initial_members")),
-            mkfs_if_empty: options.boolean("mon_mkfs_if_empty")?,
-            crush_location: options.parse_optional("crush_location", parse_pairs)?.unwrap_or_default(),
+            mon_initial_members: list(options.text(opt::MON_INITIAL_MEMBERS)),
+            mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
+            crush_location: options.parse_optional(opt::CRUSH_LOCATION, parse_pairs)?.unwrap_or_default(),
             release,
-            of_services,
-            ciphers: options.parse("mon_ciphers", parse_cipher_policy)?,
+            ciphers: options.parse(opt::MON_CIPHERS, parse_cipher_policy)?,
             core: core_config(options)?,
             auth,
             modes: ModeSettings {
-                cluster: options.parse("ms_mon_cluster_mode", parse_modes)?,
-                service: options.parse("ms_mon_service_mode", parse_modes)?,
+                cluster: options.parse(opt::MS_MON_CLUSTER_MODE, parse_modes)?,
+                service: options.parse(opt::MS_MON_SERVICE_MODE, parse_modes)?,
             },
             limits: limits(options)?,
-            disk: DiskLimits {
-                warn_percent: percent(options, "mon_data_avail_warn")?,
-                stop_percent: percent(options, "mon_data_avail_crit")?,
-            },
             http: http(options)?,
+            backup: backup::BackupSettings::from_options(options)?,
             log: log(options, foreground, release)?,
             process: ProcessSettings {
                 foreground,
-                user: options.text("setuser"),
-                group: options.text("setgroup"),
-                user_match_path: options.path("setuser_match_path"),
-                pid_file: options.path("pid_file"),
-                admin_socket: options.path("admin_socket"),
-                threads: options.integer("mon_threads")?,
-                poll_time: options.duration("mon_poll_time")?,
+                user: options.text(opt::SETUSER),
+                group: options.text(opt::SETGROUP),
+                user_match_path: options.path(opt::SETUSER_MATCH_PATH),
+                pid_file: options.path(opt::PID_FILE),
+                admin_socket: options.path(opt::ADMIN_SOCKET),
+                threads: options.integer(opt::MON_THREADS)?,
+                poll_time: match options.is_set(opt::MON_POLL_TIME)
+                    || !crate::engine::polling::has_cpu_quota()
+                {
+                    true => options.get(opt::MON_POLL_TIME),
+                    false => Duration::ZERO,
+                },
             },
             options: options.clone(),
             warnings,
@@ -229,11 +243,11 @@ impl Settings {
 }
 
 /// The name is part of paths, which it must not lead elsewhere.
-fn check_name(name: &str) -> Result<(), BadValue> {
+fn check_name(name: &str) -> Result<(), InvalidOption> {
     if !name.contains(['/', '\0']) && !matches!(name, "" | "." | "..") {
         return Ok(());
     }
-    Err(BadValue {
+    Err(InvalidOption {
         option: "name".into(),
         value: name.escape_default().to_string(),
         origin: "of this monitor".into(),
@@ -243,62 +257,63 @@ fn check_name(name: &str) -> Result<(), BadValue> {
 
 /// Ceph takes a list and goes by the first file that is there.
 fn keyring(options: &Options) -> Option<PathBuf> {
-    let text = options.text("keyring")?;
+    let text = options.text(opt::KEYRING)?;
     let paths = || text.split([',', ';']).map(str::trim).filter(|path| !path.is_empty()).map(PathBuf::from);
     paths().find(|path| path.exists()).or_else(|| paths().next())
 }
 
-fn core_config(options: &Options) -> Result<CoreConfig, BadValue> {
-    let lease = options.duration("mon_lease")?;
-    let of_lease = |name| Ok(lease.mul_f64(options.number(name)?.min(1e6)));
-    let ping_silence_max = options.duration("mon_elector_ping_timeout")?;
+fn core_config(options: &Options) -> Result<CoreConfig, InvalidOption> {
+    let lease = options.get(opt::MON_LEASE);
+    let of_lease = |factor| lease.mul_f64(options.get::<f64>(factor).min(1e6));
+    let ping_silence_max = options.get(opt::MON_ELECTOR_PING_TIMEOUT);
     Ok(CoreConfig {
-        probe_interval: options.duration("mon_probe_timeout")?,
-        election_timeout: options.duration("mon_candidate_timeout")?,
-        election_timeout_stock: options.duration("mon_election_timeout")?,
-        heartbeat_interval: options.duration("mon_heartbeat_interval")?,
-        leader_silence_max: options.duration("mon_leader_silence_max")?,
-        peon_silence_max: options.duration("mon_peon_silence_max")?,
-        ping_interval: ping_silence_max / 2,
+        probe_interval: options.get(opt::MON_PROBE_TIMEOUT),
+        election_timeout: options.get(opt::MON_CANDIDATE_TIMEOUT),
+        election_timeout_stock: options.get(opt::MON_ELECTION_TIMEOUT),
+        heartbeat_interval: options.get(opt::MON_HEARTBEAT_INTERVAL),
+        leader_silence_max: options.get(opt::MON_LEADER_SILENCE_MAX),
+        peon_silence_max: options.get(opt::MON_PEON_SILENCE_MAX),
+        ping_interval: ping_silence_max
+            / u32::from(options.integer::<u8>(opt::MON_ELECTOR_PING_DIVISOR)?.max(1)),
         ping_silence_max,
         lease,
-        lease_renew_interval: of_lease("mon_lease_renew_interval_factor")?,
-        lease_ack_timeout: of_lease("mon_lease_ack_timeout_factor")?,
-        accept_timeout: of_lease("mon_accept_timeout_factor")?,
-        paxos_min: options.integer("paxos_min")?,
-        paxos_trim_min: options.integer("paxos_trim_min")?,
-        paxos_trim_max: options.integer("paxos_trim_max")?,
-        paxos_max_join_drift: options.integer("paxos_max_join_drift")?,
-        sync_timeout: options.duration("mon_sync_timeout")?,
-        sync_payload_bytes_max: options.size("mon_sync_max_payload_size")?,
-        sync_payload_keys_max: options.integer("mon_sync_max_payload_keys")?,
-        timecheck_interval: options.duration("mon_timecheck_interval")?,
-        timecheck_skew_interval: options.duration("mon_timecheck_skew_interval")?,
-        scrub_interval: options.duration("mon_scrub_interval")?,
-        scrub_keys_max: options.integer("mon_scrub_max_keys")?,
-        clock_drift_allowed: options.duration("mon_clock_drift_allowed")?,
-        connection_score_halflife: options.duration("mon_con_tracker_score_halflife")?.as_secs_f64(),
-        elector_ignore_propose_margin: options.number("mon_elector_ignore_propose_margin")?,
-        connection_score_persist_interval: options.integer("mon_con_tracker_persist_interval")?,
-        learner: options.boolean("mon_learner")?,
-        follows_release: !options.is_configured("mon_release"),
+        lease_renew_interval: of_lease(opt::MON_LEASE_RENEW_INTERVAL_FACTOR),
+        lease_ack_timeout: of_lease(opt::MON_LEASE_ACK_TIMEOUT_FACTOR),
+        accept_timeout: of_lease(opt::MON_ACCEPT_TIMEOUT_FACTOR),
+        paxos_min: options.integer(opt::PAXOS_MIN)?,
+        paxos_trim_min: options.integer(opt::PAXOS_TRIM_MIN)?,
+        paxos_trim_max: options.integer(opt::PAXOS_TRIM_MAX)?,
+        paxos_max_join_drift: options.integer(opt::PAXOS_MAX_JOIN_DRIFT)?,
+        sync_timeout: options.get(opt::MON_SYNC_TIMEOUT),
+        sync_payload_bytes_max: options.integer(opt::MON_SYNC_MAX_PAYLOAD_SIZE)?,
+        sync_payload_keys_max: options.integer(opt::MON_SYNC_MAX_PAYLOAD_KEYS)?,
+        timecheck_interval: options.get(opt::MON_TIMECHECK_INTERVAL),
+        timecheck_skew_interval: options.get(opt::MON_TIMECHECK_SKEW_INTERVAL),
+        scrub_interval: options.get(opt::MON_SCRUB_INTERVAL),
+        scrub_keys_max: options.integer(opt::MON_SCRUB_MAX_KEYS)?,
+        clock_drift_allowed: options.get(opt::MON_CLOCK_DRIFT_ALLOWED),
+        connection_score_halflife: options.get(opt::MON_CON_TRACKER_SCORE_HALFLIFE).as_secs_f64(),
+        elector_ignore_propose_margin: options.get(opt::MON_ELECTOR_IGNORE_PROPOSE_MARGIN),
+        connection_score_persist_interval: options.integer(opt::MON_CON_TRACKER_PERSIST_INTERVAL)?,
+        learner: options.get(opt::MON_LEARNER),
+        follows_release: !options.is_set(opt::MON_RELEASE) || options.text(opt::MON_RELEASE).is_none(),
         ..CoreConfig::default()
     })
 }
 
-fn limits(options: &Options) -> Result<LimitSettings, BadValue> {
+fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
     let from = |base: Limits| {
         Ok(Limits {
-            queue_bytes_max: options.size("mon_queue_bytes_max")?,
-            queue_messages_max: options.integer("mon_queue_messages_max")?,
-            handshake_age_max: options.duration("mon_unauthenticated_age_max")?,
-            unauthenticated_max: options.integer("mon_unauthenticated_max")?,
-            sessions_max: options.integer("mon_sessions_max")?,
+            queue_bytes_max: options.integer(opt::MON_QUEUE_BYTES_MAX)?,
+            queue_messages_max: options.integer(opt::MON_QUEUE_MESSAGES_MAX)?,
+            handshake_age_max: options.get(opt::MON_UNAUTHENTICATED_AGE_MAX),
+            unauthenticated_max: options.integer(opt::MON_UNAUTHENTICATED_MAX)?,
+            sessions_max: options.integer(opt::MON_SESSIONS_MAX)?,
             ..base
         })
     };
-    let session_timeout = options.duration("mon_session_timeout")?;
-    let message_bytes_max = options.size("mon_message_bytes_max")?;
+    let session_timeout = options.get(opt::MON_SESSION_TIMEOUT);
+    let message_bytes_max = options.integer(opt::MON_MESSAGE_BYTES_MAX)?;
     let client = Limits { silence_max: Some(session_timeout), message_bytes_max, ..Limits::client() };
     // What a client may send must fit when a peon forwards it.
     let peer = Limits {
@@ -309,58 +324,49 @@ fn limits(options: &Options) -> Result<LimitSettings, BadValue> {
         client: from(client)?,
         peer: from(peer)?,
         session_timeout,
-        config_key_bytes_max: options.size("mon_config_key_max_entry_size")?,
-        client_bytes_max: options.size("mon_client_bytes_max")?,
-        history: HistoryLimits {
-            size: options.integer("mon_op_history_size")?,
-            duration: options.duration("mon_op_history_duration")?,
-            slow_size: options.integer("mon_op_history_slow_op_size")?,
-            slow_threshold: options.duration("mon_op_history_slow_op_threshold")?,
-        },
-        manager: ManagerTimes {
-            beacon_grace: options.duration("mon_mgr_beacon_grace")?,
-            inactive_grace: options.duration("mon_mgr_inactive_grace")?,
-            mkfs_grace: options.duration("mon_mgr_mkfs_grace")?,
-            blocklist_interval: options.duration("mon_mgr_blocklist_interval")?,
-        },
+        client_bytes_max: options.integer(opt::MON_CLIENT_BYTES_MAX)?,
     })
 }
 
-fn http(options: &Options) -> Result<HttpSettings, BadValue> {
-    let listen: Option<SocketAddr> = options.parse_optional("mon_http_listen", str::parse)?;
-    let tls = match (options.path("mon_http_tls_cert"), options.path("mon_http_tls_key")) {
+fn http(options: &Options) -> Result<HttpSettings, InvalidOption> {
+    let listen: Option<SocketAddr> = options.parse_optional(opt::MON_HTTP_LISTEN, str::parse)?;
+    let tls = match (options.path(opt::MON_HTTP_TLS_CERT), options.path(opt::MON_HTTP_TLS_KEY)) {
         (Some(cert), Some(key)) => Some((cert, key)),
         (None, None) => None,
-        (Some(_), None) => return Err(options.bad("mon_http_tls_key", "needed with mon_http_tls_cert")),
-        (None, Some(_)) => return Err(options.bad("mon_http_tls_cert", "needed with mon_http_tls_key")),
+        (Some(_), None) => {
+            return Err(options.invalid(opt::MON_HTTP_TLS_KEY, "needed with mon_http_tls_cert"));
+        }
+        (None, Some(_)) => {
+            return Err(options.invalid(opt::MON_HTTP_TLS_CERT, "needed with mon_http_tls_key"));
+        }
     };
-    let token_file = options.path("mon_http_token_file");
+    let token_file = options.path(opt::MON_HTTP_TOKEN_FILE);
     let exposed = listen.is_some_and(|addr| !addr.ip().is_loopback());
     if exposed && (tls.is_none() || token_file.is_none()) {
         let why = "beyond loopback the endpoint needs both mon_http_tls_cert and mon_http_token_file";
-        return Err(options.bad("mon_http_listen", why));
+        return Err(options.invalid(opt::MON_HTTP_LISTEN, why));
     }
     Ok(HttpSettings {
         listen,
         tls,
         token_file,
-        address_file: options.path("mon_http_address_file"),
-        connections_max: options.integer("mon_http_connections_max")?,
-        patience: options.duration("mon_http_patience")?,
+        read_token_file: options.path(opt::MON_HTTP_READ_TOKEN_FILE),
+        address_file: options.path(opt::MON_HTTP_ADDRESS_FILE),
+        connections_max: options.integer(opt::MON_HTTP_CONNECTIONS_MAX)?,
+        timeout: options.get(opt::MON_HTTP_TIMEOUT),
     })
 }
 
-fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSettings, BadValue> {
-    let file = if options.boolean("log_to_file")? { options.path("log_file") } else { None };
-    let filter = match options.text("mon_log_level") {
-        Some(filter) => filter,
-        None => options.parse("debug_mon", parse_debug_level)?.into(),
-    };
+fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSettings, InvalidOption> {
+    let file = if options.get(opt::LOG_TO_FILE) { options.path(opt::LOG_FILE) } else { None };
+    let checked = |text: &str| EnvFilter::try_new(text).map(|_| text.to_owned());
+    let filter =
+        options.parse_optional(opt::MON_LOG_LEVEL, checked)?.unwrap_or_else(|| debug_filter(options));
     Ok(LogSettings {
-        to_stderr: options.boolean("log_to_stderr")? || (foreground && file.is_none()),
+        to_stderr: options.get(opt::LOG_TO_STDERR) || (foreground && file.is_none()),
         file,
         filter,
-        json: options.parse("mon_log_format", |text| match text {
+        json: options.parse(opt::MON_LOG_FORMAT, |text| match text {
             "text" => Ok(false),
             "json" => Ok(true),
             _ => Err("use text or json"),
@@ -369,9 +375,20 @@ fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSetti
     })
 }
 
-fn percent(options: &Options, name: &str) -> Result<u8, BadValue> {
-    options.parse(name, |text| match text.trim_end_matches(['%', ' ']).parse() {
-        Ok(percent) if percent <= 100 => Ok(percent),
-        Ok(_) | Err(_) => Err("not a percentage"),
-    })
+/// The log filter for Ceph's debug levels. Of `N/M` only `N` counts: there is no in-memory log.
+fn debug_filter(options: &Options) -> String {
+    let level = |key| {
+        options.get::<String>(key).split('/').next().and_then(|level| level.parse::<u8>().ok()).unwrap_or(0)
+    };
+    match level(opt::DEBUG_MON) {
+        10.. => "trace".into(),
+        5.. => "debug".into(),
+        _ => {
+            let modules = [("engine", level(opt::DEBUG_PAXOS) >= 5), ("net", level(opt::DEBUG_MS) >= 1)];
+            let verbose = modules.into_iter().filter(|(_, is_verbose)| *is_verbose);
+            verbose.fold("info".into(), |filter, (module, _)| {
+                format!("{filter},{}::{module}=debug", env!("CARGO_CRATE_NAME"))
+            })
+        }
+    }
 }

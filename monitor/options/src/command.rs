@@ -1,14 +1,17 @@
 //! What `config set`, `config rm` and `config assimilate-conf` do to the database, and when they refuse.
 
 use mon_types::entity::EntityName;
+use mon_types::release::Release;
 
 use crate::change::Pending;
 use crate::conf::Conf;
 use crate::database::Database;
 use crate::lock_out;
-use crate::module::Options;
+use crate::module::Schema;
+use crate::opt::{self, Support};
+use crate::row::{Row, Update};
 use crate::spec::OptionFlags;
-use crate::target::{Target, UnknownTarget, option_name};
+use crate::target::{GLOBAL, Target, UnknownTarget, option_name, split_key};
 use crate::value::{BadValue, normalize};
 
 /// Which error a refusal is.
@@ -56,7 +59,7 @@ impl From<UnknownTarget> for Refused {
 /// # Errors
 /// When the option, the value or the target is none.
 pub fn set(
-    options: &Options,
+    options: &Schema,
     who: &str,
     name: &str,
     value: &str,
@@ -67,8 +70,11 @@ pub fn set(
     if !force {
         let unknown = || Refused::invalid(format!("unrecognized config option '{name}'"));
         let option = options.find(&name).ok_or_else(unknown)?;
-        value = normalize(&option, &value, options.release())?;
-        if option.flags.has_any(OptionFlags::NO_MON_UPDATE) {
+        value = match own_row(&name) {
+            Some(row) => row.normalize(&value, options.release())?,
+            None => normalize(&option, &value, options.release())?,
+        };
+        if option.flags.has_any(OptionFlags::NO_MON_UPDATE) || is_own_and_local(&name) {
             return Err(Refused::invalid(format!("{name} is special and cannot be stored by the mon")));
         }
         if let Some(reason) = lock_out::reason(&option, &value) {
@@ -78,11 +84,41 @@ pub fn set(
     Ok((Target::parse(who, options.release())?.key(&name), value))
 }
 
+fn own_row(name: &str) -> Option<&'static Row> {
+    opt::row(name).filter(|row| !row.is_cephs)
+}
+
+fn is_own_and_local(name: &str) -> bool {
+    own_row(name).is_some_and(|row| row.update == Update::Local)
+}
+
+/// What the reply to `config set` says about a key that is meant for monitors and does not take effect there now.
+#[must_use]
+pub fn set_notice(key: &str, value: &str, release: Release) -> Option<String> {
+    let (who, name) = split_key(key);
+    let is_for_monitors = match who.split(['/', '.']).next()? {
+        "mon" => true,
+        GLOBAL => ["mon_", "paxos_", "ms_mon_"].iter().any(|prefix| name.starts_with(prefix)),
+        _ => false,
+    };
+    match is_for_monitors.then(|| opt::support(name))? {
+        Support::NoEffect(reason) => Some(opt::no_effect_notice(name, reason)),
+        Support::Honored(row) if row.update == Update::Restart => {
+            Some(format!("{name} takes effect when a monitor restarts"))
+        }
+        Support::Honored(row) => {
+            let bad = row.normalize(value, release).err()?;
+            Some(format!("moncluster monitors ignore this value of {name}: {}", bad.message))
+        }
+        Support::OtherDaemon | Support::Unknown => None,
+    }
+}
+
 /// The key that `config rm WHO NAME` removes, whether or not it is there.
 ///
 /// # Errors
 /// When the target is none.
-pub fn rm(options: &Options, who: &str, name: &str) -> Result<String, Refused> {
+pub fn rm(options: &Schema, who: &str, name: &str) -> Result<String, Refused> {
     Ok(Target::parse(who, options.release())?.key(&option_name(name)))
 }
 
@@ -117,14 +153,15 @@ pub struct Assimilated {
 }
 
 /// Takes settings from a `ceph.conf` into the database: those that it may hold and that do not contradict it.
-pub fn assimilate(pending: &mut Pending, database: &Database, options: &Options, conf: &Conf) -> Assimilated {
+pub fn assimilate(pending: &mut Pending, database: &Database, options: &Schema, conf: &Conf) -> Assimilated {
     let (mut taken, mut changed, mut refused) = (false, false, None);
     let mut leftover = String::new();
     for (section, settings) in conf {
         let mut left = String::new();
         for (name, text) in settings.iter().filter(|(name, _)| !name.is_empty()) {
             let local = OptionFlags::NO_MON_UPDATE.with(OptionFlags::CLUSTER_CREATE);
-            let option = options.find(name).filter(|option| !option.flags.has_any(local));
+            let option =
+                options.find(name).filter(|option| !option.flags.has_any(local) && !is_own_and_local(name));
             let value = option.and_then(|option| {
                 let judged = normalize(&option, text, options.release());
                 refused = judged.as_ref().err().map(|bad| Refused::from(bad.clone()).code);

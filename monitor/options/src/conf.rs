@@ -1,4 +1,4 @@
-//! Reads `ceph.conf`.
+//! The parser of `ceph.conf`: [`parse`] for `config assimilate-conf`, [`parse_file`] for the files of monitors and clients.
 //!
 //! ```text
 //! [section]          at the start of its line
@@ -8,12 +8,35 @@
 //! scripts: every line ends, nothing but one lone setting stands before the first section, and `#` and `;` start comments
 //! inside quotes too.
 
+mod file;
+
 use std::collections::BTreeMap;
 
+pub use self::file::{Problem, parse_file};
 use crate::target::option_name;
 
 /// Sections, and in them values by option.
 pub type Conf = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Sections, each with its entries in the order of the file.
+pub type Sections = BTreeMap<String, Vec<Entry>>;
+
+/// One `key = value`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry {
+    /// The option's name, with underscores.
+    pub key: String,
+    /// The value, without quotes.
+    pub value: String,
+    /// The line number, from 1.
+    pub line: usize,
+}
+
+/// Replaces each dash and each run of blanks in an option's name with an underscore.
+#[must_use]
+pub fn normal_name(raw: &str) -> String {
+    option_name(raw).replace('-', "_")
+}
 
 /// Why a text is no `ceph.conf`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -44,7 +67,7 @@ pub fn parse(bytes: &[u8]) -> Result<Conf, BadConf> {
     let text = std::str::from_utf8(bytes).map_err(|error| BadConf::NotUtf8 {
         line: 1 + bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count(),
     })?;
-    let mut input = Input { text, at: 0 };
+    let mut input = Input::new(text, false);
     input.file().map_err(|expected| {
         let (line, column) = place(&text[..input.at]);
         BadConf::Syntax { expected, line, column }
@@ -59,19 +82,34 @@ const LINE_END: Expected = "<empty_line>";
 struct Input<'a> {
     text: &'a str,
     at: usize,
+    /// Whether quotes protect `#` and `;`, and text may follow them.
+    is_tolerant: bool,
+    /// An offset up to which lines were counted, and the number of its line.
+    counted: (usize, usize),
 }
 
 impl<'a> Input<'a> {
+    fn new(text: &'a str, is_tolerant: bool) -> Self {
+        Self { text, at: 0, is_tolerant, counted: (0, 1) }
+    }
+
+    fn line(&mut self) -> usize {
+        let (from, line) = self.counted;
+        let passed = self.text.get(from..self.at).unwrap_or_default();
+        self.counted = (from + passed.len(), line + passed.matches('\n').count());
+        self.counted.1
+    }
+
     fn file(&mut self) -> Result<Conf, Expected> {
         let mut conf = Conf::new();
-        if let Some((key, value)) = self.setting()? {
+        if let Some(Entry { key, value, .. }) = self.setting()? {
             conf.entry("global".into()).or_default().insert(key, value);
         } else {
             while self.line_end() {}
             while let Some(name) = self.heading()? {
                 let section = conf.entry(name).or_default();
                 while !self.starts_heading()
-                    && let Some((key, value)) = self.setting()?
+                    && let Some(Entry { key, value, .. }) = self.setting()?
                 {
                     section.insert(key, value);
                 }
@@ -178,7 +216,7 @@ impl<'a> Input<'a> {
     }
 
     /// A line `key = value`; none, and the input as it was, when the next one is something else.
-    fn setting(&mut self) -> Result<Option<(String, String)>, Expected> {
+    fn setting(&mut self) -> Result<Option<Entry>, Expected> {
         let before = self.at;
         self.blanks();
         let (start, mut end) = (self.at, self.at);
@@ -195,11 +233,33 @@ impl<'a> Input<'a> {
             self.at = before;
             return Ok(None);
         }
+        let line = self.line();
         self.at += 1;
         self.blanks();
         let value = self.value()?;
         self.finished_lines()?;
-        Ok(Some((option_name(key), value.trim_matches(|c| matches!(c, ' ' | '\t'..='\r')).into())))
+        let value = value.trim_matches(|c| matches!(c, ' ' | '\t'..='\r')).into();
+        Ok(Some(Entry { key: option_name(key), value, line }))
+    }
+
+    /// The text between quotes; none if the closing quote is missing.
+    fn quoted(&mut self, quote: char) -> Option<String> {
+        let mut value = String::new();
+        self.at += 1;
+        while !self.rest().starts_with(quote) {
+            let rest = self.rest();
+            let continued = rest.strip_prefix('\\').map_or(0, eol);
+            if self.is_tolerant && continued > 0 {
+                self.at += 1 + continued;
+            } else if self.is_tolerant && rest.starts_with(['#', ';']) {
+                value.push_str(&rest[..1]);
+                self.at += 1;
+            } else {
+                value.push(self.character()?);
+            }
+        }
+        self.at += 1;
+        Some(value)
     }
 
     fn value(&mut self) -> Result<String, Expected> {
@@ -208,12 +268,12 @@ impl<'a> Input<'a> {
         let quotes = [('"', "\"\"\""), ('\'', "\"'\"")];
         if let Some((quote, expected)) = quotes.into_iter().find(|(quote, _)| self.rest().starts_with(*quote))
         {
-            self.at += 1;
-            while !self.rest().starts_with(quote) {
-                value.push(self.character().ok_or(expected)?);
+            let start = self.at;
+            let quoted = self.quoted(quote).ok_or(expected)?;
+            if !self.is_tolerant || (Self { ..*self }).finished_lines().is_ok() {
+                return Ok(quoted);
             }
-            self.at += 1;
-            return Ok(value);
+            self.at = start;
         }
         loop {
             self.skip();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use mon_types::release::Release;
 
-use crate::module::Options;
+use crate::module::Schema;
 use crate::spec::{OptionFlags, OptionSpec};
 use crate::target::{GLOBAL, Mask, TYPES, Target, split_key};
 use crate::value;
@@ -68,13 +68,13 @@ pub struct Effective<'a> {
 impl Database {
     /// Reads the stored keys, given without [`PREFIX`].
     #[must_use]
-    pub fn load(stored: BTreeMap<String, String>, options: &Options) -> Self {
+    pub fn load(stored: BTreeMap<String, String>, options: &Schema) -> Self {
         Self::share(stored.into(), options)
     }
 
     /// The same, of keys that others have as well.
     #[must_use]
-    pub fn share(stored: Arc<BTreeMap<String, String>>, options: &Options) -> Self {
+    pub fn share(stored: Arc<BTreeMap<String, String>>, options: &Schema) -> Self {
         let mut database = Self { stored: stored.clone(), ..Self::default() };
         for (key, text) in stored.iter() {
             let (who, given_name) = split_key(key);

@@ -1,13 +1,16 @@
-//! Ceph's configuration database without a monitor: which options there are, what their values may be, who gets which
-//! settings, what a change writes, and what the `config` commands print.
+//! Everything about options that needs no monitor and no IO.
 //!
-//! Everything follows the release whose monitors are imitated, to the byte where scripts or other monitors can see it.
+//! * The monitor's own options: the table with typed keys ([`opt`]), and their values from all sources ([`Options`]).
+//! * The parsers: [`conf`] for ceph.conf, [`CommandLine`], [`YamlConf`], [`hosts`] for addresses, [`value`] for the rest.
+//! * The config database: Ceph's options by release ([`Schema`]), who gets which setting ([`Database`]), what a change
+//!   writes, and what the `config` commands print ([`show`]). It follows ceph-mon of the release byte for byte.
+//!
 //! ```
 //! use std::collections::BTreeMap;
-//! use mon_options::{Database, Entity, Options, Pending, set};
+//! use mon_options::{Database, Entity, Schema, Pending, set};
 //! use mon_types::release::Release;
 //!
-//! let options = Options::new(Release::Tentacle);
+//! let options = Schema::new(Release::Tentacle);
 //! let (key, text) = set(&options, "osd/class:ssd", "osd memory target", "6G", false)?;
 //! assert_eq!((key.as_str(), text.as_str()), ("osd/class:ssd/osd_memory_target", "6442450944"));
 //!
@@ -20,26 +23,37 @@
 
 mod change;
 mod command;
-mod conf;
+mod command_line;
+pub mod conf;
 mod database;
+mod flag;
+pub mod hosts;
+mod layers;
 mod lock_out;
 mod module;
 pub mod opt;
 mod row;
 pub mod show;
+mod source;
 mod spec;
 mod table;
 mod target;
 pub mod value;
+mod yaml;
 
 pub use change::{ChangeSet, Pending, history_prefix};
-pub use command::{Assimilated, Code, Refused, assimilate, entity, no_such_version, rm, set};
+pub use command::{Assimilated, Code, Refused, assimilate, entity, no_such_version, rm, set, set_notice};
+pub use command_line::CommandLine;
 pub use conf::{BadConf, Conf, parse as parse_conf};
 pub use database::{Database, Effective, Entity, PREFIX, Setting};
+pub use flag::Flag;
+pub use layers::{InvalidOption, Options, Who};
 pub use lock_out::locks_out;
-pub use module::{ModuleOption, Options};
+pub use module::{ModuleOption, Schema};
 pub use opt::{Support, no_effect_notice, row, rows, support, without_effect};
 pub use row::{Group, Key, Kind, Row, Update, Value, flag_name, variable_name};
+pub use source::{Source, Stored};
 pub use spec::{Level, OptionFlags, OptionSpec, OptionType};
 pub use table::Table;
 pub use target::{GLOBAL, Mask, Target, UnknownTarget, option_name};
+pub use yaml::{BadYaml, YamlConf};

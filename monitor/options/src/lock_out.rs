@@ -5,13 +5,13 @@
 //! of the clients' libraries to its extremes, and asking for the status.
 
 use crate::database::PREFIX;
-use crate::module::Options;
+use crate::module::Schema;
 use crate::spec::OptionSpec;
 use crate::target::option_name;
 
 /// Why `config-key set KEY VALUE` must not write this into the database, if it is one of its keys.
 #[must_use]
-pub fn locks_out(options: &Options, key: &str, value: &str) -> Option<String> {
+pub fn locks_out(options: &Schema, key: &str, value: &str) -> Option<String> {
     let name = option_name(key.strip_prefix(PREFIX)?.rsplit('/').next()?);
     reason(&options.find(&name)?, value)
 }
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn what_no_client_could_take_back_is_found_in_every_section() {
-        let options = Options::new(Release::Reef);
+        let options = Schema::new(Release::Reef);
         for (name, value, is_bad) in [
             ("auth_client_required", "none", true),
             ("auth client required", "none", true),

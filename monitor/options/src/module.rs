@@ -1,4 +1,4 @@
-//! All options that a monitor knows: those of its release, and those of manager modules, which a manager reports.
+//! All options that a monitor knows: those of its release, its own, and those of manager modules, which a manager reports.
 
 use std::collections::BTreeMap;
 
@@ -35,13 +35,13 @@ pub struct ModuleOption {
 
 /// The options of a release and of the manager modules that are known now.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct Schema {
     release: Release,
     table: &'static Table,
     modules: BTreeMap<String, ModuleOption>,
 }
 
-impl Options {
+impl Schema {
     /// Those of a release alone.
     #[must_use]
     pub fn new(release: Release) -> Self {
@@ -67,6 +67,9 @@ impl Options {
     pub fn find<'a>(&'a self, name: &str) -> Option<OptionSpec<'a>> {
         if let Some(option) = self.table.find(name) {
             return Some(option);
+        }
+        if let Some(row) = crate::opt::row(name).filter(|row| !row.is_cephs) {
+            return Some(row.spec(self.release));
         }
         let parts: Vec<_> = name.strip_prefix("mgr/")?.splitn(3, '/').collect();
         let (name, option) = match parts[..] {

@@ -11,12 +11,12 @@ use mon_types::release::Release;
 use crate::row::Row;
 use crate::table::Table;
 
-/// Declares a key for each row, and `ROWS` with all rows of the file.
+/// Declares a key for each row, and a list with all rows of the file.
 macro_rules! options {
-    ($([$group:ident] $($key:ident: $type:ty = $row:expr;)*)*) => {
+    ($rows:ident; $([$group:ident] $($key:ident: $type:ty = $row:expr;)*)*) => {
         $($(pub const $key: Key<$type> = Key::new(&$row.typed::<$type>(Group::$group));)*)*
 
-        pub(super) const ROWS: &[&Row] = &[$($($key.row(),)*)*];
+        pub(super) const $rows: &[&Row] = &[$($($key.row(),)*)*];
     };
 }
 
@@ -46,7 +46,7 @@ pub enum Support {
 
 /// All options that have an effect.
 pub fn rows() -> impl Iterator<Item = &'static Row> {
-    [daemon::ROWS, quorum::ROWS, services::ROWS, osd::ROWS].into_iter().flatten().copied()
+    [DAEMON_ROWS, QUORUM_ROWS, SERVICES_ROWS, OSD_ROWS].into_iter().flatten().copied()
 }
 
 /// The row with this name or alias.

@@ -67,6 +67,7 @@ pub enum Group {
     Process,
     Log,
     Http,
+    Backup,
     Security,
     Limits,
     Timing,
@@ -214,6 +215,12 @@ impl Row {
                 spec.kind = OptionType::Float;
             }
             value::normalize(&spec, &plain, release)
+        });
+        let normal = normal.map_err(|bad| match self.min {
+            Some(min) if bad.message.contains(value::BELOW_MINIMUM) => {
+                format!("must be at least {min}").into()
+            }
+            Some(_) | None => bad,
         })?;
         if spec.kind == OptionType::Float && !normal.parse().is_ok_and(f64::is_finite) {
             return Err(format!("Value '{text}' is not a finite number").into());
@@ -242,6 +249,7 @@ impl Group {
             Self::Process => "Process",
             Self::Log => "Logging",
             Self::Http => "HTTP endpoint",
+            Self::Backup => "Backups",
             Self::Security => "Security",
             Self::Limits => "Limits",
             Self::Timing => "Elections and leases",

@@ -15,17 +15,17 @@ use self::table::Table;
 use crate::change::ChangeSet;
 use crate::command::{Code, Refused};
 use crate::database::{Database, Effective, Entity, Setting};
-use crate::module::Options;
+use crate::module::Schema;
 use crate::spec::{OptionFlags, OptionSpec};
 use crate::target::{GLOBAL, Mask};
 
 const COLUMNS: [&str; 6] = ["WHO", "MASK", "LEVEL", "OPTION", "VALUE", "RO"];
 
-fn spec<'a>(options: &'a Options, name: &'a str) -> OptionSpec<'a> {
+fn spec<'a>(options: &'a Schema, name: &'a str) -> OptionSpec<'a> {
     options.find(name).unwrap_or_else(|| OptionSpec::unknown(name))
 }
 
-fn row(options: &Options, who: String, setting: &Setting) -> [String; 6] {
+fn row(options: &Schema, who: String, setting: &Setting) -> [String; 6] {
     let option = spec(options, &setting.name);
     let read_only = if option.can_update_at_runtime() { "" } else { "*" };
     let (mask, level) = (setting.mask.to_string(), option.level.name().into());
@@ -44,11 +44,11 @@ fn mask_json(mask: &Mask, into: &mut Map<String, Value>) {
 
 /// `config dump`: all settings. 16 moves types and ids to the right.
 #[must_use]
-pub fn dump_text(database: &Database, options: &Options) -> String {
+pub fn dump_text(database: &Database, options: &Schema) -> String {
     let mut table = Table::new(COLUMNS);
     for Effective { section, setting } in database.shown() {
         let indent = match section {
-            _ if options.release() >= Release::Reef || section == GLOBAL => 0,
+            _ if options.release() >= Release::Quincy || section == GLOBAL => 0,
             _ if section.contains('.') => 4,
             _ => 2,
         };
@@ -59,7 +59,7 @@ pub fn dump_text(database: &Database, options: &Options) -> String {
 
 /// `config dump` as JSON.
 #[must_use]
-pub fn dump_json(database: &Database, options: &Options) -> Value {
+pub fn dump_json(database: &Database, options: &Schema) -> Value {
     let entry = |Effective { section, setting }: Effective<'_>| {
         let option = spec(options, &setting.name);
         let mut entry = Map::new();
@@ -77,7 +77,7 @@ pub fn dump_json(database: &Database, options: &Options) -> Value {
 
 /// `config get WHO`: what is set and holds for somebody.
 #[must_use]
-pub fn get_text(database: &Database, options: &Options, entity: &Entity<'_>) -> String {
+pub fn get_text(database: &Database, options: &Schema, entity: &Entity<'_>) -> String {
     let mut table = Table::new(COLUMNS);
     for Effective { section, setting } in database.effective(entity).into_values() {
         table.push(row(options, section.into(), setting));
@@ -87,7 +87,7 @@ pub fn get_text(database: &Database, options: &Options, entity: &Entity<'_>) -> 
 
 /// `config get WHO` as JSON.
 #[must_use]
-pub fn get_json(database: &Database, options: &Options, entity: &Entity<'_>) -> Value {
+pub fn get_json(database: &Database, options: &Schema, entity: &Entity<'_>) -> Value {
     let entry = |(name, Effective { section, setting }): (&str, Effective<'_>)| {
         let mut mask = Map::new();
         mask_json(&setting.mask, &mut mask);
@@ -110,7 +110,7 @@ pub fn get_json(database: &Database, options: &Options, entity: &Entity<'_>) -> 
 /// knows the cluster's and answers it without asking here.)
 pub fn get_one(
     database: &Database,
-    options: &Options,
+    options: &Schema,
     entity: &Entity<'_>,
     key: &str,
 ) -> Result<String, Refused> {
@@ -156,13 +156,13 @@ pub fn log_json(sets: &[ChangeSet], stamp: impl Fn(UTime) -> String) -> Value {
 
 /// `config ls`: a name a line.
 #[must_use]
-pub fn ls_text(options: &Options) -> String {
+pub fn ls_text(options: &Schema) -> String {
     options.listed().flat_map(|name| [name, "\n"]).collect()
 }
 
 /// `config ls` as JSON.
 #[must_use]
-pub fn ls_json(options: &Options) -> Value {
+pub fn ls_json(options: &Schema) -> Value {
     options.listed().collect()
 }
 
@@ -171,7 +171,7 @@ pub fn ls_json(options: &Options) -> Value {
 #[must_use]
 pub fn minimal_conf<'a>(
     database: &Database,
-    options: &Options,
+    options: &Schema,
     fsid: &str,
     monitors: impl IntoIterator<Item = &'a AddrVec>,
 ) -> String {
@@ -179,7 +179,7 @@ pub fn minimal_conf<'a>(
     let mut out = format!("# minimal ceph.conf for {fsid}\n[global]\n\tfsid = {fsid}\n\tmon_host = ");
     out += &(hosts.join(" ") + "\n");
     // Later releases hand this out to clients once they are connected.
-    if options.release() < Release::Reef {
+    if options.release() < Release::Quincy {
         // Types first, then single entities.
         let mut sections: Vec<_> = database.sections().filter(|name| *name != GLOBAL).collect();
         sections.sort_by_key(|name| name.contains('.'));

@@ -5,13 +5,14 @@
 mod addr;
 mod duration;
 pub mod float;
-mod integer;
+pub mod number;
 pub(crate) mod relaxed;
 mod special;
 
 use mon_types::release::Release;
 
 pub use self::duration::timespan;
+use crate::row::Kind;
 use crate::spec::{OptionSpec, OptionType};
 
 /// Why an option cannot have a value.
@@ -30,6 +31,8 @@ impl From<String> for BadValue {
     }
 }
 
+pub(crate) const BELOW_MINIMUM: &str = "is below minimum";
+
 /// The space that C's functions skip.
 const C_SPACE: [char; 6] = [' ', '\t', '\n', '\u{b}', '\u{c}', '\r'];
 
@@ -41,7 +44,7 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
     if let Some(judged) = special::normalize(option, text) {
         return judged;
     }
-    let number = match option.kind {
+    let number: i128 = match option.kind {
         OptionType::Str if option.allowed.is_empty() || option.allowed.contains(&text) => {
             return Ok(text.into());
         }
@@ -49,13 +52,7 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
             let words: Vec<_> = option.allowed.iter().copied().filter(|word| !word.is_empty()).collect();
             return Err(format!("'{text}' is not one of the permitted values: {}", words.join(", ")).into());
         }
-        OptionType::Bool => {
-            return Ok(match text.to_ascii_lowercase().as_str() {
-                "true" => "true".into(),
-                "false" => "false".into(),
-                _ => (integer::plain(text)? != 0).to_string(),
-            });
-        }
+        OptionType::Bool => return Ok(strict_boolean(text)?.to_string()),
         OptionType::Addr => return addr::one(text, release).ok_or_else(|| String::new().into()),
         OptionType::AddrVec => return addr::several(text).ok_or_else(|| String::new().into()),
         OptionType::Uuid => return special::uuid(text).ok_or_else(|| String::new().into()),
@@ -64,9 +61,9 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
             within(option, value, |limit| limit.parse().ok(), |value| float::fixed(*value), false)?;
             return Ok(float::fixed(value));
         }
-        OptionType::Int => integer::decimal(text, true)?,
-        OptionType::Uint => integer::decimal(text, false)?,
-        OptionType::Size => integer::size(text, release)?,
+        OptionType::Int => number::count::<i64>(text)?.into(),
+        OptionType::Uint => number::count::<u64>(text)?.into(),
+        OptionType::Size => number::size::<u64>(release, text)?.into(),
         OptionType::Secs => duration::seconds(text)?,
         OptionType::Millisecs => duration::milliseconds(text, release)?,
     };
@@ -86,6 +83,16 @@ pub fn as_loaded(option: &OptionSpec<'_>, text: &str) -> String {
     }
 }
 
+/// Parses a boolean inside of a monitor's text option: Ceph's forms, and `yes`, `no`, `on`, `off`.
+#[must_use]
+pub fn boolean(text: &str) -> Option<bool> {
+    strict_boolean(relaxed::rewrite(Kind::Bool, text).as_deref().unwrap_or(text)).ok()
+}
+
+fn strict_boolean(text: &str) -> Result<bool, String> {
+    text.to_ascii_lowercase().parse().or_else(|_| Ok(number::integer::<i64>(text)? != 0))
+}
+
 /// Checks the option's limits.
 fn within<T: PartialOrd>(
     option: &OptionSpec<'_>,
@@ -97,7 +104,7 @@ fn within<T: PartialOrd>(
     if let Some(min) = option.min.and_then(&read)
         && (value < min || never)
     {
-        return Err(format!("Value '{}' is below minimum {}", show(&value), show(&min)));
+        return Err(format!("Value '{}' {BELOW_MINIMUM} {}", show(&value), show(&min)));
     }
     if let Some(max) = option.max.and_then(&read)
         && value > max

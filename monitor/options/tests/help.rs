@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use mon_options::show::{help_json, help_text, ls_text};
 use mon_options::value::float;
-use mon_options::{OptionSpec, Options, Table, option_name};
+use mon_options::{OptionSpec, Schema, Table, option_name};
 use mon_types::release::Release;
 use serde::Serialize;
 use serde_json::Value;
@@ -64,13 +64,13 @@ fn all_options_of_all_releases_are_stocks() {
     for (release, count, help, listed) in releases {
         let lines: Vec<_> = Table::of(release).all().map(|option| json(option) + "\n").collect();
         assert_eq!((lines.len(), digest(&lines.concat()).as_str()), (count, help), "{release}");
-        assert_eq!(digest(&ls_text(&Options::new(release))), listed, "{release}");
+        assert_eq!(digest(&ls_text(&Schema::new(release))), listed, "{release}");
     }
 }
 
 #[test]
 fn help_reads_as_that_of_a_stock_monitor() {
-    let options = Options::new(Release::Pacific);
+    let options = Schema::new(Release::Pacific);
     let mut compared = 0;
     for line in include_str!("../testdata/commands-16.jsonl").lines() {
         let step: Value = serde_json::from_str(line).unwrap();

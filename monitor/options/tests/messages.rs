@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mon_options::{Database, Entity, Options};
+use mon_options::{Database, Entity, Schema};
 use mon_types::encode::{Decode, Encode};
 use mon_types::message::{MConfig, MGetConfig};
 use mon_types::release::Release;
@@ -25,7 +25,7 @@ fn an_osd_is_sent_what_a_stock_monitor_sends() {
         ("osd/osd_recovery_sleep", "0.500000"),
     ];
     let stored = stored.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-    let database = Database::load(stored, &Options::new(Release::Pacific));
+    let database = Database::load(stored, &Schema::new(Release::Pacific));
     let entity = Entity {
         name: &asked.name.to_string(),
         location: &BTreeMap::from([("host".to_owned(), "h1".to_owned())]),

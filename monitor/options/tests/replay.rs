@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use mon_options::{
-    ChangeSet, Code, Database, Entity, Options, PREFIX, Pending, Refused, assimilate, entity, history_prefix,
+    ChangeSet, Code, Database, Entity, PREFIX, Pending, Refused, Schema, assimilate, entity, history_prefix,
     no_such_version, option_name, parse_conf, rm, set, show,
 };
 use mon_types::addr::AddrVec;
@@ -23,7 +23,7 @@ const CRUSH_TYPES: [&str; 12] =
 
 /// A monitor as far as these commands need one.
 struct Monitor {
-    options: Options,
+    options: Schema,
     keys: BTreeMap<String, Bytes>,
     database: Database,
     version: u64,
@@ -45,7 +45,7 @@ fn code(code: Code) -> i32 {
 
 impl Monitor {
     fn new(release: Release) -> Self {
-        let options = Options::new(release);
+        let options = Schema::new(release);
         Self { options, keys: BTreeMap::new(), database: Database::default(), version: 1 }
     }
 

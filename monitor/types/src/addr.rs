@@ -6,11 +6,14 @@
 //! entity_addrvec_t: u8 marker 2 | u32 n | n * entity_addr_t
 //! ```
 
+mod text;
+
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 use std::sync::Arc;
 
+pub use self::text::AddrText;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
 mod legacy;
@@ -154,18 +157,10 @@ impl FromStr for EntityAddr {
     /// Takes `v2:IP:PORT`, with `/NONCE` or without; a bare `IP:PORT` is of the legacy kind at port 6789 and
     /// speaks msgr2 otherwise, as Ceph reads it.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || BadAddr(text.into());
-        let (kind, rest) = match text.split_once(':') {
-            Some(("v1", rest)) => (Some(AddrType::Legacy), rest),
-            Some(("v2", rest)) => (Some(AddrType::Msgr2), rest),
-            Some(("any", rest)) => (Some(AddrType::Any), rest),
-            _ => (None, text),
-        };
-        let (socket, nonce) = rest.split_once('/').unwrap_or((rest, "0"));
-        let socket: SocketAddr = socket.parse().map_err(|_| bad())?;
-        let nonce = nonce.parse().map_err(|_| bad())?;
-        let by_port = if socket.port() == PORT_LEGACY { AddrType::Legacy } else { AddrType::Msgr2 };
-        Ok(Self { kind: kind.unwrap_or(by_port), nonce, socket: Some(socket) })
+        match AddrText::scan(text) {
+            Some((addr, "")) if addr.has_port => Ok(addr.typed_by_port()),
+            Some(_) | None => Err(BadAddr(text.into())),
+        }
     }
 }
 

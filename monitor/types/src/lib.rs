@@ -38,4 +38,3 @@ pub mod results;
 pub mod service_map;
 pub mod tail;
 pub mod time;
-pub mod timespan;

@@ -25,6 +25,7 @@ const RULES: &[Rule] = &[
     Rule { name: "mon-wire", may_use: &["mon-types"], must_not_use: OUTSIDE },
     Rule { name: "mon-store", may_use: &["mon-types"], must_not_use: &["tokio", "rocksdb"] },
     Rule { name: "mon-rocksdb", may_use: &["mon-types", "mon-store"], must_not_use: &["tokio"] },
+    Rule { name: "mon-backup", may_use: &["mon-types", "mon-store"], must_not_use: &["tokio", "rocksdb"] },
     Rule { name: "mon-osdmap", may_use: &["mon-types"], must_not_use: OUTSIDE },
     Rule { name: "mon-options", may_use: &["mon-types"], must_not_use: OUTSIDE },
     Rule {
@@ -32,10 +33,15 @@ const RULES: &[Rule] = &[
         may_use: &["mon-types", "mon-cephx", "mon-osdmap", "mon-options"],
         must_not_use: OUTSIDE,
     },
-    Rule { name: "mon-client", may_use: &["mon-types", "mon-cephx", "mon-wire"], must_not_use: &["rocksdb"] },
+    Rule {
+        name: "mon-client",
+        may_use: &["mon-types", "mon-options", "mon-cephx", "mon-wire"],
+        must_not_use: &["rocksdb"],
+    },
     Rule {
         name: "mon-lib-daemon",
         may_use: &[
+            "mon-backup",
             "mon-types",
             "mon-cephx",
             "mon-wire",
@@ -51,6 +57,7 @@ const RULES: &[Rule] = &[
     Rule {
         name: "mon-daemon",
         may_use: &[
+            "mon-backup",
             "mon-lib-daemon",
             "mon-types",
             "mon-cephx",
@@ -90,7 +97,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "mon-fuzz",
-        may_use: &["mon-types", "mon-cephx", "mon-wire", "mon-core", "mon-osdmap"],
+        may_use: &["mon-options", "mon-types", "mon-cephx", "mon-wire", "mon-core", "mon-osdmap"],
         must_not_use: &["tokio", "rocksdb"],
     },
     Rule { name: "mon-interop", may_use: &["moncluster-wait"], must_not_use: &[] },

@@ -1,17 +1,11 @@
-//! The command line of `ceph-mon`, as Rook, cephadm and people write it.
-//!
-//! Every option of the table can be given as `--name value`, `--name=value` or, for yes and no, `--name` and
-//! `--no-name`; dashes and underscores are the same. `--default-name=value` gives a value that anything else
-//! goes over. The variable `CEPH_ARGS` comes before the arguments.
+//! What the command line of `ceph-mon` asks for.
 
-use std::collections::VecDeque;
 use std::path::PathBuf;
 
-use crate::args::{Action, Job, Sources};
-use mon_daemon::config::ceph_conf::normal_name;
-use mon_daemon::config::spec::{Kind, Spec};
-use mon_daemon::config::table::is_without_effect;
 use mon_daemon::startup::exit::{Exit, Failed};
+use mon_options::CommandLine;
+
+use crate::args::{Action, Job, Sources};
 
 /// What `--help` prints.
 pub(crate) const HELP: &str = "\
@@ -29,7 +23,7 @@ usage: ceph-mon --id NAME [--mkfs | --extract-monmap FILE | --inject-monmap FILE
       --monmap FILE         for mkfs: the monmap
       --extract-monmap FILE write the newest monmap of the store to a file
       --inject-monmap FILE  make the monmap in a file the newest of the store
-      --OPTION=VALUE        any option of docs/configuration.md
+      --OPTION=VALUE        any option of docs/reference/options.md
       --default-OPTION=VALUE
                             the same, below ceph.conf
 
@@ -38,31 +32,12 @@ Examples:
   ceph-mon --foreground --id a --conf /etc/ceph/ceph.conf --setuser ceph --setgroup ceph
   ceph-mon --id a --extract-monmap monmap        of a stopped monitor; --inject-monmap puts one in";
 
-/// What the arguments say, before configuration files are read.
-#[derive(Debug, Default)]
-struct Given {
-    id: Option<String>,
-    cluster: Option<String>,
-    conf: Option<PathBuf>,
-    foreground: bool,
-    mkfs: bool,
-    monmap: Option<PathBuf>,
-    extract: Option<PathBuf>,
-    inject: Option<PathBuf>,
-    help: bool,
-    version: bool,
-    options: Vec<(String, String)>,
-    defaults: Vec<(String, String)>,
-}
-
 /// Reads the arguments after the program's name; `variable` reads the environment.
 pub(crate) fn parse(
     arguments: impl IntoIterator<Item = String>,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Job, Failed> {
-    let from_environment = variable("CEPH_ARGS").unwrap_or_default();
-    let from_environment = from_environment.split_whitespace().map(str::to_owned);
-    let given = read(from_environment.chain(arguments).collect())?;
+    let given = CommandLine::parse(&variable("CEPH_ARGS").unwrap_or_default(), arguments).map_err(usage)?;
     if given.help {
         return Ok(Job::Help);
     }
@@ -84,7 +59,6 @@ pub(crate) fn parse(
         as_ceph_mon: true,
         yaml: None,
         options: given.options,
-        defaults: given.defaults,
     };
     let options = sources.gather(variable)?;
     Ok(Job::Do { action, options: Box::new(options) })
@@ -92,120 +66,6 @@ pub(crate) fn parse(
 
 fn usage(message: impl std::fmt::Display) -> Failed {
     Failed::new(Exit::Usage, message)
-}
-
-fn read(mut arguments: VecDeque<String>) -> Result<Given, Failed> {
-    let mut given = Given::default();
-    while let Some(argument) = arguments.pop_front() {
-        if let Some(long) = argument.strip_prefix("--") {
-            let (name, value) = match long.split_once('=') {
-                Some((name, value)) => (normal_name(name), Some(value.to_owned())),
-                None => (normal_name(long), None),
-            };
-            read_long(&mut given, name, value, &mut arguments)?;
-        } else if let Some(short) = argument.strip_prefix('-') {
-            read_short(&mut given, short, &mut arguments)?;
-        } else {
-            return Err(usage(format!("'{argument}' is not an option; the name is given with --id")));
-        }
-    }
-    Ok(given)
-}
-
-/// `-iNAME` and `-i NAME` are the same.
-fn read_short(given: &mut Given, short: &str, arguments: &mut VecDeque<String>) -> Result<(), Failed> {
-    let mut letters = short.chars();
-    let letter = letters.next().unwrap_or(' ');
-    let attached = Some(letters.as_str()).filter(|rest| !rest.is_empty()).map(str::to_owned);
-    let long = match letter {
-        'i' => "id",
-        'n' => "name",
-        'c' => "conf",
-        'm' => "mon_host",
-        'k' => "keyring",
-        'f' => "foreground",
-        'd' => {
-            given.options.push(("log_to_stderr".into(), "true".into()));
-            given.options.push(("log_to_file".into(), "false".into()));
-            "foreground"
-        }
-        'h' => "help",
-        'v' => "version",
-        _ => return Err(usage(format!("there is no option -{short}"))),
-    };
-    read_long(given, long.into(), attached, arguments)
-}
-
-fn read_long(
-    given: &mut Given,
-    name: String,
-    value: Option<String>,
-    arguments: &mut VecDeque<String>,
-) -> Result<(), Failed> {
-    let mut wanted = |value: Option<String>| {
-        value.or_else(|| arguments.pop_front()).ok_or_else(|| usage(format!("--{name} needs a value")))
-    };
-    match name.as_str() {
-        "id" => given.id = Some(wanted(value)?),
-        "name" => {
-            let full = wanted(value)?;
-            let id =
-                full.strip_prefix("mon.").ok_or_else(|| usage(format!("--name {full}: expected mon.ID")))?;
-            given.id = Some(id.into());
-        }
-        "cluster" => given.cluster = Some(wanted(value)?),
-        "conf" => given.conf = Some(wanted(value)?.into()),
-        "foreground" => given.foreground = true,
-        "mkfs" => given.mkfs = true,
-        "monmap" => given.monmap = Some(wanted(value)?.into()),
-        "extract_monmap" => given.extract = Some(wanted(value)?.into()),
-        "inject_monmap" => given.inject = Some(wanted(value)?.into()),
-        "set_crush_location" => {
-            let location = wanted(value)?;
-            given.options.push(("crush_location".into(), location));
-        }
-        "help" => given.help = true,
-        "version" => given.version = true,
-        // Accepted for compatibility: they ask for what happens anyway, or confirm it.
-        "osdmap" => drop(wanted(value)?),
-        "yes_i_really_mean_it" | "compact" | "nodaemon" => {}
-        _ => {
-            let (list, option) = match name.strip_prefix("default_") {
-                Some(option) => (&mut given.defaults, option),
-                None => (&mut given.options, name.as_str()),
-            };
-            list.push(read_option(option, value, arguments)?);
-        }
-    }
-    Ok(())
-}
-
-fn read_option(
-    name: &str,
-    value: Option<String>,
-    arguments: &mut VecDeque<String>,
-) -> Result<(String, String), Failed> {
-    if let Some(value) = value {
-        return Ok((name.into(), value));
-    }
-    match Spec::named(name) {
-        Some(Spec { kind: Kind::Bool, .. }) => return Ok((name.into(), "true".into())),
-        Some(_) => {
-            let value = arguments.pop_front().ok_or_else(|| usage(format!("--{name} needs a value")))?;
-            return Ok((name.into(), value));
-        }
-        None => {}
-    }
-    let negated = name.strip_prefix("no_").filter(|positive| {
-        Spec::named(positive).is_some_and(|spec| spec.kind == Kind::Bool) || is_without_effect(positive)
-    });
-    if let Some(positive) = negated {
-        return Ok((positive.into(), "false".into()));
-    }
-    // An option that we do not know has a value if what follows does not look like an option.
-    let follows = arguments.front().is_some_and(|next| !next.starts_with('-'));
-    let value = if follows { arguments.pop_front() } else { None };
-    Ok((name.into(), value.unwrap_or_else(|| "true".into())))
 }
 
 #[cfg(test)]
@@ -272,9 +132,12 @@ mod tests {
             let line = line.trim_start().split("  ").next().unwrap();
             let mut words = line.split(' ').map(str::to_owned);
             assert_eq!(words.next().as_deref(), Some("ceph-mon"));
-            let given = read(words.collect()).unwrap();
+            let given = CommandLine::parse("", words).unwrap();
             assert_eq!(
-                (given.id.as_deref(), given.options.iter().all(|(name, _)| Spec::named(name).is_some())),
+                (
+                    given.id.as_deref(),
+                    given.options.iter().all(|(name, ..)| mon_options::row(name).is_some())
+                ),
                 (Some("a"), true)
             );
         }
@@ -284,7 +147,7 @@ mod tests {
     fn unknown_options_warn_and_take_their_value() {
         let (_, read) = settings("-i a -c /dev/null --mon-max-pg-per-osd 300 --mystery --id b --mon_lease 3");
         assert_eq!(read.name, "b");
-        assert_eq!(read.warnings, ["these options have no effect here: mystery"]);
+        assert_eq!(read.warnings, ["these options are unknown and have no effect: mystery"]);
     }
 
     #[test]
@@ -309,6 +172,6 @@ mod tests {
             panic!()
         };
         assert_eq!(options.who().id, "z");
-        assert_eq!(options.text("mon_lease"), Some("6".into()));
+        assert_eq!(options.get(mon_options::opt::MON_LEASE).as_secs(), 6);
     }
 }

@@ -101,6 +101,8 @@ fn conf(cluster: &Cluster) -> String {
          keyring = $mon_data/keyring\n\
          log file = {folder}/log/$name.log\n\
          mon cluster log file = {folder}/log/cluster.$id.log\n\
+         mon log rotate size = 16M\n\
+         mon backup path = {folder}/backups/$name\n\
          run dir = {run}\n\
          admin socket = {run}/$name.asok\n\
          mon release = {release}\n\
@@ -128,7 +130,7 @@ mod tests {
     use super::*;
     use mon_daemon::config::Settings;
     use mon_daemon::config::ceph_conf::CephConf;
-    use mon_daemon::config::options::{Options, Who};
+    use mon_options::{Options, Who};
 
     #[test]
     fn our_own_reader_understands_the_conf() {
@@ -142,7 +144,7 @@ mod tests {
         save(&cluster).unwrap();
         make(&cluster).unwrap();
         let mut options = Options::new(Who { id: "c".into(), cluster: "ceph".into() });
-        options.set_from_ceph_conf(&CephConf::read(&cluster.conf()).unwrap(), &cluster.conf());
+        options.set_from_ceph_conf(CephConf::read(&cluster.conf()).unwrap().entries(), &cluster.conf());
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());
         assert_eq!(settings.whereabouts.mon_host.len(), 2);

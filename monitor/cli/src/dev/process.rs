@@ -60,6 +60,7 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed>
         .arg(cluster.conf())
         .current_dir(&cluster.folder)
         .env_remove("CEPH_ARGS")
+        .env_remove("CEPH_KEYRING")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(stderr)

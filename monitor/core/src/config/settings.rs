@@ -54,6 +54,8 @@ pub struct Settings {
     pub value_operations_max: usize,
     /// An OSD map with more OSDs and exceptions from placement gets its next epoch from a job. Default 100.
     pub osdmap_entries_in_turn_max: usize,
+    /// OSD map epochs in a row before changes are paced. Default 12.
+    pub osdmap_burst: u32,
     /// Bytes of the latest writes' results that are kept at least, and up to twice as many, so that a write which comes
     /// again is not done again. Clients come again within seconds, and a result takes some 80 bytes. Default 16 MiB.
     pub results_kept_bytes: u64,
@@ -81,9 +83,10 @@ pub struct Settings {
     /// How often housekeeping runs: secrets, session timeouts, trimming. Default 5 s (`mon_tick_interval`).
     pub tick_interval: Duration,
 
-    /// What is set of Ceph's other options, by their names: those of OSDs, pools and managers. What is not here has the
-    /// default of the release.
+    /// The options that are set, by name and normalized. From the daemon: those that override the config database.
     pub options: BTreeMap<String, String>,
+    /// Options that the config database overrides: those of `--default-NAME`.
+    pub option_defaults: BTreeMap<String, String>,
 }
 
 /// How much is remembered of operations that ended.
@@ -154,6 +157,7 @@ impl Default for Settings {
             quorum_wait: Duration::from_secs(5),
             value_operations_max: 1024,
             osdmap_entries_in_turn_max: 100,
+            osdmap_burst: 12,
             results_kept_bytes: 16 << 20,
             results_packed_min: 8,
             value_bytes_max: 4 << 20,
@@ -166,6 +170,7 @@ impl Default for Settings {
             disk_error_percent: 5,
             tick_interval: Duration::from_secs(5),
             options: BTreeMap::new(),
+            option_defaults: BTreeMap::new(),
         }
     }
 }

@@ -63,6 +63,7 @@ impl Operations {
         self.highest.limit();
         let mut cache = ReplyCache::open(cx.store, self.state.settings.results_kept_bytes)?;
         let waiters = self.prepare_queue(cx, &mut cache)?;
+        self.charge_epoch(cx.now.mono);
         if self.state.upkeep_due {
             self.state.upkeep(cx)?;
         }
@@ -73,6 +74,7 @@ impl Operations {
             return Ok(None);
         }
         let proposal = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0) + 1;
+        self.state.origin.mark(&mut value);
         value.put_u64(OWN_PREFIX, self.proposal_key(), proposal);
         self.in_flight = Some(InFlight { proposal, waiters });
         if bug::is_on(Bug::AnsweredBeforeCommit) {
@@ -184,6 +186,12 @@ impl Operations {
                 Err(Halt::Invariant(format!("'{}' changes nothing, but was queued", call.name())))
             }
         }
+    }
+
+    /// Whether this monitor would reject writes as the leader.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        self.no_space().is_some()
     }
 
     /// Refuses every write while the leader's disk is nearly full.

@@ -1,13 +1,10 @@
 //! The admin socket and the HTTP endpoint.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use crate::admin::asok::{self, AdminSocket, AsokError};
 use crate::config::Settings;
-use crate::engine::handle::CoreHandle;
 use crate::http::address_file::AddressFile;
-use crate::http::metrics::Metrics;
 use crate::http::{self, AppState, HttpConfig, HttpError, Listening, TlsFiles};
 use crate::startup::exit::{Exit, Failed};
 
@@ -21,8 +18,7 @@ pub(crate) struct Endpoints {
 /// Opens the endpoints that are configured.
 pub(crate) async fn open(
     settings: &Settings,
-    core: &CoreHandle,
-    metrics: Arc<Metrics>,
+    state: AppState,
 ) -> Result<Endpoints, Failed> {
     let missing = folders(settings).into_iter().find(|folder| !folder.is_dir());
     if let Some(folder) = missing {
@@ -35,7 +31,7 @@ pub(crate) async fn open(
     let in_a_folder = |path: &&PathBuf| missing.is_none() || folder_of(path).is_some_and(Path::is_dir);
     let mut socket = None;
     if let Some(path) = settings.process.admin_socket.as_ref().filter(in_a_folder) {
-        match asok::serve(path, core.clone()).await {
+        match asok::serve(path, state.core.clone()).await {
             Ok(open) => socket = Some(open),
             Err(error @ AsokError::InUse(_)) => return Err(Failed::new(Exit::AddressInUse, error)),
             // Stock monitors run without it, too: it is for people, not for the cluster.
@@ -49,10 +45,11 @@ pub(crate) async fn open(
             listen,
             tls,
             token_file: settings.http.token_file.clone(),
+            read_token_file: settings.http.read_token_file.clone(),
             connections_max: settings.http.connections_max,
-            patience: settings.http.patience,
+            patience: settings.http.timeout,
         };
-        let open = http::serve(&config, AppState { core: core.clone(), metrics }).await.map_err(failed_by)?;
+        let open = http::serve(&config, state).await.map_err(failed_by)?;
         tracing::info!(address = %open.address, "serving http");
         if let Some(path) = settings.http.address_file.as_ref().filter(in_a_folder) {
             match AddressFile::write(path, open.address, config.tls.is_some()) {

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use mon_options::{InvalidOption, Key, Options, opt};
 use mon_types::log::Priority;
 use mon_types::release::Release;
-
-use crate::config::options::{BadValue, Options};
-use crate::config::values::parse_bool;
 
 /// Where each channel of the cluster log goes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,6 +20,8 @@ pub struct ClusterLogSettings {
     to_journald: PerChannel<bool>,
     pub syslog_socket: PathBuf,
     pub journald_socket: PathBuf,
+    /// The size at which log files are rotated, the daemon's too; 0: never.
+    pub rotate_bytes: u64,
 }
 
 /// The outputs of one channel.
@@ -46,24 +46,25 @@ struct PerChannel<T>(BTreeMap<String, T>);
 const FACILITY_USER: u8 = 1;
 
 impl ClusterLogSettings {
-    pub(super) fn from_options(options: &Options, release: Release) -> Result<Self, BadValue> {
-        let files = per_channel(options, "mon_cluster_log_file", |path| Ok(path.to_owned()))?;
-        let level = per_channel(options, "mon_cluster_log_level", Severity::parse)?;
-        let syslog_level = match options.text("mon_cluster_log_to_syslog_level") {
-            Some(_) => per_channel(options, "mon_cluster_log_to_syslog_level", Severity::parse)?,
-            None if release < Release::Reef => PerChannel::all(Severity::INFO),
+    pub(super) fn from_options(options: &Options, release: Release) -> Result<Self, InvalidOption> {
+        let files = per_channel(options, opt::MON_CLUSTER_LOG_FILE, |path| Ok(path.to_owned()))?;
+        let level = per_channel(options, opt::MON_CLUSTER_LOG_LEVEL, Severity::parse)?;
+        let syslog_level = match options.text(opt::MON_CLUSTER_LOG_TO_SYSLOG_LEVEL) {
+            Some(_) => per_channel(options, opt::MON_CLUSTER_LOG_TO_SYSLOG_LEVEL, Severity::parse)?,
+            None if release < Release::Quincy => PerChannel::all(Severity::INFO),
             None => level.clone(),
         };
         Ok(Self {
-            files: if options.boolean("mon_cluster_log_to_file")? { files } else { PerChannel::default() },
-            to_stderr: options.boolean("mon_cluster_log_to_stderr")?,
+            files: if options.get(opt::MON_CLUSTER_LOG_TO_FILE) { files } else { PerChannel::default() },
+            to_stderr: options.get(opt::MON_CLUSTER_LOG_TO_STDERR),
             level,
-            to_syslog: per_channel(options, "mon_cluster_log_to_syslog", parse_bool)?,
+            to_syslog: per_channel(options, opt::MON_CLUSTER_LOG_TO_SYSLOG, parse_bool)?,
             syslog_level,
-            syslog_facility: per_channel(options, "mon_cluster_log_to_syslog_facility", parse_facility)?,
-            to_journald: per_channel(options, "mon_cluster_log_to_journald", parse_bool)?,
-            syslog_socket: options.path("mon_syslog_socket").unwrap_or_default(),
-            journald_socket: options.path("mon_journald_socket").unwrap_or_default(),
+            syslog_facility: per_channel(options, opt::MON_CLUSTER_LOG_TO_SYSLOG_FACILITY, parse_facility)?,
+            to_journald: per_channel(options, opt::MON_CLUSTER_LOG_TO_JOURNALD, parse_bool)?,
+            syslog_socket: options.path(opt::MON_SYSLOG_SOCKET).unwrap_or_default(),
+            journald_socket: options.path(opt::MON_JOURNALD_SOCKET).unwrap_or_default(),
+            rotate_bytes: options.integer(opt::MON_LOG_ROTATE_SIZE)?,
         })
     }
 
@@ -112,6 +113,10 @@ impl Severity {
     }
 }
 
+fn parse_bool(word: &str) -> Result<bool, &'static str> {
+    mon_options::value::boolean(word).ok_or("use true or false")
+}
+
 /// The numbers are those of RFC 5424.
 fn parse_facility(word: &str) -> Result<u8, &'static str> {
     const NAMES: [&str; 12] = [
@@ -141,10 +146,10 @@ impl<T> PerChannel<T> {
 
 fn per_channel<T>(
     options: &Options,
-    name: &str,
+    key: Key<String>,
     parse: impl Fn(&str) -> Result<T, &'static str>,
-) -> Result<PerChannel<T>, BadValue> {
-    let parsed = options.parse_optional(name, |text| {
+) -> Result<PerChannel<T>, InvalidOption> {
+    let parsed = options.parse_optional(key, |text| {
         // A plain path may contain spaces, and `=` after a slash.
         if text.split_once('=').is_none_or(|(key, _)| key.contains('/')) {
             return parse(text).map(PerChannel::all);
@@ -162,9 +167,9 @@ fn per_channel<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::options::{Source, Who};
+    use mon_options::{Source, Who};
 
-    fn read(release: Release, given: &[(&str, &str)]) -> Result<ClusterLogSettings, BadValue> {
+    fn read(release: Release, given: &[(&str, &str)]) -> Result<ClusterLogSettings, InvalidOption> {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
         for (name, value) in given {
             options.set(name, *value, Source::CommandLine);

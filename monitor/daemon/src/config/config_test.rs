@@ -1,9 +1,10 @@
 //! What the options come to.
 
-use super::*;
-use crate::config::options::{Source, Who};
+use mon_options::Who;
 
-fn settings(given: &[(&str, &str)]) -> Result<Settings, BadValue> {
+use super::*;
+
+fn settings(given: &[(&str, &str)]) -> Result<Settings, InvalidOption> {
     let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
     for (name, value) in given {
         assert!(options.set(name, *value, Source::CommandLine), "{name}");
@@ -15,10 +16,7 @@ fn settings(given: &[(&str, &str)]) -> Result<Settings, BadValue> {
 fn defaults_are_those_of_the_parts() {
     let settings = settings(&[]).unwrap();
     assert_eq!(settings.core, CoreConfig { follows_release: true, ..CoreConfig::default() });
-    assert_eq!(settings.disk, DiskLimits::default());
     assert_eq!(settings.limits.peer, Limits::peer());
-    assert_eq!(settings.limits.history, HistoryLimits::default());
-    assert_eq!(settings.limits.manager, ManagerTimes::default());
     assert_eq!(settings.release, Release::Tentacle);
     assert_eq!(settings.log.filter, "info");
     assert_eq!(settings.modes.service, [Mode::Secure, Mode::Crc]);
@@ -89,7 +87,7 @@ fn what_ceph_ignores_in_a_file_ends_nothing() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
-        options.set_from_ceph_conf(&ceph_conf::CephConf::read(file.path()).unwrap(), file.path());
+        options.set_from_ceph_conf(ceph_conf::CephConf::read(file.path()).unwrap().entries(), file.path());
         Settings::from_options(&options, true)
     };
     let settings = read(
@@ -97,7 +95,10 @@ fn what_ceph_ignores_in_a_file_ends_nothing() {
          mon data avail warn = 15%\nms mon service mode = clear\npaxos min = 1K\nmon lease renew interval factor = 0\n",
     );
     let settings = settings.unwrap();
-    assert_eq!((settings.core.lease, settings.disk.warn_percent), (Duration::from_secs(5), 15));
+    assert_eq!(
+        (settings.core.lease, settings.options.get(opt::MON_DATA_AVAIL_WARN)),
+        (Duration::from_secs(5), 15)
+    );
     assert_eq!((settings.core.paxos_min, settings.auth.service_cephx), (1000, true));
     assert_eq!(settings.warnings.len(), 5, "{:?}", settings.warnings);
     assert!(settings.warnings[0].contains("line "), "{:?}", settings.warnings);
@@ -117,7 +118,7 @@ fn monitors_are_found_in_their_sections_too() {
     std::fs::write(file.path(), text).unwrap();
     let read = |given: &[(&str, &str)]| {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
-        options.set_from_ceph_conf(&ceph_conf::CephConf::read(file.path()).unwrap(), file.path());
+        options.set_from_ceph_conf(ceph_conf::CephConf::read(file.path()).unwrap().entries(), file.path());
         for (name, value) in given {
             options.set(name, *value, Source::CommandLine);
         }
@@ -169,4 +170,15 @@ fn what_is_dangerous_is_said() {
     let settings = settings(&[("auth_service_required", "none")]).unwrap();
     assert!(settings.warnings[0].contains("auth_service_required"), "{:?}", settings.warnings);
     assert!(!settings.auth.service_cephx);
+}
+
+#[test]
+fn debug_levels_select_what_is_logged() {
+    let filter = |given: &[(&str, &str)]| settings(given).unwrap().log.filter;
+    assert_eq!(filter(&[("debug_mon", "20/20")]), "trace");
+    assert_eq!(
+        filter(&[("debug_ms", "1"), ("debug_paxos", "10")]),
+        "info,mon_daemon::engine=debug,mon_daemon::net=debug"
+    );
+    assert_eq!(filter(&[("debug_mon", "10"), ("mon_log_level", "warn")]), "warn");
 }

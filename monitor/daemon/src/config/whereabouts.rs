@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 
+use mon_options::{InvalidOption, Options, opt};
 use mon_types::addr::{AddrVec, EntityAddr};
 
 use crate::config::address::{BadAddress, parse_addrs, parse_list};
 use crate::config::network::{Network, parse_networks};
-use crate::config::options::{BadValue, Options};
 use crate::config::words::list;
 
 /// Addresses, and what they can be found by.
@@ -30,19 +30,19 @@ pub struct Whereabouts {
 
 impl Whereabouts {
     /// Reads the options; what is odd about them goes to the warnings.
-    pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, BadValue> {
-        let bind_msgr1 = options.boolean("ms_bind_msgr1")?;
+    pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, InvalidOption> {
+        let bind_msgr1 = options.get(opt::MS_BIND_MSGR1);
         let own_addrs = |text: &str| own_addrs(text, bind_msgr1);
-        let public_addrs = match options.parse_optional("public_addrv", own_addrs)? {
+        let public_addrs = match options.parse_optional(opt::PUBLIC_ADDRV, own_addrs)? {
             Some(addrs) => Some(addrs),
-            None => options.parse_optional("public_addr", own_addrs)?,
+            None => options.parse_optional(opt::PUBLIC_ADDR, own_addrs)?,
         };
         let mut mon_host =
-            options.parse_optional("mon_host", |text| parse_list(text, bind_msgr1))?.unwrap_or_default();
+            options.parse_optional(opt::MON_HOST, |text| parse_list(text, bind_msgr1))?.unwrap_or_default();
         let mut named = Vec::new();
         if mon_host.is_empty() {
             for (name, addr) in options.mon_addrs() {
-                let addrs = parse_addrs(addr, bind_msgr1).map_err(|error| BadValue {
+                let addrs = parse_addrs(addr, bind_msgr1).map_err(|error| InvalidOption {
                     option: "mon_addr".into(),
                     value: addr.into(),
                     origin: format!("section mon.{name}"),
@@ -66,7 +66,7 @@ impl Whereabouts {
         mon_host.retain_mut(&mut speaks_msgr2);
         let mon_host = each_once(mon_host);
         named.retain_mut(|(_, addrs)| speaks_msgr2(addrs));
-        if mon_host.is_empty() && named.is_empty() && options.is_given("mon_initial_members") {
+        if mon_host.is_empty() && named.is_empty() && options.is_set(opt::MON_INITIAL_MEMBERS) {
             warnings.push(
                 "mon_initial_members without mon_host: the addresses of the others are not known".into(),
             );
@@ -74,11 +74,11 @@ impl Whereabouts {
         Ok(Self {
             public_addrs,
             bind_addr: options
-                .parse_optional("public_bind_addr", |text| parse_addrs(text, false))?
+                .parse_optional(opt::PUBLIC_BIND_ADDR, |text| parse_addrs(text, false))?
                 .and_then(|addrs| addrs.0.first().and_then(|addr| addr.socket)),
             bind_msgr1,
-            public_networks: options.parse_optional("public_network", parse_networks)?.unwrap_or_default(),
-            public_interfaces: list(options.text("public_network_interface")),
+            public_networks: options.parse_optional(opt::PUBLIC_NETWORK, parse_networks)?.unwrap_or_default(),
+            public_interfaces: list(options.text(opt::PUBLIC_NETWORK_INTERFACE)),
             mon_host,
             named,
         })

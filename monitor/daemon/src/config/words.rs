@@ -49,14 +49,3 @@ pub(super) fn parse_cipher_policy(text: &str) -> Result<CipherPolicy, &'static s
         _ => Err("use compatible or strict"),
     }
 }
-
-/// Ceph's levels are `N` or `N/M`, the second being for a memory log that we do not have.
-pub(super) fn parse_debug_level(text: &str) -> Result<&'static str, &'static str> {
-    let first = text.split('/').next().unwrap_or_default().trim();
-    match first.parse::<i8>() {
-        Ok(..5) => Ok("info"),
-        Ok(5..10) => Ok("debug"),
-        Ok(_) => Ok("trace"),
-        Err(_) => Err("use a level such as 5 or 5/20"),
-    }
-}

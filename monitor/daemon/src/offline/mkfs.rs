@@ -9,6 +9,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::time::SystemTime;
 
+use mon_options::opt;
 use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::encode::Decode;
@@ -16,7 +17,7 @@ use mon_types::entity::EntityName;
 use mon_types::id::Fsid;
 use mon_types::keyring::Keyring;
 use mon_types::kv::KvRead;
-use mon_types::monmap::{MonInfo, MonMap};
+use mon_types::monmap::{ElectionStrategy, MonInfo, MonMap};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
@@ -145,6 +146,10 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
         fsid,
         created: now,
         changed: now,
+        strategy: ElectionStrategy::from_number(
+            settings.options.integer(opt::MON_ELECTION_DEFAULT_STRATEGY)?,
+        )
+        .unwrap_or_default(),
         ciphers: shows_ciphers.then(|| settings.ciphers.clone()),
         ..MonMap::default()
     };
@@ -208,7 +213,7 @@ pub fn letters(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::options::{Options, Source, Who};
+    use mon_options::{Options, Source, Who};
 
     fn members(name: &str, given: &[(&str, &str)]) -> Vec<String> {
         let mut options = Options::new(Who { id: name.into(), cluster: "ceph".into() });

@@ -126,6 +126,7 @@ impl Exit {
         match error {
             StoreError::Damaged { .. } => Self::StoreDamaged,
             StoreError::Backend(_) => Self::Failure,
+            StoreError::NoSpace(_) => Self::NoSpace,
         }
     }
 }
@@ -162,8 +163,8 @@ impl From<StoreError> for Failed {
     }
 }
 
-impl From<crate::config::options::BadValue> for Failed {
-    fn from(error: crate::config::options::BadValue) -> Self {
+impl From<mon_options::InvalidOption> for Failed {
+    fn from(error: mon_options::InvalidOption) -> Self {
         Self::new(Exit::Configuration, error)
     }
 }
@@ -174,8 +175,8 @@ impl From<crate::config::ceph_conf::BadConf> for Failed {
     }
 }
 
-impl From<crate::config::yaml::BadYaml> for Failed {
-    fn from(error: crate::config::yaml::BadYaml) -> Self {
+impl From<mon_options::BadYaml> for Failed {
+    fn from(error: mon_options::BadYaml) -> Self {
         Self::new(Exit::Configuration, error)
     }
 }

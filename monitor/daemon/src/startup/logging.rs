@@ -12,7 +12,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use mon_types::log::StoredLog;
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
@@ -27,6 +26,8 @@ pub(crate) struct LogFile {
     path: PathBuf,
     /// Permissions of a new file, before the umask.
     mode: u32,
+    /// 0: never rotated.
+    rotate_bytes: u64,
     /// None while it cannot be opened.
     file: Mutex<Option<File>>,
 }
@@ -34,7 +35,7 @@ pub(crate) struct LogFile {
 /// The open files, and what goes to them.
 #[derive(Debug, Clone, Default)]
 pub struct Logs {
-    own: Option<Arc<LogFile>>,
+    own: Arc<DaemonLog>,
     filter: Option<reload::Handle<EnvFilter, Registry>>,
     cluster: Arc<Mutex<Outputs>>,
 }
@@ -47,20 +48,15 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     let filter = filter(settings).map_err(|why| Failed::new(Exit::Configuration, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let logs = Logs {
-        own: settings.file.as_deref().map(|path| Arc::new(LogFile::new(path, 0o666))),
+        own: Arc::default(),
         filter: Some(handle),
         cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))),
     };
-    let complaints = logs.open();
-    let base = tracing_subscriber::fmt::layer().with_ansi(false);
-    let stands_alone = !settings.to_stderr;
-    let to_file = logs.own.clone();
-    let to_file =
-        to_file.map(|file| layer(base.with_writer(FileWriter { file, stands_alone }), settings.json));
-    let base = tracing_subscriber::fmt::layer().with_ansi(false);
-    let to_stderr = settings.to_stderr.then(|| layer(base.with_writer(io::stderr), settings.json));
-    let layers: Vec<_> = [to_file, to_stderr].into_iter().flatten().collect();
-    let started = tracing_subscriber::registry().with(layers.with_filter(filter)).try_init();
+    let mut complaints = logs.cluster().open();
+    complaints.extend(logs.own.change(settings).err());
+    let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.own.clone());
+    let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
+    let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
     started.map_err(|error| Failed::new(Exit::Failure, error))?;
     for complaint in complaints {
         tracing::warn!("{complaint}");
@@ -80,21 +76,6 @@ pub(crate) fn takes_debug(settings: &LogSettings) -> bool {
 
 type BoxedLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
-fn layer<W>(
-    base: tracing_subscriber::fmt::Layer<
-        Registry,
-        tracing_subscriber::fmt::format::DefaultFields,
-        tracing_subscriber::fmt::format::Format,
-        W,
-    >,
-    json: bool,
-) -> BoxedLayer
-where
-    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
-{
-    if json { base.json().boxed() } else { base.boxed() }
-}
-
 impl Logs {
     /// Opens the files again, after they were moved away or could not be opened.
     pub fn reopen(&self) {
@@ -106,13 +87,18 @@ impl Logs {
     /// Applies changed settings, as far as they can change.
     pub fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
+        if let Some(path) = settings.file.as_deref().filter(|path| !self.own.has_file(Some(path))) {
+            LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes).open()?;
+        }
         self.cluster().change(&settings.cluster)?;
+        self.own.change(settings)?;
         self.reload(filter)
     }
 
     /// Like [`Logs::change`], but a file that cannot be opened is only reported. Returns the errors.
     pub fn force(&self, settings: &LogSettings) -> Vec<String> {
         let mut errors = self.cluster().force(&settings.cluster);
+        errors.extend(self.own.change(settings).err());
         errors.extend(filter(settings).and_then(|filter| self.reload(filter)).err());
         errors
     }
@@ -126,7 +112,8 @@ impl Logs {
 
     /// Opens all files. A file that cannot be opened is reported, and stays as it was.
     fn open(&self) -> Vec<String> {
-        self.own.iter().filter_map(|file| file.open().err()).chain(self.cluster().open()).collect()
+        let own = self.own.lock().file.as_ref().and_then(|file| file.open().err());
+        own.into_iter().chain(self.cluster().open()).collect()
     }
 
     /// Writes entries of the cluster log.
@@ -140,8 +127,8 @@ impl Logs {
 }
 
 impl LogFile {
-    pub(crate) fn new(path: &Path, mode: u32) -> Self {
-        Self { path: path.into(), mode, file: Mutex::default() }
+    pub(crate) fn new(path: &Path, mode: u32, rotate_bytes: u64) -> Self {
+        Self { path: path.into(), mode, rotate_bytes, file: Mutex::default() }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -162,7 +149,21 @@ impl LogFile {
 
     /// Does nothing while the file cannot be opened.
     pub(crate) fn append(&self, bytes: &[u8]) -> io::Result<()> {
-        self.lock().as_mut().map_or(Ok(()), |file| file.write_all(bytes))
+        self.lock_for_writing().as_mut().map_or(Ok(()), |file| file.write_all(bytes))
+    }
+
+    /// Rotates the file first if it is large enough. If that fails, lines still go to the open file.
+    fn lock_for_writing(&self) -> MutexGuard<'_, Option<File>> {
+        let mut file = self.lock();
+        let is_full = |file: &File| file.metadata().is_ok_and(|it| it.is_file() && it.len() >= self.rotate_bytes);
+        if self.rotate_bytes > 0
+            && file.as_ref().is_some_and(is_full)
+            && std::fs::rename(&self.path, self.path.with_added_extension("1")).is_ok()
+            && let Ok(new) = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path)
+        {
+            *file = Some(new);
+        }
+        file
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<File>> {
@@ -170,36 +171,52 @@ impl LogFile {
     }
 }
 
-struct FileWriter {
-    file: Arc<LogFile>,
-    /// Whether lines go nowhere else.
-    stands_alone: bool,
+const FILE_MODE: u32 = 0o666;
+
+/// The writer of the daemon log. Its outputs can change at run time.
+#[derive(Debug, Default)]
+struct DaemonLog(Mutex<DaemonOutputs>);
+
+#[derive(Debug, Default)]
+struct DaemonOutputs {
+    file: Option<LogFile>,
+    to_stderr: bool,
 }
 
-impl<'a> MakeWriter<'a> for FileWriter {
-    type Writer = LockedFile<'a>;
+impl DaemonLog {
+    /// Switches to the configured outputs, even if the file cannot be opened yet.
+    fn change(&self, settings: &LogSettings) -> Result<(), String> {
+        self.lock().to_stderr = settings.to_stderr;
+        if self.has_file(settings.file.as_deref()) {
+            return Ok(());
+        }
+        let file = settings.file.as_deref().map(|path| LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes));
+        let opened = file.as_ref().map_or(Ok(()), LogFile::open);
+        self.lock().file = file;
+        opened
+    }
 
-    fn make_writer(&'a self) -> Self::Writer {
-        LockedFile { file: self.file.lock(), stands_alone: self.stands_alone }
+    fn has_file(&self, path: Option<&Path>) -> bool {
+        self.lock().file.as_ref().map(LogFile::path) == path
+    }
+
+    fn lock(&self) -> MutexGuard<'_, DaemonOutputs> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-struct LockedFile<'a> {
-    file: MutexGuard<'a, Option<File>>,
-    stands_alone: bool,
-}
-
-impl Write for LockedFile<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.file.as_mut() {
-            Some(file) => file.write(bytes),
-            None if self.stands_alone => io::stderr().write(bytes),
-            None => Ok(bytes.len()),
+impl Write for &DaemonLog {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let outputs = self.lock();
+        let written = outputs.file.as_ref().map_or(Ok(()), |file| file.append(line));
+        if outputs.to_stderr || outputs.file.as_ref().is_some_and(|file| file.lock().is_none()) {
+            io::stderr().write_all(line)?;
         }
+        written.map(|()| line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.file.as_mut().map_or(Ok(()), File::flush)
+        Ok(())
     }
 }
 
@@ -209,9 +226,9 @@ mod tests {
 
     use super::*;
     use crate::config::Settings;
-    use crate::config::options::{Options, Source, Who};
     use crate::engine::cluster_log::ClusterLogQueue;
     use crate::testing::log_line;
+    use mon_options::{Options, Source, Who};
 
     fn settings(cluster_file: &Path, level: &str) -> LogSettings {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
@@ -243,6 +260,16 @@ mod tests {
         logs.write_cluster_log(&entry);
         assert_eq!(std::fs::read_to_string(folder.path().join("ceph.log.1")).unwrap(), line.repeat(2));
         assert_eq!(std::fs::read_to_string(&path).unwrap(), line);
+    }
+
+    #[test]
+    fn a_full_file_is_rotated() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = LogFile::new(&folder.path().join("mon.a.log"), 0o600, 4);
+        file.open().unwrap();
+        ["1\n", "2\n", "3\n", "4\n", "5\n"].iter().for_each(|line| file.append(line.as_bytes()).unwrap());
+        let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+        assert_eq!([read("mon.a.log.1"), read("mon.a.log")], ["3\n4\n", "5\n"]);
     }
 
     #[test]

@@ -72,7 +72,7 @@ fn is_local(socket: SocketAddr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::options::{Options, Source, Who};
+    use mon_options::{Options, Source, Who};
 
     fn settings(given: &[(&str, &str)]) -> Settings {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use mon_core::status::Status;
+use mon_options::opt;
 use mon_rocksdb::TableFormat;
 use mon_types::monmap::MonMap;
 use mon_types::release::{Release, ReleaseNumber};
@@ -44,8 +45,8 @@ pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed>
         return Ok(settings.clone());
     }
     let mut options = settings.options.clone();
-    options.set_derived("mon_release", release.name());
-    Ok(Settings::from_options(&options, settings.process.foreground)?)
+    options.set_derived(opt::MON_RELEASE, release.name());
+    Ok(settings.reload(&options)?)
 }
 
 /// The format of new SST files. While the release is unknown it is the one that every ceph-mon can read.
@@ -98,7 +99,7 @@ mod tests {
     use mon_types::id::MapEpoch;
 
     use super::*;
-    use crate::config::options::{Options, Source, Who};
+    use mon_options::{Options, Source, Who};
 
     fn presented(configured: &str, epoch: u32, cluster: u8) -> Option<(u8, bool)> {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });

@@ -14,13 +14,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use mon_cephx::view::{AuthView, TicketTtl};
+use mon_cephx::view::AuthView;
 use mon_core::config::{Config as CoreConfig, Identity, Settings as ServiceSettings};
 use mon_core::driver::DurabilityQueue;
 use mon_core::effect::Halt;
 use mon_core::event::{DiskUse, Event};
 use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
+use mon_options::opt;
 use mon_store::DiskSpace;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
@@ -35,6 +36,7 @@ use tracing::{error, info, warn};
 use crate::admin::endpoints;
 use crate::admin::option_commands::OptionCommands;
 use crate::admin::process::Process;
+use crate::backup::Backups;
 use crate::config::Settings;
 use crate::engine::clock::Clock;
 use crate::engine::cluster_log::ClusterLogQueue;
@@ -47,6 +49,7 @@ use crate::engine::queue::{self, EventSender};
 use crate::engine::requests::Requests;
 use crate::engine::storage::Storage;
 use crate::engine::{Engine, Outlets};
+use crate::http::AppState;
 use crate::http::metrics::Metrics;
 use crate::net::{self, NetConfig};
 use crate::startup::detach;
@@ -102,6 +105,9 @@ fn run_once(prepared: Prepared, logs: &Logs) -> Result<Halt, Failed> {
     for note in &prepared.notes {
         warn!("{note}");
     }
+    for notice in prepared.settings.options.without_effect() {
+        info!("{notice}");
+    }
     let settings = prepared.settings.clone();
     let runtime = start_threads(settings.process.threads)
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot start threads: {error}")))?;
@@ -148,7 +154,7 @@ fn cpus() -> usize {
 async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Halt, Failed> {
     let identity = identity(settings, &prepared);
     let Identity { name, fsid, addrs, .. } = &identity;
-    info!(%name, %fsid, %addrs, release = settings.release.name(), "starting");
+    info!(%name, %fsid, %addrs, release = settings.release.name(), version = env!("CARGO_PKG_VERSION"), "starting");
 
     let clock = Clock::new();
     let core = core_config(settings, &prepared.mon_key);
@@ -158,6 +164,12 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let config = net_config(settings, &prepared, &identity);
     let metrics = Arc::new(Metrics::default());
     let storage = Storage::start(prepared.store.clone(), events.clone(), metrics.clone())?;
+    if settings.options.get(opt::MON_COMPACT_ON_START) {
+        storage.compact(Box::new(|compacted| match compacted {
+            Ok(()) => info!("compacted the store (mon_compact_on_start)"),
+            Err(error) => warn!("cannot compact the store: {error}"),
+        }));
+    }
     let monitor =
         Monitor::new(identity, core, rand::random(), storage.view()).map_err(|halt| failed_by(&halt))?;
     let net = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
@@ -172,7 +184,12 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let handle = CoreHandle::new(requests.clone(), published);
     watch_signals(&events, logs.clone())?;
     tokio::spawn(measure_disk(settings.data.clone(), events.clone()));
-    let _endpoints = endpoints::open(settings, &handle, metrics.clone()).await?;
+    let backups = Backups::start(settings, &prepared.store, &prepared.mon_key, &handle);
+    let state =
+        AppState { backups: Some(backups.0.clone()), ..AppState::new(handle.clone(), metrics.clone()) };
+    let history = state.history.clone();
+    tokio::spawn(history.clone().record(handle.published().status.clone(), metrics.clone()));
+    let _endpoints = endpoints::open(settings, state).await?;
     detach::report_ready();
 
     let latencies = Latencies::new(metrics);
@@ -182,14 +199,9 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         // The engine has ended when this fails, and goes by no settings any more.
         let _ended = inbox_of_core.internal(changed);
     };
-    let options = OptionCommands::new(
-        settings.options.clone(),
-        settings.process.foreground,
-        logs.clone(),
-        Box::new(apply),
-    );
+    let options = OptionCommands::new(settings.clone(), logs.clone(), Box::new(apply));
     let process = Process::new(options, logs.clone());
-    let outlets = Outlets { auth, status, kv, log, log_file: ClusterLogQueue::new(logs) };
+    let outlets = Outlets { auth, status, kv, log, history, log_file: ClusterLogQueue::new(logs) };
     let engine = Engine {
         monitor,
         storage,
@@ -237,36 +249,27 @@ fn service_settings(settings: &Settings, mon_key: &CryptoKey) -> ServiceSettings
     ServiceSettings {
         mon_key: EntityAuth { key: mon_key.clone(), ..EntityAuth::default() },
         ciphers: settings.ciphers.clone(),
-        options: settings.of_services.clone(),
-        allow_insecure_key: settings.auth.allow_insecure_key,
+        options: settings.options.above_database(),
+        option_defaults: settings.options.below_database(),
         emergency_allowed_ciphers: settings.auth.emergency_allowed_ciphers.clone(),
-        allow_insecure_reclaim: settings.auth.allow_insecure_global_id_reclaim,
         allow_none: !settings.auth.service_cephx,
         monitors_unproven: !settings.auth.cluster_cephx,
-        ticket_ttl: TicketTtl {
-            auth: settings.auth.auth_ticket_ttl,
-            service: settings.auth.service_ticket_ttl,
-        },
         sessions_max: settings.limits.client.sessions_max,
         operations_bytes_max: settings.limits.client_bytes_max,
         session_timeout: settings.limits.session_timeout,
         tells_commands: logging::takes_debug(&settings.log),
-        kv_value_bytes_max: settings.limits.config_key_bytes_max,
-        history: settings.limits.history.clone(),
-        manager: settings.limits.manager.clone(),
-        disk_warn_percent: u64::from(settings.disk.warn_percent),
-        disk_error_percent: u64::from(settings.disk.stop_percent),
         ..ServiceSettings::default()
     }
 }
 
-/// The state for handshakes until the core has loaded its store: monitors may connect, clients must wait.
+/// The state for handshakes until the core has loaded its store. Monitors must wait too: the keyring file may hold a revoked key.
 fn closed_auth(services: &ServiceSettings) -> AuthView {
     AuthView {
         ready: false,
         entities: Default::default(),
         rotating: Arc::default(),
-        mon: services.mon_key.clone(),
+        mon: Default::default(),
+        mon_fallback: None,
         allowed_ciphers: services.ciphers.allowed.iter().map(|cipher| cipher.0).collect(),
         service_cipher: services.ciphers.service.0,
         allow_none: services.allow_none,

@@ -10,6 +10,7 @@ use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, PORT_LEGACY, PORT_MSGR2};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
+use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
 use crate::config::{Settings, Whereabouts};
@@ -85,10 +86,10 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     let mut monmap = monmap_store::newest(&peeked)?.ok_or_else(|| {
         Failed::new(Exit::StoreDamaged, "the store holds no monmap; run mkfs on an empty directory")
     })?;
+    let table_format = release::table_format(settings, &monmap);
+    let settings = &with_stored_options(&release::resolve(settings, &monmap)?, &peeked)?;
     // RocksDB locks the store again when it opens it.
     drop(peeked);
-    let table_format = release::table_format(settings, &monmap);
-    let settings = &release::resolve(settings, &monmap)?;
     let enabled = monmap.enable_msgr2();
     let addrs = own_addrs(settings, &monmap)?;
     let bind = match settings.whereabouts.bind_addr {
@@ -101,7 +102,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
         key => key?,
     };
     let store = mon_rocksdb::open(&settings.data, table_format)?;
-    let mut notes = Vec::new();
+    let mut notes: Vec<String> = settings.database_warnings().cloned().collect();
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replacement(&store, monmap)?], true)?;
         notes.push(format!(
@@ -125,6 +126,13 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
         seeds,
         notes,
     })
+}
+
+/// Adds the config database, so that it also applies to options that are only read at startup.
+fn with_stored_options(settings: &Settings, store: &dyn KvRead) -> Result<Settings, Failed> {
+    let mut options = settings.options.clone();
+    options.load_stored(mon_core::stored_options(store, &settings.name, settings.release)?);
+    Ok(settings.reload(&options)?)
 }
 
 /// Our place in the monmap; otherwise what we are told, or find.
@@ -162,7 +170,7 @@ mod tests {
     use mon_types::monmap::MonInfo;
 
     use super::*;
-    use crate::config::options::{Options, Source, Who};
+    use mon_options::{Options, Source, Who};
 
     fn addrs(given: &[(&str, &str)], monmap: &MonMap) -> Result<String, Exit> {
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });

@@ -1,7 +1,7 @@
 use mon_types::kv_delta::KvDelta;
 
 use super::*;
-use crate::module::Options;
+use crate::module::Schema;
 use mon_types::release::Release;
 
 fn time(bytes: [u8; 8]) -> UTime {
@@ -10,7 +10,7 @@ fn time(bytes: [u8; 8]) -> UTime {
 
 fn load(stored: &[(&str, &str)]) -> Database {
     let stored = stored.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    Database::load(stored.collect(), &Options::new(Release::Pacific))
+    Database::load(stored.collect(), &Schema::new(Release::Pacific))
 }
 
 const GOLDEN_SET: &[u8] = include_bytes!("../../testdata/store_kv_config_set.bin");

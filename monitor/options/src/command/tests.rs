@@ -4,7 +4,7 @@ use super::*;
 use crate::conf;
 
 fn refused(who: &str, name: &str, value: &str) -> Refused {
-    set(&Options::new(Release::Tentacle), who, name, value, false).unwrap_err()
+    set(&Schema::new(Release::Tentacle), who, name, value, false).unwrap_err()
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn nobody_is_locked_out_by_a_typing_error() {
     ] {
         assert!(refused("global", name, value).message.contains("use cephx"), "{name} {value:?}");
     }
-    let options = Options::new(Release::Reef);
+    let options = Schema::new(Release::Reef);
     assert!(set(&options, "global", "auth_supported", "none", false).is_err());
     for (name, value) in
         [("auth_client_required", "cephx, none"), ("auth_supported", ""), ("auth_service_required", "none")]
@@ -54,7 +54,7 @@ fn nobody_is_locked_out_by_a_typing_error() {
 }
 
 fn assimilated(stored: &[(&str, &str)], text: &str) -> (Assimilated, Pending, Database) {
-    let options = Options::new(Release::Reef);
+    let options = Schema::new(Release::Reef);
     let stored = stored.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
     let database = Database::load(stored.collect(), &options);
     let mut pending = Pending::default();

@@ -13,7 +13,7 @@ fn map(value: &Value) -> BTreeMap<String, String> {
 
 #[test]
 fn everybody_gets_what_stock_monitors_give() {
-    let options = Options::new(Release::Reef);
+    let options = Schema::new(Release::Reef);
     let vectors = include_str!("../../testdata/maps.jsonl");
     for line in vectors.lines() {
         let case: Value = serde_json::from_str(line).unwrap();
@@ -31,7 +31,7 @@ fn everybody_gets_what_stock_monitors_give() {
 
 fn load(release: Release, stored: &[(&str, &str)]) -> Database {
     let stored = stored.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    Database::load(stored.collect(), &Options::new(release))
+    Database::load(stored.collect(), &Schema::new(release))
 }
 
 #[test]

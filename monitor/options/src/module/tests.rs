@@ -19,7 +19,7 @@ fn option(kind: OptionType, default: &str) -> ModuleOption {
 
 #[test]
 fn options_of_modules_are_known_once_a_manager_told() {
-    let mut options = Options::new(Release::Reef);
+    let mut options = Schema::new(Release::Reef);
     assert!(options.find("mgr/balancer/active").is_none());
     let limited = ModuleOption { min: "1".into(), max: "250".into(), ..option(OptionType::Uint, "25") };
     options.set_modules([
@@ -51,7 +51,7 @@ fn options_of_modules_are_known_once_a_manager_told() {
 
 #[test]
 fn monitors_take_what_can_change_and_what_they_watch() {
-    let options = Options::new(Release::Pacific);
+    let options = Schema::new(Release::Pacific);
     let taken = |name| options.find(name).unwrap().is_taken_by_monitors();
     assert_eq!(["mon_lease", "log_file", "ms_mon_service_mode"].map(taken), [true; 3]);
     assert_eq!(["mon_data", "public_network", "ms_type"].map(taken), [false; 3]);

@@ -6,8 +6,14 @@ use crate::row::Kind::Size;
 use crate::row::{Group, Key, Row, ceph};
 
 options! {
+    OSD_ROWS;
+
     [Osd]
+    PAXOS_PROPOSE_INTERVAL: Duration = ceph("paxos_propose_interval",
+        "Seconds between OSD map epochs under sustained churn; 0 disables pacing. Unless set, 0.35 to 1 by cluster size");
+    PAXOS_MIN_WAIT: Duration = ceph("paxos_min_wait", "Seconds that a change of the OSD map waits for others; applies only if set");
     OSD_HEARTBEAT_GRACE: Duration = ceph("osd_heartbeat_grace", "Seconds that an OSD must be reported as failed before it is marked down");
+    OSD_HEARTBEAT_STALE: Duration = ceph("osd_heartbeat_stale", "Seconds beyond osd_heartbeat_grace after which a failure report is dropped");
     MON_OSD_ADJUST_HEARTBEAT_GRACE: bool = ceph("mon_osd_adjust_heartbeat_grace", "Extend osd_heartbeat_grace for OSDs that were laggy");
     MON_OSD_MIN_DOWN_REPORTERS: i64 = ceph("mon_osd_min_down_reporters",
         "Failure reports from distinct subtrees that are needed to mark an OSD down");
@@ -30,9 +36,12 @@ options! {
     MON_MAX_OSD: i64 = ceph("mon_max_osd", "Maximum number of OSDs");
 
     [OsdMap]
+    OSD_CRUSH_UPDATE_WEIGHT_SET: bool = ceph("osd_crush_update_weight_set",
+        "Give new and reweighted OSDs their CRUSH weight in weight-sets too; if off, new OSDs start at 0 there");
     MON_OSD_FULL_RATIO: f64 = ceph("mon_osd_full_ratio", "Full ratio of a new cluster; change it later with `ceph osd set-full-ratio`").local();
     MON_OSD_BACKFILLFULL_RATIO: f64 = ceph("mon_osd_backfillfull_ratio", "Backfillfull ratio of a new cluster").local();
     MON_OSD_NEARFULL_RATIO: f64 = ceph("mon_osd_nearfull_ratio", "Nearfull ratio of a new cluster").local();
+    MON_OSD_INITIAL_REQUIRE_MIN_COMPAT_CLIENT: String = ceph("mon_osd_initial_require_min_compat_client", "require_min_compat_client of a new cluster").local();
     OSD_CRUSH_CHOOSELEAF_TYPE: i64 = ceph("osd_crush_chooseleaf_type",
         "Failure domain of a new cluster's default CRUSH rule, as a bucket type ID").local();
     MON_OSD_PRIME_PG_TEMP: bool = ceph("mon_osd_prime_pg_temp", "Prime pg_temp when an OSD map change remaps PGs");

@@ -6,14 +6,18 @@ use crate::row::Kind::Size;
 use crate::row::{Group, Key, Row, ceph, own};
 
 options! {
+    QUORUM_ROWS;
+
     [Timing]
     MON_PROBE_TIMEOUT: Duration = ceph("mon_probe_timeout", "Seconds to wait for probe replies before probing again")
         .min("0.01").differs("0.5", "A restarted monitor rejoins the quorum sooner.");
     MON_ELECTION_TIMEOUT: Duration = ceph("mon_election_timeout", "Election timeout in seconds when the candidate is a ceph-mon").min("0.01");
     MON_CANDIDATE_TIMEOUT: Duration = own("mon_candidate_timeout", "1", "Election timeout in seconds when the candidate is a moncluster monitor").min("0.01");
     MON_ELECTOR_PING_TIMEOUT: Duration = ceph("mon_elector_ping_timeout", "Seconds without a ping after which a monitor counts as down").min("0.01");
+    MON_ELECTOR_PING_DIVISOR: i64 = ceph("mon_elector_ping_divisor", "Pings between monitors per mon_elector_ping_timeout").min("1");
     MON_ELECTOR_IGNORE_PROPOSE_MARGIN: f64 = ceph("mon_elector_ignore_propose_margin",
         "Connectivity score by which an out-of-quorum monitor must beat the leader to start an election");
+    MON_ELECTION_DEFAULT_STRATEGY: i64 = ceph("mon_election_default_strategy", "Election strategy of a monmap that mkfs builds: 1 classic, 2 disallow, 3 connectivity").local();
     MON_CON_TRACKER_SCORE_HALFLIFE: Duration = ceph("mon_con_tracker_score_halflife", "Half-life of connectivity scores in seconds").min("1").restart();
     MON_CON_TRACKER_PERSIST_INTERVAL: i64 = ceph("mon_con_tracker_persist_interval", "Updates after which connectivity scores are stored").min("1");
     MON_LEASE: Duration = ceph("mon_lease", "Lease duration in seconds while a ceph-mon is in the quorum").min("0.1");

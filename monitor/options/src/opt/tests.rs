@@ -98,7 +98,16 @@ fn few_of_cephs_runtime_options_need_a_restart() {
         row.is_cephs && row.update != Update::Runtime && row.spec(Release::Reef).can_update_at_runtime()
     };
     let names: Vec<_> = rows().filter(needs_restart).map(|row| row.name).collect();
-    assert_eq!(names, ["ms_bind_msgr1", "mon_session_timeout", "mon_con_tracker_score_halflife"]);
+    assert_eq!(
+        names,
+        [
+            "ms_bind_msgr1",
+            "mon_compact_on_start",
+            "mon_session_timeout",
+            "mon_election_default_strategy",
+            "mon_con_tracker_score_halflife"
+        ]
+    );
 }
 
 #[test]

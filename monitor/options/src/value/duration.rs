@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mon_types::release::Release;
 
-use super::integer::leading_integer;
+use super::number::leading_integer;
 use super::{C_SPACE, leading};
 
 /// Seconds in a unit.
@@ -73,4 +73,44 @@ pub(super) fn milliseconds(text: &str, release: Release) -> Result<i128, String>
         value => value,
     };
     value.map(signed).ok_or_else(|| "stoull".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each was put to `ceph health mute` of 16.2.15, which takes and refuses the same.
+    #[test]
+    fn time_spans() {
+        for (text, seconds) in [
+            ("90", 90),
+            ("1h30m", 5400),
+            ("2 hours", 7200),
+            ("3days", 259_200),
+            ("1h 30m", 5400),
+            ("1 h30 m", 5400),
+            ("1h30", 3630),
+            ("5m5m", 600),
+            ("1s ", 1),
+            ("1min", 60),
+            ("10minutes", 600),
+            ("1hr", 3600),
+            ("1wk", 604_800),
+            ("2 weeks", 1_209_600),
+            ("1mo", 2_592_000),
+            ("1y", 31_536_000),
+            ("", 0),
+            (" ", 0),
+        ] {
+            assert_eq!(timespan(text), Ok(Duration::from_secs(seconds)), "{text}");
+        }
+    }
+
+    #[test]
+    fn invalid_time_spans() {
+        let too_long = ["99999999999999999999", "9223372036854775807s 1s", "9223372036854775807y"];
+        for text in ["1.5h", "-1h", "1,5", "1h;", "h", "1x", "1ms", "1H", "4Min"].iter().chain(&too_long) {
+            assert!(timespan(text).is_err(), "{text}");
+        }
+    }
 }

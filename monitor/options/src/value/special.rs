@@ -3,7 +3,7 @@
 use mon_types::release::Release;
 
 use super::BadValue;
-use super::integer::leading_integer;
+use super::number::leading_integer;
 use crate::spec::OptionSpec;
 
 /// The features of an RBD image that may be asked for, with their bits.

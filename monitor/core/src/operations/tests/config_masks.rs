@@ -70,7 +70,7 @@ fn an_osd_is_at_its_own_item_and_others_are_above_their_host() {
     assert_eq!(sent(&mut world, client), ["debug_rados=3/3 debug_tp=3/3"]);
     let mut get = |who: &str| world.text(&json!({"prefix": "config get", "who": who, "key": "debug_timer"}));
     assert_eq!([get("osd.0"), get("osd.1"), get("client.x")], ["3/3\n", "0/1\n", "0/1\n"]);
-    let own: Vec<_> = world.services.state.settings.options.keys().collect();
+    let own: Vec<_> = world.services.state.stored.values.keys().collect();
     assert_eq!(own, ["debug_rados", "debug_tp"]);
 }
 

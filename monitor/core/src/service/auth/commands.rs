@@ -38,8 +38,8 @@ pub(super) const XML: Xml = Xml::Root("auth");
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, known) = named(round, call)?;
-    let name = changeable(name)?;
-    let mut given = given_caps(call)?;
+    let name = changeable(round, name)?;
+    let mut given = given_caps(round, call)?;
     let mut from_file = None;
     if !call.input.is_empty() {
         let (key, file_caps) = from_keyring(&call.input, &name)?;
@@ -105,7 +105,7 @@ fn is_same(
 
 fn get_or_create(round: &mut Round<'_>, call: &Call, key_only: bool) -> Result<Prepared, Failure> {
     let (name, known) = named(round, call)?;
-    let given = given_caps(call)?;
+    let given = given_caps(round, call)?;
     let form = call.arguments.format();
     let output = |auth: &EntityAuth| {
         CommandReply::output(match key_only {
@@ -131,29 +131,36 @@ fn get_or_create(round: &mut Round<'_>, call: &Call, key_only: bool) -> Result<P
 fn set_caps(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     // As in Ceph, an odd number of words is reported before a missing entity, and invalid caps after it.
     if call.arguments.texts("caps").len() % 2 == 1 {
-        given_caps(call)?;
+        given_caps(round, call)?;
     }
     let (name, mut auth) = existing(round, call)?;
-    let given = given_caps(call)?;
+    let given = given_caps(round, call)?;
     auth.caps.clear();
     given.iter().for_each(|(service, text)| auth.set_caps(service, text));
     let said = format!("updated caps for {name}");
     let output = match round.identity.release {
-        Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => Bytes::new(),
-        Release::Tentacle => render::keyring(call.arguments.format(), &name, &auth),
+        Release::Pacific | Release::Quincy | Release::Reef => Bytes::new(),
+        Release::Squid | Release::Tentacle => render::keyring(call.arguments.format(), &name, &auth),
     };
-    keys::change(round, vec![(changeable(name)?, Some(auth))])?;
+    let name = changeable(round, name)?;
+    keys::change(round, vec![(name, Some(auth))])?;
     Ok(Prepared::changed(CommandReply::output(output).saying(said)))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, known) = named(round, call)?;
     let talkative = is_talkative(round);
-    if name != EntityName::mon() && known.is_none() {
+    if name == EntityName::mon() {
+        return Err(Failure::refused(
+            Errno::EINVAL,
+            "mon. cannot be removed: the monitors authenticate with its key",
+        ));
+    }
+    if known.is_none() {
         let text = if talkative { format!("entity {name} does not exist") } else { String::new() };
         return Ok(Prepared::unchanged(CommandReply::done(text)));
     }
-    keys::change(round, vec![(changeable(name)?, None)])?;
+    keys::change(round, vec![(name, None)])?;
     Ok(Prepared::changed(CommandReply::done(if talkative { "updated" } else { "" })))
 }
 
@@ -163,6 +170,7 @@ fn rotate(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     auth.key = keys::generate(round, kind).key;
     auth.pending_key = None;
     let output = render::keyring(call.arguments.format(), &name, &auth);
-    keys::change(round, vec![(changeable(name)?, Some(auth))])?;
+    let name = changeable(round, name)?;
+    keys::change(round, vec![(name, Some(auth))])?;
     Ok(Prepared::changed(CommandReply::output(output)))
 }

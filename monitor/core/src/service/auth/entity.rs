@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use mon_options::opt;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
 use mon_types::entity::EntityName;
 use mon_types::release::Release;
 
-use super::{caps, keys, policy};
+use super::{caps, keys, mon_key, policy};
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure};
 
@@ -31,9 +32,9 @@ pub(super) fn existing(round: &Round<'_>, call: &Call) -> Result<(EntityName, En
     }
 }
 
-/// The monitors' own key is in their keyring files, and cannot be changed here.
-pub(super) fn changeable(name: EntityName) -> Result<EntityName, Failure> {
-    if name == EntityName::mon() {
+/// Rejects `mon.` in a cluster whose monitors take that key only from their keyring files.
+pub(super) fn changeable(round: &Round<'_>, name: EntityName) -> Result<EntityName, Failure> {
+    if name == EntityName::mon() && !mon_key::can_rotate(&round.view) {
         let text = "the key of mon. is in the keyring file of each monitor: change it there";
         return Err(Failure::refused(Errno::EINVAL, text));
     }
@@ -41,8 +42,8 @@ pub(super) fn changeable(name: EntityName) -> Result<EntityName, Failure> {
 }
 
 /// Caps by service. If a service is given twice, the last counts.
-pub(super) fn given_caps(call: &Call) -> Result<BTreeMap<String, String>, Failure> {
-    caps::pairs(&call.arguments.texts("caps"))
+pub(super) fn given_caps(round: &Round<'_>, call: &Call) -> Result<BTreeMap<String, String>, Failure> {
+    caps::pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
         .map(|pairs| pairs.into_iter().collect())
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
@@ -69,9 +70,9 @@ pub(super) fn key_kind(round: &Round<'_>, call: &Call) -> Result<CryptoKind, Fai
     Ok(kind)
 }
 
-/// Releases before 18 print more on stderr.
+/// Releases before 17 print more on stderr.
 pub(super) fn is_talkative(round: &Round<'_>) -> bool {
-    round.identity.release < Release::Reef
+    round.identity.release < Release::Quincy
 }
 
 pub(super) fn mismatch(auth: &EntityAuth, given: &BTreeMap<String, String>) -> Option<String> {

@@ -1,7 +1,7 @@
 //! `config set` and the other commands that change options.
 
 use bytes::Bytes;
-use mon_options::{Database, PREFIX, Pending, assimilate, no_such_version, parse_conf, rm, set};
+use mon_options::{Database, PREFIX, Pending, assimilate, no_such_version, parse_conf, rm, set, set_notice};
 use mon_types::id::Version;
 
 use super::query::change_set;
@@ -54,7 +54,9 @@ pub(super) fn change<T>(
 }
 
 fn put(round: &mut Round<'_>, key: &str, value: Option<String>) -> Prepared {
-    let done = CommandReply::default();
+    let message =
+        value.as_ref().and_then(|value| set_notice(key, value, round.identity.release)).unwrap_or_default();
+    let done = CommandReply { message, ..CommandReply::default() };
     match change(round, key, |pending, database| pending.put(database, key, value)) {
         Some(true) => Prepared::changed(done),
         Some(false) => Prepared::unchanged(done),

@@ -1,8 +1,8 @@
 //! `ceph health mute`.
 
+use mon_options::value::timespan;
 use mon_types::health::{HealthCheckMap, HealthMute, HealthMutes};
 use mon_types::time::UTime;
-use mon_types::timespan::parse_timespan;
 
 use super::{Pending, check};
 use crate::command::stamp;
@@ -26,11 +26,13 @@ pub(super) fn mute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
         return Err(Failure::refused(Errno::EINVAL, "must specify an alert code to mute"));
     }
     let sticky = call.arguments.switch("sticky");
-    let ttl = match call.arguments.text("ttl").map(parse_timespan) {
+    let ttl = match call.arguments.text("ttl").map(timespan) {
         None => UTime::default(),
         Some(Ok(ttl)) if ttl.is_zero() => return Err(Failure::refused(Errno::EINVAL, "invalid duration: 0")),
         Some(Ok(ttl)) => UTime::from_duration(round.now.wall.to_duration().saturating_add(ttl)),
-        Some(Err(error)) => return Err(Failure::refused(Errno::EINVAL, error.to_string())),
+        Some(Err(error)) => {
+            return Err(Failure::refused(Errno::EINVAL, format!("invalid duration: {error}")));
+        }
     };
     let checks = check::merge(round.monmap(), &pending.quorum, &pending.leader, &pending.services);
     let check = checks.0.get(code);

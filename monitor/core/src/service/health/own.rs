@@ -44,6 +44,11 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
             check.detail.push(format!("mon.{name} has {percent}% avail"));
         }
     }
+    if let Some(sync) = here.live.health.slow_sync {
+        let summary = "mon%plurals% %names% %hasorhave% a slow disk";
+        let detail = format!("mon.{name} takes {:.1} s to sync its store", sync.as_secs_f64());
+        checks.add("MON_DISK_SLOW", Severity::Warning, summary).detail.push(detail);
+    }
     let size_max = u64::try_from(here.option(opt::MON_DATA_SIZE_WARN)).unwrap_or(u64::MAX);
     if disk.bytes_store > 0 && disk.bytes_store >= size_max {
         let summary = "mon%plurals% %names% %isorare% using a lot of disk space";
@@ -68,7 +73,12 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
         let line = |client: &Arc<Requester>| {
             format!("{} at {} is using insecure global_id reclaim", client.entity, client.addrs)
         };
-        check.detail.extend(insecure.by_ref().take(DETAIL_MAX).map(line));
+        check.detail.extend(
+            insecure
+                .by_ref()
+                .take(usize::try_from(here.option(opt::MON_HEALTH_MAX_DETAIL)).unwrap_or(DETAIL_MAX))
+                .map(line),
+        );
         check.detail.extend(insecure.next().map(|_| "...".to_owned()));
     }
     if settings.allow_insecure_reclaim && here.option(opt::MON_WARN_ON_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED) {

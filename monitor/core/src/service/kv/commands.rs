@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use mon_options::{Options, locks_out};
+use mon_options::{Schema, locks_out};
 use serde_json::{Value, json};
 
 use super::{DATA_PREFIX, each, revision, set, value};
@@ -107,7 +107,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 /// Refuses a setting with which nobody could log in any more. `config set` has a switch for those who want it.
 fn check_setting(round: &Round<'_>, key: &str, value: &Bytes) -> Result<(), Failure> {
-    let options = Options::new(round.identity.release);
+    let options = Schema::new(round.identity.release);
     let text = std::str::from_utf8(value).unwrap_or_default();
     match locks_out(&options, key, text) {
         Some(reason) => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use mon_options::opt;
 use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
 use mon_types::log::{LogCounters, LogEntry, LogIncremental, StoredLog};
@@ -40,11 +41,11 @@ pub(super) fn encode(
     };
     value.put_version(Log::NAME, next, incremental);
     value.put_u64(Log::NAME, LAST_COMMITTED, next.0);
-    let first = log.versions.first;
+    let (first, kept) = (log.versions.first, view.option(opt::MON_MAX_LOG_EPOCHS).unsigned_abs());
     if last.0 == 0 {
         value.put_u64(Log::NAME, FIRST_COMMITTED, next.0);
-    } else if next.0 - first.0 > VERSIONS_KEPT + FULL_INTERVAL && log.full > first {
-        let to = log.full.0.min(next.0 - VERSIONS_KEPT);
+    } else if next.0 - first.0 > kept + FULL_INTERVAL && log.full > first {
+        let to = log.full.0.min(next.0 - kept);
         for version in first.0..to {
             value.erase(Log::NAME, version.to_string());
             value.erase(Log::NAME, format!("full_{version}"));
@@ -110,8 +111,6 @@ const PRUNE_BATCH: u64 = 256;
 const PRUNE_MAX: u64 = 8192;
 /// Versions between full values (`mon_log_full_interval`: 50).
 const FULL_INTERVAL: u64 = 50;
-/// Versions that are kept (`mon_max_log_epochs`: 500).
-const VERSIONS_KEPT: u64 = 500;
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,6 @@
-//! Replaces managers whose beacons stop.
+//! Replaces managers whose beacons stop, or whose death is proven.
 
-use std::time::Duration;
-
+use mon_options::opt;
 use mon_types::addr::AddrVec;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::time::UTime;
@@ -9,24 +8,23 @@ use mon_types::time::UTime;
 use super::blocklist::blocklist;
 use super::{Heard, current, edit};
 use crate::bug::{self, Bug};
-use crate::service::{Round, log};
-
-/// How often managers send beacons (`mgr_tick_period`).
-const BEACON_INTERVAL: Duration = Duration::from_secs(2);
+use crate::service::gone::is_unrefuted;
+use crate::service::{Here, Round, log};
 
 /// Checks which managers are silent.
 pub(super) fn review(round: &mut Round<'_>) {
     let (now, grace) = (round.now.mono, round.settings.manager.beacon_grace);
     let map = round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map);
     let (active, known) = (map.active_gid, map.standbys.keys().copied().chain([map.active_gid]));
-    let Heard { beacons, checked, inactive_since } = &mut round.live.mgr;
+    let period = round.option(opt::MGR_TICK_PERIOD);
+    let Heard { beacons, checked, inactive_since, .. } = &mut round.live.mgr;
     if map.available {
         *inactive_since = None;
     } else {
         inactive_since.get_or_insert(now);
     }
     // If the last check was too long ago, managers may have sent beacons that nobody heard.
-    let is_late = checked.is_some_and(|checked| now.saturating_sub(checked) + BEACON_INTERVAL > grace);
+    let is_late = checked.is_some_and(|checked| now.saturating_sub(checked) + period > grace);
     *checked = Some(now);
     if is_late {
         beacons.values_mut().for_each(|heard| *heard = now);
@@ -43,7 +41,7 @@ pub(super) fn review(round: &mut Round<'_>) {
     for gid in silent.iter().filter(|gid| **gid != active) {
         drop_standby(round, *gid);
     }
-    if silent.contains(&active) {
+    if silent.contains(&active) || is_dead_with_standby(round, active) {
         replace_silent(round);
     } else if active == 0
         && let Some(name) = promote(round)
@@ -51,6 +49,24 @@ pub(super) fn review(round: &mut Round<'_>) {
         let text = format!("Activating manager daemon {name}");
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     }
+}
+
+/// On the leader: the process with this global id has ended.
+pub(crate) fn proven_dead(here: &mut Here<'_>, gid: u64) {
+    let (now, grace) = (here.now.mono, here.settings.manager.beacon_grace);
+    let respawns = here.live.mgr.respawning.is_some_and(|(known, since)| known == gid && now < since + grace);
+    if here.maps.mgr.map.active_gid == gid && !respawns {
+        here.live.mgr.dead = Some((gid, now));
+        here.want_upkeep();
+    }
+}
+
+/// The standby must be sending beacons: one that has died, too, would keep the place from a manager that is restarted.
+fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
+    let Heard { beacons, dead, .. } = &round.live.mgr;
+    let heard = current(round).standbys.keys().next().and_then(|standby| beacons.get(standby));
+    dead.is_some_and(|(gid, at)| gid == active && is_unrefuted(at, beacons.get(&gid)))
+        && heard.is_some_and(|heard| round.now.mono < *heard + round.option(opt::MGR_TICK_PERIOD) * 5 / 2)
 }
 
 fn replace_silent(round: &mut Round<'_>) {

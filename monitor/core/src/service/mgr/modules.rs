@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mon_options::{Level, ModuleOption, OptionFlags, OptionType, Options};
+use mon_options::{Level, ModuleOption, OptionFlags, OptionType, Schema, opt};
 use mon_types::mgrmap::{self, MgrMap, ModuleInfo};
 use mon_types::release::Release;
 
@@ -53,9 +53,9 @@ pub(super) fn always_on(release: Release) -> BTreeMap<u32, BTreeSet<String>> {
 }
 
 /// Modules that are enabled in a new cluster (`mgr_initial_modules`).
-pub(super) fn initial(release: Release) -> BTreeSet<String> {
-    let newest = if release >= Release::Tentacle { "nvmeof" } else { "restful" };
-    ["iostat", "nfs", newest].map(String::from).into()
+pub(super) fn initial(view: &View<'_>) -> BTreeSet<String> {
+    let modules = view.option(opt::MGR_INITIAL_MODULES);
+    modules.split([' ', '\t', ',', ';']).filter(|name| !name.is_empty()).map(String::from).collect()
 }
 
 /// Corrects the modules that are always on, if a leader of another release wrote the map.
@@ -73,10 +73,10 @@ pub(super) fn always_on_here(map: &MgrMap, release: Release) -> &BTreeSet<String
 }
 
 /// All options of the configuration database: those of the release, and those of the active manager's modules.
-pub(crate) fn options<'a>(view: &View<'a>) -> &'a Options {
+pub(crate) fn options<'a>(view: &View<'a>) -> &'a Schema {
     let (release, Committed { map, options, .. }) = (view.identity.release, &*view.maps.mgr);
     options.get_or_init(|| {
-        let mut options = Options::new(release);
+        let mut options = Schema::new(release);
         options.set_modules(map.available_modules.iter().flat_map(|module| {
             let known = module.options.values().filter_map(|option| Some((option, module_option(option)?)));
             known.map(|(option, known)| (module.name.clone(), option.name.clone(), known))
@@ -154,10 +154,8 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if is_always_on(round, module) {
         let text = format!("module '{module}' cannot be disabled (always-on)");
         return Err(match round.identity.release {
-            Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => {
-                Failure::refused(Errno::EINVAL, text)
-            }
-            Release::Tentacle => {
+            Release::Pacific | Release::Quincy | Release::Reef => Failure::refused(Errno::EINVAL, text),
+            Release::Squid | Release::Tentacle => {
                 let way = "use 'ceph mgr module force disable' command to disable an always-on module";
                 Failure::refused(Errno::EPERM, format!("{text}, {way}"))
             }

@@ -149,7 +149,7 @@ impl Outputs {
         let settings = self.settings.channel(channel);
         let file = settings.file.as_deref().map(|path| {
             self.file_index(path).unwrap_or_else(|| {
-                self.files.push(LogFile::new(path, FILE_MODE));
+                self.files.push(LogFile::new(path, FILE_MODE, self.settings.rotate_bytes));
                 self.files.len() - 1
             })
         });
@@ -171,8 +171,8 @@ mod tests {
 
     use super::*;
     use crate::config::Settings;
-    use crate::config::options::{Options, Source, Who};
     use crate::testing::log_line;
+    use mon_options::{Options, Source, Who};
 
     /// Files and sockets are all in `folder`.
     fn outputs(folder: &Path, given: &[(&str, &str)]) -> Outputs {

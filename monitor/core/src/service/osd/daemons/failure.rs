@@ -24,9 +24,6 @@ use crate::service::{Round, View, log};
 #[derive(Debug, Default)]
 pub(in crate::service::osd) struct Reports(BTreeMap<OsdId, Duration>);
 
-/// How long after the grace period a report still counts (`osd_heartbeat_stale`).
-const REPORT_STALE_AFTER: Duration = Duration::from_secs(600);
-
 pub(in crate::service::osd) fn report(
     round: &mut Round<'_>,
     requester: &Requester,
@@ -159,8 +156,10 @@ pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Increme
 /// Looks again at what was reported: time alone may be enough now.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     // A reporter that has died or started again never takes its report back.
-    let (now, kept) =
-        (round.now.mono, round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(REPORT_STALE_AFTER));
+    let (now, kept) = (
+        round.now.mono,
+        round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(round.option(opt::OSD_HEARTBEAT_STALE)),
+    );
     round.live.osd.reports.retain(|_, reports| {
         reports.0.retain(|_, since| now.saturating_sub(*since) < kept);
         !reports.0.is_empty()

@@ -26,6 +26,8 @@ pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, H
         .with(MapFlags::RECOVERY_DELETES)
         .with(MapFlags::PURGED_SNAPDIRS)
         .with(MapFlags::PGLOG_HARDLIMIT);
+    let wanted = round.option(opt::MON_OSD_INITIAL_REQUIRE_MIN_COMPAT_CLIENT);
+    let oldest_client = (1..=release.number().0).map(ReleaseNumber).find(|number| number.name() == wanted);
     let mut map = OsdMap {
         fsid: round.identity.fsid,
         epoch: MapEpoch(1),
@@ -35,7 +37,7 @@ pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, H
         crush: crush.into(),
         crush_version: 1,
         require_osd_release: release.number(),
-        require_min_compat_client: LUMINOUS,
+        require_min_compat_client: oldest_client.unwrap_or(LUMINOUS),
         ..OsdMap::default()
     };
     map.full_ratio = crate::service::osd::fullness::configured_ratio(round, opt::MON_OSD_FULL_RATIO);

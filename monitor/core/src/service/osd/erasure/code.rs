@@ -1,12 +1,12 @@
 //! The properties of an erasure code that pools and CRUSH rules are derived from.
 
+use mon_options::value::number::size;
 use mon_osdmap::crush::ChooseStep;
 use mon_osdmap::map::ErasureCodeProfile;
 use mon_types::release::Release;
 
 use super::profile::Profile;
 use super::{clay, invalid, isa, jerasure, lrc, shec};
-use crate::service::osd::number::size;
 use crate::service::request::{Errno, Failure};
 
 /// An erasure code as a plugin instantiates it from a profile.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use mon_options::value::number::integer;
 use mon_osdmap::Text;
 use mon_osdmap::map::ErasureCodeProfile;
 use serde_json::{Map, Value};
 
 use super::invalid;
-use crate::service::osd::number::integer;
 use crate::service::request::Failure;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

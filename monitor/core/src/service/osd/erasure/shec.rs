@@ -1,12 +1,12 @@
 //! The `shec` plugin: shingled codes, which survive the loss of `c` chunks. It does not store its defaults for `k`, `m`,
 //! `c` and `w` in the profile.
 
+use mon_options::value::number::integer;
 use mon_types::release::Release;
 
 use super::code::{Code, require, unknown_technique};
 use super::invalid;
 use super::profile::Profile;
-use crate::service::osd::number::integer;
 use crate::service::request::Failure;
 
 pub(super) fn load(release: Release, profile: &mut Profile) -> Result<Code, Failure> {

@@ -1,12 +1,12 @@
 //! Pool variables that are stored as pool options, and the parsers of values.
 
 use mon_options::opt;
+use mon_options::value::number::{float, integer, size};
 use mon_osdmap::pool::{OptionValue, Pool, PoolOption, PoolType};
 use mon_types::release::Release;
 
 use super::{refused, unrecognized};
 use crate::service::Round;
-use crate::service::osd::number::{float, integer, size};
 use crate::service::request::{Errno, Failure};
 
 const COMPRESSION_MODES: [&str; 4] = ["none", "passive", "aggressive", "force"];
@@ -53,9 +53,12 @@ pub(super) fn set(
     name: &str,
     text: &str,
 ) -> Result<(), Failure> {
-    let is_new = ["read_ratio", "pct_update_delay"].contains(&name);
-    let option =
-        PoolOption::from_name(name).filter(|_| round.identity.release >= Release::Tentacle || !is_new);
+    let since = match name {
+        "read_ratio" => Release::Squid,
+        "pct_update_delay" => Release::Tentacle,
+        _ => Release::Pacific,
+    };
+    let option = PoolOption::from_name(name).filter(|_| round.identity.release >= since);
     let option = option.ok_or_else(|| invalid(format!("unrecognized variable '{name}'")))?;
     let value = match name {
         "compression_mode" | "compression_algorithm" | "fingerprint_algorithm" | "dedup_chunk_algorithm" => {

@@ -2,12 +2,13 @@
 
 use serde_json::json;
 
+use mon_options::value::number::{count, size};
+
 use super::{named, refused, stored, unrecognized};
 use crate::command::format::text_or_json;
 use crate::command::units;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
-use crate::service::osd::number::{count, size};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

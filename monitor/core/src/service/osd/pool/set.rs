@@ -1,6 +1,7 @@
 //! `osd pool set`.
 
 use mon_options::opt;
+use mon_options::value::number::{count, float, integer, size};
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_types::release::Release;
@@ -15,7 +16,6 @@ use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::epoch::pending::changed;
 use crate::service::osd::erasure::code;
-use crate::service::osd::number::{count, float, integer, size};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] =
@@ -200,7 +200,7 @@ fn set_pg_num(
 
 /// Sets the current number of PGs, which the manager moves towards the target. Returns whether it had that value already.
 fn set_pg_num_actual(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<bool, Failure> {
-    if round.identity.release > Release::Pacific {
+    if round.identity.release >= Release::Reef {
         check_pg_change(pool, "pg_num")?;
     }
     let number = whole(val)?;

@@ -15,9 +15,10 @@ use std::path::{Path, PathBuf};
 
 use serde_yaml::Value;
 
-use crate::config::ceph_conf::normal_name;
-use crate::config::options::{Options, Source};
-use crate::config::spec::Spec;
+use crate::conf::normal_name;
+use crate::layers::Options;
+use crate::opt;
+use crate::source::Source;
 
 /// Why a file was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -38,12 +39,13 @@ pub struct YamlConf {
 }
 
 impl YamlConf {
-    pub fn read(path: &Path) -> Result<Self, BadYaml> {
+    /// Parses the text of the file at `path`.
+    ///
+    /// # Errors
+    /// When the text is not a YAML mapping of plain values.
+    pub fn parse(path: &Path, text: &str) -> Result<Self, BadYaml> {
         let bad = |why: String| BadYaml { path: path.into(), why };
-        let text = std::fs::read_to_string(path).map_err(|error| {
-            bad(format!("cannot be read: {error}; name another file, or let this user read it"))
-        })?;
-        let root: Value = serde_yaml::from_str(&text).map_err(|error| bad(error.to_string()))?;
+        let root: Value = serde_yaml::from_str(text).map_err(|error| bad(error.to_string()))?;
         let mut values = Vec::new();
         match root {
             Value::Null => {}
@@ -61,11 +63,11 @@ impl YamlConf {
     /// Gives the options their values.
     pub fn set(&self, options: &mut Options) -> Result<(), BadYaml> {
         for (name, value) in self.values.iter().filter(|(name, _)| !NAME_KEYS.contains(&name.as_str())) {
-            let is_ours = |name: &&str| Spec::named(name).is_some();
+            let is_ours = |name: &&str| opt::row(name).is_some();
             let short = name.strip_prefix("mon_").filter(is_ours);
             let meant = Some(name.as_str()).filter(is_ours).or(short).unwrap_or(name);
             if !options.set(meant, value.clone(), Source::Yaml(self.path.clone())) {
-                let why = format!("there is no option '{name}'; docs/configuration.md lists them");
+                let why = format!("there is no option '{name}'; docs/reference/options.md lists them");
                 return Err(BadYaml { path: self.path.clone(), why });
             }
         }
@@ -111,13 +113,11 @@ fn scalar(name: &str, value: &Value) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::options::Who;
+    use crate::layers::Who;
 
     fn read(text: &str) -> Result<Options, BadYaml> {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), text).unwrap();
         let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
-        YamlConf::read(file.path())?.set(&mut options)?;
+        YamlConf::parse(Path::new("y"), text)?.set(&mut options)?;
         Ok(options)
     }
 
@@ -127,13 +127,13 @@ mod tests {
             "name: a\nfsid: 1234\nmon:\n  data: /srv/mon\n  host:\n  - 10.0.0.1\n  - 10.0.0.2\nmon-lease: 2.5\nlog_to_file: no\n",
         )
         .unwrap();
-        assert_eq!(options.text("fsid"), Some("1234".into()));
-        assert_eq!(options.text("mon_data"), Some("/srv/mon".into()));
-        assert_eq!(options.text("mon_host"), Some("10.0.0.1,10.0.0.2".into()));
-        assert_eq!(options.number("mon_lease"), Ok(2.5));
-        assert_eq!(options.boolean("log_to_file"), Ok(false));
+        assert_eq!(options.text(opt::FSID), Some("1234".into()));
+        assert_eq!(options.text(opt::MON_DATA), Some("/srv/mon".into()));
+        assert_eq!(options.text(opt::MON_HOST), Some("10.0.0.1,10.0.0.2".into()));
+        assert_eq!(options.get(opt::MON_LEASE), std::time::Duration::from_millis(2500));
+        assert!(!options.get(opt::LOG_TO_FILE));
         let options = read("mon:\n  log_to_file: no\n  fsid: 1234\n").unwrap();
-        assert_eq!((options.boolean("log_to_file"), options.text("fsid")), (Ok(false), Some("1234".into())));
+        assert_eq!((options.get(opt::LOG_TO_FILE), options.text(opt::FSID)), (false, Some("1234".into())));
         assert!(read("").is_ok());
     }
 
@@ -145,7 +145,7 @@ mod tests {
         assert!(why("- a").contains("expected a mapping"));
         assert!(why("mon_leese: 1").contains("no option 'mon_leese'"));
         // Without `mon_` it would be an option of clients, which are ignored.
-        assert!(why("mon_client_bytes: 1").contains("no option 'mon_client_bytes'"));
+        assert!(why("mon_client_size: 1").contains("no option 'mon_client_size'"));
         assert!(why("fsid: [[1]]").contains("'fsid' must be"));
     }
 }
