@@ -97,6 +97,7 @@ fn view(kind: CryptoKind) -> AuthView {
         entities: [(admin(), entity(1))].into_iter().collect(),
         rotating: Arc::new(BTreeMap::from(rotating)),
         mon: entity(3),
+        mon_fallback: None,
         allowed_ciphers: BTreeSet::from([CryptoKind::Aes, CryptoKind::Aes256k]),
         service_cipher: kind,
         allow_none: false,

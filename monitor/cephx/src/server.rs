@@ -257,6 +257,9 @@ impl ServerHandshake {
 
     fn start_monitor(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Result<Step, Refusal> {
         self.claimant = Some(EntityName::mon());
+        if context.view.mon.key.is_empty() && !context.view.ready && !context.monitors_unproven {
+            return Err(Refusal::NotReady);
+        }
         let shown = open_monitor(context.view, payload)?;
         let challenge = context.rng.next_u64();
         let payload = shown.challenge(challenge, context.rng)?;

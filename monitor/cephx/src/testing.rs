@@ -75,6 +75,7 @@ pub(crate) fn view(principal: CryptoKind, service: CryptoKind) -> AuthView {
         entities: [(admin(), entity(principal, 1)), (osd(), entity(principal, 2))].into_iter().collect(),
         rotating: Arc::new(BTreeMap::from(rotating)),
         mon: entity(principal, 3),
+        mon_fallback: None,
         allowed_ciphers: BTreeSet::from(KINDS),
         service_cipher: service,
         allow_none: false,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_types::auth::{EntityAuth, RotatingSecrets};
-use mon_types::crypto_key::CryptoKind;
+use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::key_server::Entities;
 
@@ -15,12 +15,14 @@ pub struct AuthView {
     /// Whether the auth database can be trusted to be the cluster's: false before the first quorum, when
     /// clients are told to come back. Monitors authenticate each other regardless.
     pub ready: bool,
-    /// Keys and caps, without `mon.`.
+    /// Keys and caps. `mon.` is among them once a command has changed it.
     pub entities: Entities,
     /// The secrets that tickets are sealed with, by service.
     pub rotating: Arc<BTreeMap<EntityType, RotatingSecrets>>,
-    /// The key that all monitors share, from the keyring in the data directory, with its caps.
+    /// The key with which monitors authenticate each other, with its caps. Empty until the store is loaded.
     pub mon: EntityAuth,
+    /// A key to offer to a monitor that rejects `mon`. It is never accepted.
+    pub mon_fallback: Option<CryptoKey>,
     /// Types of keys that entities may authenticate with (monmap `auth_allowed_ciphers`).
     pub allowed_ciphers: BTreeSet<CryptoKind>,
     /// Type of new rotating secrets (monmap `auth_service_cipher`).
@@ -54,7 +56,7 @@ impl AuthView {
     /// Keys and caps of an entity, `mon.` among them.
     #[must_use]
     pub fn entity(&self, name: &EntityName) -> Option<&EntityAuth> {
-        if *name == EntityName::mon() { Some(&self.mon) } else { self.entities.get(name) }
+        self.entities.get(name).or_else(|| (*name == EntityName::mon()).then_some(&self.mon))
     }
 
     /// How long a ticket for a service is valid.

@@ -10,6 +10,7 @@ pub(crate) mod logging;
 pub(crate) mod own_address;
 pub mod panics;
 pub mod release;
+pub mod replaced;
 pub mod run;
 pub(crate) mod start;
 pub mod user;

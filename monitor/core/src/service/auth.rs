@@ -20,6 +20,7 @@ mod import;
 mod initial;
 mod keys;
 mod lockout;
+mod mon_key;
 mod pending_key;
 mod query;
 mod render;

@@ -1,3 +1,4 @@
+mod mon_key;
 mod msgr1;
 mod refusals;
 mod stock;
@@ -64,6 +65,7 @@ fn view() -> AuthView {
         entities: [("client.admin".parse().unwrap(), entity(1))].into_iter().collect(),
         rotating: Arc::new(BTreeMap::from(rotating)),
         mon: entity(9),
+        mon_fallback: None,
         allowed_ciphers: BTreeSet::from([CryptoKind::Aes, CryptoKind::Aes256k]),
         service_cipher: CryptoKind::Aes,
         allow_none: false,

@@ -6,8 +6,13 @@ use std::path::Path;
 use mon_types::addr::AddrVec;
 use mon_types::release::Release;
 
+use crate::startup::replaced;
+
 /// The version that we show, in the words of `ceph --version`; programs that read it look for the numbers.
 pub fn version_text(release: Release) -> String {
+    if let Some(replaced) = replaced::of_release(release) {
+        return replaced.text.clone();
+    }
     let number = version_number(release);
     format!("ceph version {number} (moncluster-{}) {release} (stable)", env!("CARGO_PKG_VERSION"))
 }
@@ -50,7 +55,7 @@ pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
     let text = |part: &std::ffi::CStr| part.to_string_lossy().into_owned();
     let (memory, swap) = memory_kb(&read("/proc/meminfo"));
     let (distro, distro_version, distro_description) = distribution(&read("/etc/os-release"));
-    BTreeMap::from(
+    let mut metadata = BTreeMap::from(
         [
             ("addrs", addrs.to_string()),
             ("arch", text(system.machine())),
@@ -73,7 +78,12 @@ pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
             ("os", text(system.sysname())),
         ]
         .map(|(key, value)| (key.to_owned(), value)),
-    )
+    );
+    if let Some(replaced) = replaced::of_release(release) {
+        metadata.insert("ceph_version_short".into(), replaced.number.clone());
+        metadata.insert("moncluster_version".into(), env!("CARGO_PKG_VERSION").into());
+    }
+    metadata
 }
 
 fn read(path: &str) -> String {

@@ -30,7 +30,7 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(invalid(format!("filesystem {name} does not exist.")));
     }
     let (name, known) = named(round, call)?;
-    let name = changeable(name)?;
+    let name = changeable(round, name)?;
     let wanted = grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
     let form = call.arguments.format();
     let is_new = round.identity.release >= Release::Squid;

@@ -24,6 +24,11 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let text = "the quorum has members that know no cipher policy";
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
+    if !monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
+        let text = "the monmap lacks the feature cephx_auth_aes256k: upgrade all daemons to 19.2.6, 20.2.4 or later, \
+                    then run 'ceph mon feature set cephx_auth_aes256k --yes-i-really-mean-it'";
+        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
+    }
     let before = monmap::current(round).ciphers.clone().unwrap_or_else(CipherPolicy::upgraded);
     let mut policy = before.clone();
     match (name, read_ciphers(value)?.as_slice()) {
@@ -62,7 +67,7 @@ fn read_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
 /// Refuses a list without the type of a key that must be able to log in. Changes of this round count.
 fn may_allow(round: &Round<'_>, policy: &CipherPolicy, value: &str) -> Result<(), Failure> {
     let admin = EntityName::new(EntityType::Client, "admin");
-    let mon = round.settings.mon_key.key.kind();
+    let mon = keys::find(round, &EntityName::mon()).unwrap_or_default().key.kind();
     let admin = keys::current(round).secrets.get(&admin).map(|auth| auth.key.kind());
     let in_use: BTreeSet<_> = admin.into_iter().chain((mon != CryptoKind::None).then_some(mon)).collect();
     if let Some(kind) = in_use.into_iter().find(|kind| !policy.allows(*kind)) {

@@ -10,6 +10,7 @@ use mon_types::id::{MapEpoch, Version};
 use mon_types::message::{MAuth, MAuthReply};
 use rand_chacha::ChaCha20Rng;
 
+use super::mon_key;
 use crate::effect::Effect;
 use crate::now::Now;
 use crate::service::request::Requester;
@@ -28,6 +29,7 @@ struct Gist {
     auth: Version,
     monmap: MapEpoch,
     allow_insecure_reclaim: bool,
+    has_mon_fallback: bool,
 }
 
 /// Publishes the view if it has changed.
@@ -40,6 +42,7 @@ pub(super) fn publish(here: &mut Here<'_>) {
         auth,
         monmap: here.monmap().epoch,
         allow_insecure_reclaim: here.settings.allow_insecure_reclaim,
+        has_mon_fallback: mon_key::fallback(&here.view).is_some(),
     };
     if here.live.auth.published.gist != Some(gist) {
         let view = Arc::new(view(&here.view, gist.ready));
@@ -65,7 +68,8 @@ fn view(from: &View<'_>, ready: bool) -> AuthView {
         ready,
         entities: keys.secrets.clone(),
         rotating: Arc::new(keys.rotating.clone()),
-        mon: settings.mon_key.clone(),
+        mon: mon_key::current(from).clone(),
+        mon_fallback: mon_key::fallback(from).cloned(),
         allowed_ciphers: allowed,
         service_cipher: service,
         allow_none: settings.allow_none,

@@ -4,7 +4,7 @@ use mon_types::entity::EntityName;
 use mon_types::keyring::{BadKeyring, Keyring};
 
 use super::entity::is_talkative;
-use super::{commands, keys};
+use super::{commands, keys, mon_key};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -49,7 +49,8 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     // An export of this cluster may have the key of `mon.`. Another key cannot be imported, and must not be skipped silently.
     let mon = keyring.entities.get(&EntityName::mon());
-    let is_mon_skipped = mon.is_some_and(|auth| auth.key.secret() != round.settings.mon_key.key.secret());
+    let present = keys::find(round, &EntityName::mon()).unwrap_or_default();
+    let is_mon_skipped = mon.is_some_and(|auth| auth.key.secret() != present.key.secret());
     let changes: Vec<_> = keyring
         .entities
         .into_iter()
@@ -59,6 +60,9 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let changed = !changes.is_empty();
     keys::change(round, changes)?;
     let said = match is_talkative(round) {
+        _ if is_mon_skipped && mon_key::can_rotate(&round.view) => {
+            "imported keyring without mon.: change that key with 'ceph auth rotate mon.'"
+        }
         _ if is_mon_skipped => {
             "imported keyring without mon.: change that key in the keyring file of each monitor"
         }

@@ -14,12 +14,10 @@ pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a KeyServerData {
     round.next.auth.keys.as_ref().map_or(&round.view.maps.auth.keys, |(keys, _)| keys)
 }
 
-/// An entity as of this round. The monitors' own key is in their keyring files instead.
+/// An entity as of this round. `mon.` is in the keyring file until a command changes it.
 pub(super) fn find(round: &Round<'_>, name: &EntityName) -> Option<EntityAuth> {
-    match *name == EntityName::mon() {
-        true => Some(round.settings.mon_key.clone()),
-        false => current(round).secrets.get(name).cloned(),
-    }
+    let of_file = (*name == EntityName::mon()).then_some(&round.settings.mon_key);
+    current(round).secrets.get(name).or(of_file).cloned()
 }
 
 /// Makes the changes of one command, all or none.

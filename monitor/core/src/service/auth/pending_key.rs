@@ -40,7 +40,7 @@ const WAITING_MAX: usize = 1024;
 
 fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, mut auth) = existing(round, call)?;
-    let name = changeable(name)?;
+    let name = changeable(round, name)?;
     if round.monmap().min_mon_release < Release::Quincy.number() {
         let text = "pending_keys are not available until after upgrading to quincy";
         return Err(Failure::refused(Errno::EPERM, text));
@@ -61,7 +61,7 @@ fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 
 fn commit(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, auth) = existing(round, call)?;
-    let name = changeable(name)?;
+    let name = changeable(round, name)?;
     let Some(key) = auth.pending().cloned() else {
         return Ok(Prepared::unchanged(CommandReply::done("no pending key")));
     };
@@ -71,7 +71,7 @@ fn commit(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, auth) = existing(round, call)?;
-    let name = changeable(name)?;
+    let name = changeable(round, name)?;
     if auth.pending().is_none() {
         return Ok(Prepared::unchanged(CommandReply::default()));
     }

@@ -30,9 +30,9 @@ pub(super) const COMMANDS: &[Command] = &[
     read("auth dump-keys", "print all entities and service keys, as far as caps allow", dump_keys).xml(XML),
 ];
 
-/// Releases before 18 tell more on the second output.
+/// Releases before 17 tell more on the second output.
 fn is_talkative(read: &Read<'_>) -> bool {
-    read.identity.release < Release::Reef
+    read.identity.release < Release::Quincy
 }
 
 /// The entity that a command names, or a refusal with this text.
@@ -45,11 +45,8 @@ fn find(
     let Ok(name) = text.parse::<EntityName>() else {
         return Err(Failure::refused(Errno::EINVAL, format!("invalid entity_auth {text}")));
     };
-    let found = match name == EntityName::mon() {
-        true => Some(&read.settings.mon_key),
-        false => read.maps.auth.keys.secrets.get(&name),
-    };
-    match found.cloned() {
+    let of_file = (name == EntityName::mon()).then_some(&read.settings.mon_key);
+    match read.maps.auth.keys.secrets.get(&name).or(of_file).cloned() {
         Some(auth) => Ok((name, auth)),
         None => Err(Failure::refused(Errno::ENOENT, missing(&name))),
     }

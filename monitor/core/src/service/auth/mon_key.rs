@@ -1,0 +1,37 @@
+//! The key of `mon.`, with which monitors authenticate each other.
+//!
+//! It starts out in each monitor's keyring file. `auth rotate mon.` stores a new one in the auth database, and the files stay
+//! as they are. Observed on Ceph 20.2.4: a monitor then accepts only the stored key. While it is out of quorum it also offers the
+//! key of its file, so that a monitor that missed a rotation rejoins once its file has the new key. Releases without
+//! `cephx_auth_aes256k` use only the file between monitors.
+
+use mon_types::auth::EntityAuth;
+use mon_types::crypto_key::CryptoKey;
+use mon_types::entity::EntityName;
+use mon_types::features::MonFeatures;
+
+use crate::service::View;
+
+/// Whether every monitor of this cluster prefers the auth database to its keyring file.
+pub(super) fn can_rotate(view: &View<'_>) -> bool {
+    view.monmap().persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K)
+}
+
+/// The key that is accepted from other monitors, and offered to them first.
+pub(super) fn current<'a>(view: &'a View<'_>) -> &'a EntityAuth {
+    stored(view).filter(|_| can_rotate(view)).unwrap_or(&view.settings.mon_key)
+}
+
+/// The key that is offered to a monitor that rejects [`current`]. A member of a quorum has none: it knows the right key, and
+/// must not trust a peer that has only a revoked one.
+pub(super) fn fallback<'a>(view: &'a View<'_>) -> Option<&'a CryptoKey> {
+    if view.quorum.is_some() {
+        return None;
+    }
+    let keys = [stored(view)?, &view.settings.mon_key].map(|auth| &auth.key);
+    keys.into_iter().find(|key| !key.is_empty() && **key != current(view).key)
+}
+
+fn stored<'a>(view: &'a View<'_>) -> Option<&'a EntityAuth> {
+    view.maps.auth.keys.secrets.get(&EntityName::mon())
+}
