@@ -4,8 +4,11 @@
 //! The same programs give the same bytes: files are sorted, their times are zero, and nothing is compressed.
 
 mod archive;
+mod base;
+pub(crate) mod drop_in;
+mod files;
+mod layer;
 mod libraries;
-mod tar;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,7 +20,7 @@ use crate::gate::{Build, cargo};
 use crate::place;
 use crate::report::Report;
 use archive::Image;
-use tar::Tar;
+use files::Files;
 
 /// What the image is called where no registry is meant.
 pub(crate) const NAME: &str = "localhost/moncluster";
@@ -71,38 +74,38 @@ pub(crate) fn tag() -> &'static str {
 fn pack(folder: &Path, out: &Path) -> Result<u64> {
     let scratch = folder.join("image");
     fs::create_dir_all(&scratch)?;
-    let mut layer = Tar::default();
+    let mut layer = Files::new(Vec::new());
     for name in ["etc", "tmp", "usr", "usr/bin", "usr/lib", "var", "var/lib", "var/lib/ceph", "run"] {
-        layer.folder(name);
+        layer.directory(name)?;
     }
     // Where Debian has links, the loader and its paths expect them.
     for name in ["lib", "lib64", "bin"] {
-        layer.link(name, &format!("usr/{name}"));
+        layer.symlink(name, &format!("usr/{name}"))?;
     }
     layer.file(
         "etc/passwd",
         format!("root:x:0:0::/:\nceph:x:{USER}:{USER}::/var/lib/ceph:\n").as_bytes(),
         0o644,
-    );
-    layer.file("etc/group", format!("root:x:0:\nceph:x:{USER}:\n").as_bytes(), 0o644);
+    )?;
+    layer.file("etc/group", format!("root:x:0:\nceph:x:{USER}:\n").as_bytes(), 0o644)?;
     let mut programs = Vec::new();
     for (name, _) in PROGRAMS {
         let stripped = scratch.join(name);
         let said = Command::new("strip").arg("-o").arg(&stripped).arg(folder.join(name)).output();
         let said = said.context("cannot start strip: install binutils")?;
         ensure!(said.status.success(), "strip {name}: {}", String::from_utf8_lossy(&said.stderr));
-        layer.file(&format!("usr/bin/{name}"), &fs::read(&stripped)?, 0o755);
+        layer.file(&format!("usr/bin/{name}"), &fs::read(&stripped)?, 0o755)?;
         programs.push(stripped);
     }
     for library in libraries::needed(&programs)? {
         let place =
             Path::new("usr").join(library.strip_prefix("/usr").or_else(|_| library.strip_prefix("/"))?);
         let content = fs::read(&library).with_context(|| format!("cannot read {}", library.display()))?;
-        layer.file(&place.display().to_string(), &content, 0o755);
+        layer.file(&place.display().to_string(), &content, 0o755)?;
     }
     let image = Image {
         name: format!("{NAME}:{}", tag()),
-        layer: layer.finish(),
+        layer: layer.finish()?,
         entrypoint: vec!["/usr/bin/mon".to_owned()],
         user: format!("{USER}:{USER}"),
         labels: labels(),
@@ -113,11 +116,11 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
 
 /// An image of a program that needs no libraries.
 pub(crate) fn of_one_program(name: &str, program: &str, content: &[u8], out: &Path) -> Result<()> {
-    let mut layer = Tar::default();
-    layer.file(program, content, 0o755);
+    let mut layer = Files::new(Vec::new());
+    layer.file(program, content, 0o755)?;
     let image = Image {
         name: name.to_owned(),
-        layer: layer.finish(),
+        layer: layer.finish()?,
         entrypoint: vec![format!("/{program}")],
         user: "65535:65535".to_owned(),
         labels: Vec::new(),

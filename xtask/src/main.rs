@@ -12,6 +12,7 @@ mod kernel;
 mod native;
 mod nemesis;
 mod place;
+mod previous;
 mod report;
 mod room;
 mod rotation;
@@ -102,6 +103,13 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Record a ceph-mon's commands, options and messages into the data files; `git diff` shows what changed.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask capture 20")]
+    Capture {
+        /// The release. Debian has 16, 18 and 20; for another one, put a root with Ceph beside theirs.
+        release: u8,
+    },
     /// The Helm chart: its generated parts, lint, golden files, alert rules.
     #[command(after_help = "Examples:\n  \
         cargo xtask chart\n  \
@@ -120,11 +128,18 @@ enum Command {
         #[arg(long)]
         check: bool,
     },
-    /// The container image of monitor, operator and kubectl plugin.
+    /// The container image of monitor, operator and kubectl plugin; with --from, a Ceph image for Rook and cephadm.
     #[command(after_help = "Examples:\n  \
         cargo xtask image -o moncluster.tar\n  \
+        cargo xtask image --from ceph.tar -o ceph-moncluster.tar\n  \
         cargo xtask image --profile image    quicker to build")]
     Image {
+        /// Replace ceph-mon in this stock image of Ceph 18, 19 or 20: an OCI or docker archive, or a root directory.
+        #[arg(long, value_name = "STOCK")]
+        from: Option<std::path::PathBuf>,
+        /// With --from: use this `mon` binary instead of building one.
+        #[arg(long, value_name = "FILE", requires = "from")]
+        mon: Option<std::path::PathBuf>,
         /// How they are built: release, image (quicker) or dev.
         #[arg(long, default_value = "release")]
         profile: String,
@@ -221,9 +236,13 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
             interop::run(&filter.unwrap_or_default(), None, &gate::build_now, report)?;
         }
         Command::Differ { arguments } => interop::differ(&arguments, report)?,
+        Command::Capture { release } => interop::capture(release, report)?,
         Command::Chart { bless } => chart::chart(bless, report)?,
         Command::Crds { check } => crds::crds(check, report)?,
-        Command::Image { profile, out } => {
+        Command::Image { from: Some(from), mon, profile, out } => {
+            image::drop_in::image(&from, mon, &profile, out, report)?;
+        }
+        Command::Image { from: None, profile, out, .. } => {
             image::image(&profile, out, &gate::build_now, report)?;
         }
         Command::K8s { arguments } => k8s::k8s(&arguments, report)?,

@@ -100,6 +100,18 @@ pub(crate) fn kubernetes(report: &mut Report) {
     install_missing(&KUBERNETES.iter().collect::<Vec<_>>(), report);
 }
 
+/// What adds the monitor to a Ceph image.
+const IMAGE: [Package; 1] = [Package {
+    name: "patchelf",
+    present: || on_path("patchelf"),
+    purpose: "points the monitor at its own libraries in a Ceph image",
+}];
+
+/// Installs what adds the monitor to a Ceph image.
+pub(crate) fn image(report: &mut Report) {
+    install_missing(&IMAGE.iter().collect::<Vec<_>>(), report);
+}
+
 /// What tests look with.
 const TESTS: [Package; 1] = [Package {
     name: "strace",
@@ -109,13 +121,20 @@ const TESTS: [Package; 1] = [Package {
 
 /// Installs what is missing. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn setup(report: &mut Report) -> bool {
-    install_missing(&BUILD.iter().chain(&STOCK).chain(&TESTS).collect::<Vec<_>>(), report);
+    install_missing(&BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&IMAGE).collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
 }
 
 /// Installs everything that the gate needs, at once. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn all(report: &mut Report) -> bool {
-    let all = BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&KERNEL).chain(&NEMESIS).chain(&KUBERNETES);
+    let all = BUILD
+        .iter()
+        .chain(&STOCK)
+        .chain(&TESTS)
+        .chain(&IMAGE)
+        .chain(&KERNEL)
+        .chain(&NEMESIS)
+        .chain(&KUBERNETES);
     install_missing(&all.collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
 }
