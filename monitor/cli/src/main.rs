@@ -5,6 +5,7 @@ mod bench;
 mod command;
 mod ctl;
 mod dev;
+mod takeover;
 
 use std::process::ExitCode;
 

@@ -1,0 +1,175 @@
+//! What stands in the way of a takeover, judged from the replies of ceph-mon.
+
+use mon_options::opt::{self, Support};
+use mon_types::features::{Features, MonFeatures};
+use mon_types::monmap::MonMap;
+use mon_types::release::Release;
+use serde_json::Value;
+
+/// What was read from the cluster.
+#[derive(Debug)]
+pub(super) struct Facts {
+    pub(super) monmap: MonMap,
+    /// `ceph status`.
+    pub(super) status: Value,
+    /// `ceph mon versions`.
+    pub(super) versions: Value,
+    /// `ceph features`.
+    pub(super) features: Value,
+    pub(super) options: Vec<SetOption>,
+}
+
+/// An option that is set for some daemon or client.
+#[derive(Debug)]
+pub(super) struct SetOption {
+    pub(super) source: String,
+    pub(super) section: String,
+    pub(super) name: String,
+}
+
+/// One line for each problem, with the remedy.
+pub(super) fn find(facts: &Facts) -> Vec<String> {
+    let checks = [release, monitors, clients, gateways, options];
+    checks.into_iter().flat_map(|check| check(facts)).collect()
+}
+
+fn release(facts: &Facts) -> Vec<String> {
+    let map = &facts.monmap;
+    let Some(release) = Release::from_number(map.min_mon_release) else {
+        let [oldest, .., newest] = Release::ALL;
+        let number = map.min_mon_release.0;
+        return vec![format!("the cluster is at release {number}; moncluster supports {oldest} to {newest}")];
+    };
+    let mut problems = Vec::new();
+    let unknown = map.persistent_features.0 & !MonFeatures::all(release).0;
+    if unknown != 0 {
+        problems.push(format!("the monmap requires monitor features that moncluster lacks ({unknown:#x})"));
+    }
+    for version in facts.versions.as_object().into_iter().flat_map(|versions| versions.keys()) {
+        let major = version.strip_prefix("ceph version ").and_then(|rest| rest.split('.').next());
+        if major.is_some_and(|major| major != map.min_mon_release.0.to_string()) {
+            problems.push(format!(
+                "the cluster is at {release}, but a monitor runs {version}: finish the upgrade first"
+            ));
+        }
+    }
+    problems
+}
+
+fn monitors(facts: &Facts) -> Vec<String> {
+    let quorum = facts.status["quorum_names"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let mut problems = Vec::new();
+    for (name, info) in &facts.monmap.mons {
+        if info.addrs.msgr2_socket().is_none() {
+            problems.push(format!("mon.{name} has no msgr2 address: run `ceph mon enable-msgr2`"));
+        }
+        if !quorum.iter().any(|member| member == name) {
+            problems.push(format!(
+                "mon.{name} is out of quorum: start it or remove it before restarting another"
+            ));
+        }
+    }
+    problems
+}
+
+fn clients(facts: &Facts) -> Vec<String> {
+    let required = Features::REQUIRED_OF_MSGR1_CLIENTS | Features::CEPHX_V2;
+    let mut problems = Vec::new();
+    for (kind, groups) in facts.features.as_object().into_iter().flatten() {
+        for group in groups.as_array().into_iter().flatten() {
+            let shown = group["features"].as_str().unwrap_or_default();
+            let bits = u64::from_str_radix(shown.trim_start_matches("0x"), 16).unwrap_or_default();
+            if !Features(bits).contains(required) {
+                problems.push(format!(
+                    "{} {kind} session(s) with features {shown} would be rejected: upgrade them to Linux 4.19 or Ceph 14, \
+                     or later; `ceph tell mon.* sessions` lists their addresses",
+                    group["num"]
+                ));
+            }
+        }
+    }
+    problems
+}
+
+/// Gateways register in the service map. `nvme-gw show` would need the names of their pool and group.
+fn gateways(facts: &Facts) -> Vec<String> {
+    let registered = facts.status.pointer("/servicemap/services/nvmeof");
+    let problem = "NVMe-oF gateways are in use, which moncluster does not support: keep ceph-mon";
+    registered.map(|_| problem.to_owned()).into_iter().collect()
+}
+
+fn options(facts: &Facts) -> Vec<String> {
+    let is_for_monitors = |section: &str| ["global", "mon"].contains(&section) || section.starts_with("mon.");
+    let problem = |SetOption { source, section, name }: &SetOption| match opt::support(name) {
+        Support::NoEffect(reason) => Some(format!(
+            "{}. It is set for [{section}] in {source}: remove it, or pass --ignore-option {name}",
+            opt::no_effect_notice(name, reason)
+        )),
+        Support::Honored(_) | Support::OtherDaemon | Support::Unknown => None,
+    };
+    facts.options.iter().filter(|option| is_for_monitors(&option.section)).filter_map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_types::monmap::MonInfo;
+    use mon_types::release::ReleaseNumber;
+    use serde_json::json;
+
+    use super::*;
+
+    fn option(section: &str, name: &str) -> SetOption {
+        SetOption { source: "ceph.conf".into(), section: section.into(), name: name.into() }
+    }
+
+    /// The problems of a healthy Reef cluster after a change.
+    fn after(change: impl FnOnce(&mut Facts)) -> String {
+        let mut monmap = MonMap {
+            min_mon_release: ReleaseNumber(18),
+            persistent_features: MonFeatures::all(Release::Reef),
+            ..MonMap::default()
+        };
+        monmap.add(MonInfo::new("a", "[v2:10.0.0.1:3300,v1:10.0.0.1:6789]".parse().unwrap())).unwrap();
+        let mut facts = Facts {
+            monmap,
+            status: json!({"quorum_names": ["a"], "servicemap": {"services": {"rgw": {}}}}),
+            versions: json!({"ceph version 18.2.7 (6b0e9880) reef (stable)": 1}),
+            // Linux 6.1.
+            features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
+            options: vec![
+                option("mon", "mon_lease"),
+                option("osd", "ms_tcp_nodelay"),
+                option("global", "rgw_dns_name"),
+            ],
+        };
+        change(&mut facts);
+        find(&facts).join("\n")
+    }
+
+    #[test]
+    fn a_healthy_cluster_has_no_problem() {
+        assert_eq!(after(|_| ()), "");
+    }
+
+    #[test]
+    fn each_problem_is_named() {
+        let v1_only = MonInfo::new("b", "v1:10.0.0.2:6789".parse().unwrap());
+        let old_kernel = json!({"client": [{"features": "0x107b84a842aca", "num": 2}]});
+        for (found, expected) in [
+            (after(|facts| facts.monmap.min_mon_release = ReleaseNumber(15)), "at release 15"),
+            (after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
+            (after(|facts| facts.monmap.persistent_features.0 |= 1 << 40), "(0x10000000000)"),
+            (after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()), "finish the upgrade"),
+            (after(|facts| drop(facts.monmap.add(v1_only))), "mon.b has no msgr2 address"),
+            (after(|facts| facts.status["quorum_names"] = json!([])), "mon.a is out of quorum"),
+            (after(|facts| facts.features = old_kernel), "2 client session(s)"),
+            (after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
+            (
+                after(|facts| facts.options.push(option("mon.a", "mon_memory_target"))),
+                "mon_memory_target has no effect",
+            ),
+        ] {
+            assert!(found.contains(expected), "{expected}: {found}");
+        }
+    }
+}
