@@ -1,6 +1,8 @@
 //! The tests.
 
 mod access;
+mod backup;
+mod cephadm;
 mod cli;
 mod filesystems;
 mod hostile;
@@ -12,16 +14,22 @@ mod migration;
 mod mixed;
 mod modes;
 mod msgr1;
+mod options;
 mod osds;
 mod peon;
 mod pools;
 mod power;
 mod ranks;
 mod refusals;
+mod releases;
+mod rook;
 mod rust_client;
 mod shapes;
 mod store;
 mod sync;
+mod takeover;
+mod upgrade;
+mod ui;
 mod watch;
 
 use anyhow::Result;
@@ -47,6 +55,9 @@ pub(crate) const ALL: &[Case] = &[
     always("sync::ours_from_stock", EACH, sync::ours_from_stock),
     always("sync::stock_from_ours", EACH, sync::stock_from_ours),
     case("kernel::maps_and_mounts", EACH, kernel::maps_and_mounts),
+    case("rook::there_and_back", &[20], rook::there_and_back),
+    case("cephadm::there_and_back", &[18, 20], cephadm::there_and_back),
+    case("releases::one_older", &[18, 20], releases::one_older),
     case("osds::keep_data", EACH, osds::keep_data),
     case("pools::change_under_load", EACH, pools::change_under_load),
     case("pools::hold_images", EACH, pools::hold_images),
@@ -55,6 +66,7 @@ pub(crate) const ALL: &[Case] = &[
     case("managers::scale_and_balance", EACH, managers::scale_and_balance),
     case("managers::stay_active", EACH, managers::stay_active),
     case("osds::down_at_the_first_report", EACH, osds::down_at_the_first_report),
+    case("backup::resumes_when_no_osd_is_ahead", EACH, backup::resumes_when_no_osd_is_ahead),
     case("osds::on_bluestore", EACH, osds::on_bluestore),
     case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),
     case("maps::pruned_and_trimmed", EACH, maps::pruned_and_trimmed),
@@ -74,6 +86,8 @@ pub(crate) const ALL: &[Case] = &[
     case("cli::the_command", EACH, cli::the_command),
     case("cli::membership", EACH, cli::membership),
     case("cli::tell_ping_daemon", EACH, cli::tell_ping_daemon),
+    case("takeover::is_checked", EACH, takeover::is_checked),
+    case("options::survive_a_takeover", EACH, options::survive_a_takeover),
     case("watch::log_lines", EACH, watch::log_lines),
     case("modes::crc_and_secure", EACH, modes::crc_and_secure),
     case("msgr1::serves_librados", EACH, msgr1::serves_librados),
@@ -90,6 +104,15 @@ pub(crate) const ALL: &[Case] = &[
     alone("power::leader_killed", ONE, power::leader_killed),
     alone("hostile::random_bytes", ONE, hostile::random_bytes),
     alone("hostile::half_open", ONE, hostile::half_open),
+];
+
+/// Too long for the gate: these run only without a rotation.
+pub(crate) const LONG: &[Case] = &[
+    case("backup::restores_with_osds", EACH, backup::restores_with_osds),
+    case("backup::to_s3", ONE, backup::to_s3),
+    alone("ui::follows_the_leader", ONE, ui::follows_the_leader),
+    case("upgrade::across_releases", &[16], upgrade::across_releases),
+    case("upgrade::from_previous_version", EACH, upgrade::from_previous_version),
 ];
 
 const fn case(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
@@ -109,7 +132,7 @@ const fn alone(name: &'static str, releases: &'static [u8], run: fn(&World) -> R
 /// Three of ours.
 pub(crate) const OURS: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Ours)];
 /// Three stock ones.
-const STOCK: &[(&str, Kind)] = &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
+pub(crate) const STOCK: &[(&str, Kind)] = &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
 
 /// A plan with the keys that the release makes by itself.
 pub(crate) fn plan<'a>(mons: &'a [(&'a str, Kind)], stock: &Stock) -> Plan<'a> {

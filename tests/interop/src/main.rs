@@ -1,13 +1,17 @@
 //! The monitor against stock Ceph. `cargo xtask interop` builds what is needed and runs this.
 
+mod browser;
+mod capture;
 mod case;
 mod cluster;
+mod containers;
 mod daemons;
 mod demo;
 mod differ;
 mod guest;
 mod mount;
 mod port;
+mod program;
 mod runner;
 mod said;
 mod shape;
@@ -58,6 +62,17 @@ enum Command {
         #[command(flatten)]
         options: differ::Options,
     },
+    /// Record the commands, options and messages of a ceph-mon.
+    Capture {
+        /// The folder with the roots of stock Ceph.
+        #[arg(long)]
+        stock: PathBuf,
+        /// The workspace whose data files are updated.
+        #[arg(long)]
+        workspace: PathBuf,
+        /// The release, such as 20.
+        release: u8,
+    },
     /// Show what the monitor does.
     Demo {
         #[command(flatten)]
@@ -78,7 +93,8 @@ fn main() -> ExitCode {
                 rotation,
                 filter: &filter,
             };
-            runner::run(case::ALL, &run)
+            let long = if rotation.is_none() { case::LONG } else { &[] };
+            runner::run(&[long, case::ALL].concat(), &run)
         }
         Command::Differ { places, options } => match differ::run(&places.mon, &places.stock, &options) {
             Ok(is_same) => is_same,
@@ -87,6 +103,9 @@ fn main() -> ExitCode {
                 false
             }
         },
+        Command::Capture { stock, workspace, release } => capture::run(&stock, release, &workspace)
+            .inspect_err(|error| eprintln!("capture: {error:#}"))
+            .is_ok(),
         Command::Demo { places, release } => match demo::demo(&places.mon, &places.stock, release) {
             Ok(()) => true,
             Err(error) => {

@@ -1,0 +1,129 @@
+//! cephadm's part, played without cephadm: its command lines, journald, and the commands of its manager module.
+
+use std::fs;
+use std::os::unix::net::UnixDatagram;
+
+use anyhow::{Result, ensure};
+use moncluster_wait as wait;
+use rustix::process::Signal;
+use serde_json::json;
+
+use crate::case::mixed::QUICK;
+use crate::cluster::{Cluster, Kind};
+use crate::containers::Containers;
+use crate::daemons::{Daemons, PATIENCE, wait_for};
+use crate::runner::World;
+use crate::said::Said;
+
+/// The options of every ceph-mon container.
+const COMMON: &str = "--setuser root --setgroup root --default-log-to-file=false --default-log-to-journald=true \
+    --default-log-to-stderr=false --default-mon-cluster-log-to-file=false --default-mon-cluster-log-to-journald=true \
+    --default-mon-cluster-log-to-stderr=false -c @/ceph.conf";
+
+/// A stock cluster is upgraded to the drop-in image, gets a second monitor, and goes back.
+pub(crate) fn there_and_back(world: &World) -> Result<()> {
+    let mut containers = Containers::new(world)?;
+    let journal = UnixDatagram::bind(containers.cluster.path("journal"))?;
+    bootstrap(&mut containers)?;
+    upgrade(&mut containers, "host1", Kind::Ours, &["host1"])?;
+    if containers.cluster.mon("host1")?.kind == Kind::Ours {
+        check_logs(&containers.cluster, &journal)?;
+    }
+    drop(journal);
+    add_monitor(&mut containers)?;
+    check_manager_commands(&containers.cluster)?;
+    // cephadm restarts the monitors of so small a cluster without asking.
+    containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.refused(16)?;
+    for name in ["host2", "host1"] {
+        upgrade(&mut containers, name, Kind::Stock, &["host1", "host2"])?;
+    }
+    Ok(())
+}
+
+fn bootstrap(containers: &mut Containers) -> Result<()> {
+    let ip = containers.add("host1", Kind::Stock)?;
+    let (cluster, addrs) = (&containers.cluster, format!("[v2:{ip}:3300,v1:{ip}:6789]"));
+    let conf = format!(
+        "[global]\nfsid = {}\nmon host = {addrs}\n{QUICK}\nmon data avail crit = 1\n\
+         [client]\nkeyring = {}\n[mgr]\npublic addr = 127.0.0.1\n",
+        cluster.fsid,
+        cluster.inside("admin.keyring").display(),
+    );
+    fs::write(cluster.path("ceph.conf"), conf)?;
+    let mut monmaptool = cluster.stock.tool("monmaptool");
+    monmaptool.args(["--create", "--clobber", "--fsid", &cluster.fsid, "--addv", "host1", &addrs]);
+    Said::run(monmaptool.arg(cluster.inside("monmap")), "")?.ok()?;
+    let mkfs = format!("--mkfs -i host1 --fsid {} --monmap @/monmap --keyring @/mon.keyring", cluster.fsid);
+    containers.run("host1", &format!("{mkfs} {COMMON}"))?;
+    start(containers, "host1", "", &["host1"])
+}
+
+/// A later monitor gets the key of `mon.` and a configuration, but no monmap.
+fn add_monitor(containers: &mut Containers) -> Result<()> {
+    let addr = format!("--public-addr {}", containers.add("host2", Kind::Ours)?);
+    let cluster = &containers.cluster;
+    fs::write(cluster.path("host2.keyring"), cluster.ceph(&["auth", "get", "mon."])?.ok()?)?;
+    let mkfs = format!("--mkfs -i host2 --fsid {} --keyring @/host2.keyring {addr}", cluster.fsid);
+    containers.run("host2", &format!("{mkfs} {COMMON}"))?;
+    // cephadm keeps its own files in the data directory.
+    for file in ["config", "unit.run", "unit.meta", "unit.image"] {
+        fs::write(cluster.data("host2").join(file), "")?;
+    }
+    start(containers, "host2", &addr, &["host1", "host2"])
+}
+
+fn start(containers: &mut Containers, name: &str, more: &str, quorum: &[&str]) -> Result<()> {
+    containers.start(name, &format!("-n mon.{name} -f {COMMON} {more}"))?;
+    containers.cluster.wait_for_quorum(quorum).map(drop)
+}
+
+fn upgrade(containers: &mut Containers, name: &str, image: Kind, quorum: &[&str]) -> Result<()> {
+    containers.stop(name, Signal::TERM)?;
+    containers.cluster.change(name, image)?;
+    start(containers, name, "", quorum)
+}
+
+/// The cluster log goes to journald's socket. The daemon's log goes to stderr, which the unit passes to the journal.
+fn check_logs(cluster: &Cluster, journal: &UnixDatagram) -> Result<()> {
+    cluster.ceph(&["log", "a line for the journal"])?.ok()?;
+    journal.set_read_timeout(Some(PATIENCE))?;
+    let mut record = vec![0; 1 << 17];
+    loop {
+        let length = journal.recv(&mut record)?;
+        let record = String::from_utf8_lossy(&record[..length]);
+        if record.contains("CEPH_CHANNEL=cluster") && record.contains("a line for the journal") {
+            break;
+        }
+    }
+    ensure!(cluster.log("host1").contains("starting"), "the daemon logs nothing:\n{}", cluster.tails());
+    Ok(())
+}
+
+/// The cephadm module sends everything as monitor commands, also those that the manager serves.
+fn check_manager_commands(cluster: &Cluster) -> Result<()> {
+    let mut daemons = Daemons::default();
+    daemons.new_manager(cluster, "x")?;
+    wait_for(cluster, "an active manager", |status| status["mgrmap"]["available"] == true)?;
+    let of_manager = [json!({"prefix": "osd df", "format": "json"})];
+    wait::until("the monitors to forward commands", PATIENCE, || {
+        Ok(cluster.rados(&of_manager)?.iter().all(|reply| reply.0 == 0).then_some(()))
+    })?;
+    let commands = [
+        (json!({"prefix": "osd new", "uuid": "00000000-0000-4000-8000-000000000001"}), "0"),
+        (json!({"prefix": "osd df", "format": "json"}), "\"nodes\""),
+        (json!({"prefix": "pg dump", "format": "json"}), "\"pg_map\""),
+        (json!({"prefix": "osd ok-to-stop", "ids": ["0"]}), "\"ok_to_stop\":true"),
+        (json!({"prefix": "config generate-minimal-conf"}), "mon_host"),
+        (
+            json!({"prefix": "config set", "who": "mon", "name": "container_image", "value": "ceph:drop-in"}),
+            "",
+        ),
+        (json!({"prefix": "config get", "who": "mon.host1", "key": "container_image"}), "ceph:drop-in"),
+        (json!({"prefix": "mon metadata", "id": "host2"}), "ceph_version_short"),
+    ];
+    let replies = cluster.rados(&commands.clone().map(|(command, _)| command))?;
+    for ((command, expected), reply) in commands.iter().zip(replies) {
+        ensure!(reply.0 == 0 && reply.2.contains(expected), "{command}: {reply:?}");
+    }
+    Ok(())
+}

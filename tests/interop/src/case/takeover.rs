@@ -1,0 +1,35 @@
+//! `mon check-takeover` against ceph-mon, with read-only caps.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::Result;
+use serde_json::json;
+
+use crate::case::mixed::QUICK;
+use crate::case::plan;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::runner::World;
+use crate::said::Said;
+
+pub(crate) fn is_checked(world: &World) -> Result<()> {
+    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.stock) };
+    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let keyring = cluster.ceph(&["auth", "get-or-create", "client.check", "mon", "allow r"])?.ok()?;
+    fs::write(cluster.path("check.keyring"), keyring)?;
+    let conf =
+        format!("[global]\nmon host = v2:127.0.0.1:{}\nkeyring = check.keyring\n", cluster.mon("a")?.port);
+    fs::write(cluster.path("check.conf"), conf)?;
+    let check = |more: &[&str]| {
+        let mut command = Command::new(&world.binary);
+        command.args(["check-takeover", "--name", "client.check", "--conf"]).arg(cluster.path("check.conf"));
+        Said::run(command.args(more), "")
+    };
+    check(&[])?.says("ready")?.ok()?;
+
+    let set =
+        |who: &str| json!({"prefix": "config set", "who": who, "name": "mon_memory_target", "value": "4G"});
+    cluster.rados(&[set("mon")])?;
+    check(&[])?.says("mon_memory_target")?.refused(1)?;
+    check(&["--ignore-option", "mon_memory_target"])?.ok().map(drop)
+}

@@ -1,0 +1,114 @@
+//! Monitors as an orchestrator runs them: `ceph-mon` of an image, at an IP of their own and the default ports.
+//!
+//! The stock image is the stock root. The drop-in image is a directory with the programs of its layer; they run on the host,
+//! so paths are passed as options where a container would have mounts.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::net::Ipv4Addr;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result};
+use moncluster_wait as wait;
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::PATIENCE;
+use crate::runner::World;
+use crate::said::Said;
+
+pub(crate) struct Containers {
+    running: BTreeMap<String, Child>,
+    /// The directory, the keys and the clients. It starts no monitor.
+    pub(crate) cluster: Cluster,
+}
+
+impl Containers {
+    /// Creates keys and the drop-in image.
+    pub(crate) fn new(world: &World) -> Result<Self> {
+        let key_type = if world.stock.release >= 20 { "aes256k" } else { "aes" };
+        let plan = Plan { mons: &[], key_type, settings: "" };
+        let cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+        if world.binary != Path::new("stock") {
+            let image = cluster.path("image");
+            fs::create_dir(&image)?;
+            if fs::hard_link(&world.binary, image.join("mon")).is_err() {
+                fs::copy(&world.binary, image.join("mon"))?;
+            }
+            symlink("mon", image.join("ceph-mon"))?;
+            let stock = world.stock.tool("ceph-mon");
+            let words: Vec<_> = stock.get_args().map(|word| format!("'{}'", word.display())).collect();
+            let script =
+                format!("#!/bin/sh\nexec {} {} \"$@\"\n", stock.get_program().display(), words.join(" "));
+            fs::write(image.join("ceph-mon.stock"), script)?;
+            fs::set_permissions(image.join("ceph-mon.stock"), fs::Permissions::from_mode(0o755))?;
+        }
+        Ok(Self { running: BTreeMap::new(), cluster })
+    }
+
+    /// Registers a monitor, and returns its IP.
+    pub(crate) fn add(&mut self, name: &str, image: Kind) -> Result<Ipv4Addr> {
+        self.cluster.add(name, image);
+        fs::create_dir_all(self.cluster.data(name))?;
+        self.ip(name)
+    }
+
+    /// A loopback IP that is as unique as the port that the monitor was given.
+    pub(crate) fn ip(&self, name: &str) -> Result<Ipv4Addr> {
+        let [high, low] = self.cluster.mon(name)?.port.to_be_bytes();
+        Ok(Ipv4Addr::new(127, high, low, 1))
+    }
+
+    /// `ceph-mon` of the monitor's image with these arguments, in which `@` stands for the cluster's directory.
+    fn command(&self, name: &str, arguments: &str) -> Result<Command> {
+        let (mut command, directory) = match self.cluster.mon(name)?.kind {
+            Kind::Stock => (self.cluster.stock.daemon("ceph-mon"), self.cluster.inside("")),
+            Kind::Ours => {
+                let mut command = Command::new("setpriv");
+                command.args(["--pdeathsig", "KILL"]).arg(self.cluster.path("image/ceph-mon"));
+                command.env("MON_JOURNALD_SOCKET", self.cluster.path("journal"));
+                (command, self.cluster.path(""))
+            }
+        };
+        let arguments = format!("{arguments} --mon-data=@/mon.{name} --admin-socket=@/{name}.asok");
+        let directory = directory.display().to_string();
+        command.args(
+            arguments.split_whitespace().map(|word| word.replace('@', directory.trim_end_matches('/'))),
+        );
+        Ok(command)
+    }
+
+    /// Runs a container that must succeed, and returns its output.
+    pub(crate) fn run(&self, name: &str, arguments: &str) -> Result<String> {
+        Said::run(&mut self.command(name, arguments)?, "")?.ok()
+    }
+
+    pub(crate) fn start(&mut self, name: &str, arguments: &str) -> Result<()> {
+        let output =
+            File::options().create(true).append(true).open(self.cluster.path(&format!("{name}.out")))?;
+        let mut command = self.command(name, arguments)?;
+        let child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()?;
+        self.running.insert(name.to_owned(), child);
+        Ok(())
+    }
+
+    pub(crate) fn stop(&mut self, name: &str, signal: Signal) -> Result<()> {
+        let child = self.running.get_mut(name).with_context(|| format!("mon.{name} does not run"))?;
+        kill_process(Pid::from_child(child), signal)?;
+        wait::until(&format!("mon.{name} to exit"), PATIENCE, || Ok(child.try_wait()?))?;
+        self.running.remove(name);
+        Ok(())
+    }
+}
+
+impl Drop for Containers {
+    fn drop(&mut self) {
+        for child in self.running.values_mut() {
+            // It may have exited already.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
