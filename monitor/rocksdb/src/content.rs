@@ -5,6 +5,7 @@
 //!                                                           '------------- short values ------------^
 //! ```
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,6 +22,7 @@ use crate::next_table::NextTable;
 use crate::parked::Parked;
 use crate::raw::{self, failed};
 use crate::recent::Recent;
+use crate::snapshot::Snapshot;
 
 /// What the threads of an open store share.
 pub(crate) struct Content {
@@ -52,7 +54,7 @@ const LITTLE_LEFT: u64 = 64;
 const ROOM_FOR_PARKING: u64 = 16;
 
 /// What a log or a compaction may want to write at any moment.
-const RESERVE_BYTES: u64 = 4 << 20;
+pub(crate) const RESERVE_BYTES: u64 = 4 << 20;
 
 /// A measurement counts for so many bytes of writes, and for so long.
 const MEASURED_BYTES: u64 = RESERVE_BYTES / 4;
@@ -181,6 +183,16 @@ impl Content {
         work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())
     }
 
+    /// Only flushes wait for it; writers go on.
+    pub(crate) fn snapshot(&self) -> Result<Snapshot<'_>, StoreError> {
+        let _flushing = lock(&self.flushing);
+        let (parked, records) = {
+            let recent = lock(&self.recent);
+            (recent.parked.clone(), recent.records())
+        };
+        Snapshot::new(&self.db, &parked, &records)
+    }
+
     /// Makes a store in a new folder that has everything that was appended.
     pub(crate) fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
         self.check_room(0)?;
@@ -200,8 +212,13 @@ impl Content {
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
         }
-        let failure =
-            |error| StoreError::Backend(format!("writing the log in {}: {error}", self.path.display()));
+        let failure = |error: std::io::Error| {
+            let why = format!("writing the log in {}: {error}", self.path.display());
+            match error.kind() {
+                ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreError::NoSpace(why),
+                _ => StoreError::Backend(why),
+            }
+        };
         work(&mut journal).map_err(|error| self.failure.get_or_init(|| failure(error)).clone())
     }
 
@@ -216,8 +233,8 @@ impl Content {
         if has_room {
             return Ok(());
         }
-        Err(StoreError::Backend(format!(
-            "the disk is full: {} has {} kB of space left and needs {}; free some, then start again",
+        Err(StoreError::NoSpace(format!(
+            "{} has {} kB of space left and needs {}",
             self.path.display(),
             free.bytes_available >> 10,
             needed >> 10

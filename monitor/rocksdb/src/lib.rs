@@ -32,9 +32,11 @@ mod options;
 mod parked;
 mod raw;
 mod recent;
+mod snapshot;
 
 pub use mark::SYNCED_FILE;
 pub use open::{ReadOnlyStore, create, is_made, open, peek};
 pub use open_error::OpenError;
 pub use options::TableFormat;
+pub use snapshot::Snapshot;
 pub use store::RocksStore;

@@ -198,6 +198,11 @@ fn open_database(
     create: bool,
 ) -> Result<RocksStore, OpenError> {
     let in_use = InUse::mark(folder)?;
+    // RocksDB writes its own log while it opens a store, and must not run out of space there: see options.rs.
+    let space = mon_store::DiskSpace::measure(folder).map_err(|error| OpenError::from_io(folder, &error))?;
+    if space.bytes_available < crate::content::RESERVE_BYTES {
+        return Err(OpenError::NoSpace(folder.into()));
+    }
     if folder.join("CURRENT").exists() {
         // RocksDB would drop what follows a damage. It takes its own lock later, when it opens the store.
         let _lock = lock(folder, true)?;

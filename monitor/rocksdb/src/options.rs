@@ -40,6 +40,8 @@ impl TableFormat {
 /// * `filter_policy`: most reads ask for keys that do not exist, which filters answer without a search.
 /// * `level0_*`, `*_base`: each compaction of new tables writes the whole first level again, so that must be small too.
 /// * `block_size_deviation`: a counter shares no block with a map of megabytes, which each read would have to unpack.
+/// * `info_log_level`: nothing is logged after the start. On a full disk RocksDB would log the failed compaction, and a build
+///   with assertions aborts at the second log line that it cannot write. The next flush reports such errors.
 /// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's own log.
 const OPTIONS: &str = r#"[Version]
   rocksdb_version=6.8.1
@@ -52,7 +54,7 @@ const OPTIONS: &str = r#"[Version]
   allow_concurrent_memtable_write=false
   stats_dump_period_sec=0
   stats_persist_period_sec=0
-  info_log_level=WARN_LEVEL
+  info_log_level=HEADER_LEVEL
   keep_log_file_num=2
   max_log_file_size=1048576
 [CFOptions "default"]

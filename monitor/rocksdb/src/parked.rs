@@ -15,7 +15,7 @@ use crate::log_writer::{Place, read_at};
 use crate::net_effect::{Change, NetEffect};
 
 /// Where such values lie. They are newer than what tables have of their keys.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Parked {
     folder: PathBuf,
     /// In the order of prefix and key. Thousands come and go at a time, so a list is quicker than a tree.

@@ -16,8 +16,17 @@ pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, St
 }
 
 pub(crate) fn scan(db: &DB, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    scan_with(db, ReadOptions::default(), prefix, start, limit)
+}
+
+pub(crate) fn scan_with(
+    db: &DB,
+    mut options: ReadOptions,
+    prefix: &str,
+    start: &str,
+    limit: usize,
+) -> Result<Page, StoreError> {
     let first = raw_key(prefix, start);
-    let mut options = ReadOptions::default();
     options.set_iterate_upper_bound(after_prefix(prefix));
     let mut cursor = db.raw_iterator_opt(options);
     let mut found = Vec::new();
@@ -76,6 +85,9 @@ pub(crate) fn merged<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
 pub(crate) fn failed(what: &str, error: &rocksdb::Error) -> StoreError {
     match error.kind() {
         ErrorKind::Corruption => StoreError::Damaged { what: what.into(), why: error.to_string() },
+        ErrorKind::IOError if error.as_ref().contains("No space left on device") => {
+            StoreError::NoSpace(format!("{what}: {error}"))
+        }
         _ => StoreError::Backend(format!("{what}: {error}")),
     }
 }

@@ -43,6 +43,11 @@ impl Recent {
         (self.frozen.all.clone(), self.sequence)
     }
 
+    /// All records, oldest first.
+    pub(crate) fn records(&self) -> Vec<Appended> {
+        [&self.frozen.all[..], &self.newer.all].concat()
+    }
+
     /// They are in tables or parked. The caller drops them, when readers no longer wait for it.
     pub(crate) fn take_frozen(&mut self) -> impl Sized + use<> {
         std::mem::take(&mut self.frozen)

@@ -16,6 +16,7 @@ use crate::flusher::Flusher;
 use crate::in_use::InUse;
 use crate::journal::Appended;
 use crate::raw::{KeyRange, key_range};
+use crate::snapshot::Snapshot;
 
 /// An open store; dropping it closes it and releases its lock.
 pub struct RocksStore {
@@ -48,6 +49,14 @@ impl RocksStore {
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.content.path
+    }
+
+    /// The content as of the last write that readers see.
+    ///
+    /// # Errors
+    /// When a log cannot be read.
+    pub fn snapshot(&self) -> Result<Snapshot<'_>, StoreError> {
+        self.content.snapshot()
     }
 
     /// Finishes logs after so many pages of 4 KiB instead of 8 MiB, and keeps two of them whatever the time, so that a test can cut the power at each step of that.

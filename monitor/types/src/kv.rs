@@ -203,6 +203,9 @@ pub enum StoreError {
     /// The backend failed.
     #[error("store failed: {0}")]
     Backend(String),
+    /// The backend has no space left.
+    #[error("the disk is full: {0}; free some space, then start again")]
+    NoSpace(String),
 }
 
 impl StoreError {

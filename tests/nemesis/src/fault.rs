@@ -115,7 +115,6 @@ const SLOW_WRITE: Duration = Duration::from_millis(100);
 const SLOW_PERIOD: Duration = Duration::from_secs(1);
 /// Exit codes of docs/exit-codes.md.
 const NO_SPACE: i32 = 25;
-const WRITE_FAILED: i32 = 27;
 const REMOVED: i32 = 40;
 
 /// Begins a fault. None when it did not happen: then nothing is going on.
@@ -208,7 +207,7 @@ impl Fault {
                     if let Some(ended) = cluster.members[index].ended()? {
                         let name = &cluster.members[index].name;
                         ensure!(
-                            matches!(ended.code(), Some(NO_SPACE | WRITE_FAILED)),
+                            ended.code() == Some(NO_SPACE),
                             "on a full disk mon.{name} ended with {ended}"
                         );
                         cluster.start(index)?;

@@ -48,7 +48,8 @@ impl Storage {
             Err(failed) => {
                 error!("{failed}");
                 eprintln!("mon: {failed}");
-                std::process::exit(Exit::WriteFailed as i32);
+                let is_full = matches!(failed.cause, StoreError::NoSpace(_));
+                std::process::exit(if is_full { Exit::NoSpace } else { Exit::WriteFailed } as i32);
             }
         };
         let writer = Writer::start(store.clone(), report)
