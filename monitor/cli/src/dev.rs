@@ -43,7 +43,7 @@ enum DevCommand {
     /// Make a cluster, or start what is stopped of one
     #[command(after_help = "Examples:\n  \
         mon dev up --dir /tmp/cluster\n  \
-        mon dev up --dir /tmp/five --mons 5 --base-port 42000 --release reef")]
+        mon dev up --dir /tmp/five --mons 5 --base-port 14300 --release reef")]
     Up(UpArgs),
     /// Show the monitors and the quorum
     #[command(after_help = "Examples:\n  \
@@ -100,7 +100,7 @@ pub(crate) struct UpArgs {
     /// How many monitors
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=31))]
     mons: u16,
-    /// Port of the first; the others follow, and the HTTP ports 100 higher [default: 40300, or that of the cluster
+    /// Port of the first; the others follow, and the HTTP ports 100 higher [default: 13300, or that of the cluster
     /// that is there]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65000))]
     base_port: Option<u16>,

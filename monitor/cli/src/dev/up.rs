@@ -24,7 +24,8 @@ use mon_daemon::startup::host;
 use mon_daemon::startup::keyring_file;
 
 const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
-const BASE_PORT: u16 = 40300;
+/// Below the ephemeral range (32768 to 60999), in which any outgoing connection can take the port of a stopped monitor.
+const BASE_PORT: u16 = 13300;
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Makes what is missing and starts what is stopped; then waits for the quorum.
