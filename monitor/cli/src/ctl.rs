@@ -1,6 +1,7 @@
 //! `mon status|quorum|kv|member ...`: commands against a monitor's HTTP endpoint. Tables for people,
 //! `-o json` for programs, whose fields are those of the HTTP interface.
 
+mod backup;
 mod client;
 mod kv;
 mod local;
@@ -86,6 +87,27 @@ pub(crate) enum Ctl {
         endpoint: Endpoint,
         #[command(subcommand)]
         action: MemberAction,
+    },
+    /// Take a backup of a running monitor, or list and verify backups
+    #[command(after_help = "Examples:\n  \
+        mon backup                      into the monitor's mon_backup_path\n  \
+        mon backup --to /srv/backups --backup-key-file backup.key\n  \
+        mon backup list")]
+    Backup {
+        #[command(flatten)]
+        endpoint: Endpoint,
+        #[command(flatten)]
+        args: backup::BackupArgs,
+    },
+    /// After a restore, import the OSD maps that are newer than the backup
+    #[command(after_help = "Examples:\n  \
+        mon restore-maps /tmp/maps    after ceph-objectstore-tool --op update-mon-db\n  \
+        mon restore-maps /tmp/maps --url https://10.0.0.1:3380 --token-file token")]
+    RestoreMaps {
+        #[command(flatten)]
+        endpoint: Endpoint,
+        /// Directory that `ceph-objectstore-tool --op update-mon-db --mon-store-path` has filled
+        store: std::path::PathBuf,
     },
 }
 
@@ -246,6 +268,8 @@ pub(crate) fn run(ctl: Ctl, out: &mut impl Write) -> Result<(), CtlError> {
         Ctl::Quorum { endpoint, action: Some(QuorumAction::StepDown) } => {
             members::step_down(&Client::new(&endpoint)?, out)
         }
+        Ctl::Backup { endpoint, args } => backup::run(&endpoint, &args, out),
+        Ctl::RestoreMaps { endpoint, store } => backup::restore_maps(&Client::new(&endpoint)?, &store, out),
         Ctl::Kv { endpoint, action } => kv::run(&Client::new(&endpoint)?, action, out),
         Ctl::Member { endpoint, action } => members::run(&Client::new(&endpoint)?, action, out),
     }

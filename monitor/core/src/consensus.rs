@@ -11,6 +11,8 @@
 //! ```
 
 mod bootstrap;
+mod cause;
+mod disks;
 mod election;
 mod history;
 mod learner;
@@ -28,6 +30,7 @@ mod scrub;
 mod settings;
 mod step_down;
 pub(crate) mod sync;
+mod sync_times;
 mod timecheck;
 mod timers;
 
@@ -79,6 +82,7 @@ pub struct Consensus {
     pub(crate) paxos: Paxos,
     pub(crate) elector: Elector,
     pub(crate) liveness: Liveness,
+    pub(crate) disks: disks::Disks,
     pub(crate) probe: Probe,
     pub(crate) sync: Option<Requester>,
     pub(crate) provider: Provider,
@@ -113,6 +117,7 @@ pub struct Consensus {
     pub(crate) active_since: Option<Duration>,
     pub(crate) reads: u64,
     pub(crate) outcomes: Vec<Outcome>,
+    pub(crate) cause: cause::Cause,
 }
 
 impl Consensus {
@@ -136,6 +141,7 @@ impl Consensus {
             extra_peers: identity.extra_probe_peers.iter().cloned().collect(),
             foreign_monitors: BTreeSet::new(),
             liveness: Liveness::new(config.ping_silence_max),
+            disks: disks::Disks::default(),
             probe: Probe::default(),
             sync: None,
             provider: Provider::default(),
@@ -162,6 +168,7 @@ impl Consensus {
             active_since: None,
             reads: 0,
             outcomes: Vec::new(),
+            cause: cause::Cause::default(),
             config,
             identity,
             members,
@@ -226,6 +233,7 @@ impl Consensus {
     /// # Errors
     /// When we must stop.
     pub fn persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
+        self.sync_done(cx, id);
         self.paxos.persisted(cx, id)?;
         self.sync_persisted(cx, id)?;
         self.handover_persisted(cx, id)?;
@@ -364,6 +372,21 @@ impl Consensus {
         &self.learners
     }
 
+    /// Why the quorum last changed.
+    pub(crate) fn election_cause(&self) -> &str {
+        self.cause.text()
+    }
+
+    /// On a leader without ceph-mon peons: how many committed values each member lacked at its last heartbeat.
+    pub(crate) fn peon_lags(&self) -> BTreeMap<Rank, u64> {
+        let Some(view) = self.view.as_ref().filter(|view| view.we_lead && view.all_ours) else {
+            return BTreeMap::new();
+        };
+        let last = self.last_committed();
+        let lag = |rank| self.paxos.peon_behind_at(rank).map_or(0, |has| last.0.saturating_sub(has.0));
+        view.members.iter().map(|rank| (*rank, lag(*rank))).collect()
+    }
+
     /// Learners that follow us (when we lead), with what they have.
     pub fn following_learners(&self) -> impl Iterator<Item = (&str, Version)> {
         self.paxos.learners()
@@ -387,6 +410,7 @@ impl Consensus {
             let paxos = self.paxos.take_events();
             let election = self.elector.take_events();
             if paxos.is_empty() && election.is_empty() {
+                self.adapt_timeouts(cx);
                 return Ok(());
             }
             for event in paxos {

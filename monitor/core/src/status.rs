@@ -46,6 +46,40 @@ pub struct Status {
     pub disk: DiskUse,
     /// Counts since the process started, by metric name (`election_call`, `election_win`, `commit`, ...).
     pub counters: BTreeMap<&'static str, u64>,
+    pub overview: Overview,
+}
+
+/// Details for the status page. Without a quorum they are the last known ones.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct Overview {
+    /// Why the quorum last changed, as this monitor saw it.
+    pub election_cause: String,
+    /// The monitors of the monmap, by name.
+    pub peers: BTreeMap<String, PeerOverview>,
+    pub osdmap_epoch: MapEpoch,
+    pub osds: OsdCounts,
+    /// PG counts, as the manager last reported them.
+    pub pgs_by_state: BTreeMap<String, i32>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct PeerOverview {
+    /// Number of committed values that the monitor lacks. Only the leader knows.
+    pub lag: Option<u64>,
+    /// Seconds by which its clock differs from the leader's.
+    pub clock_skew: Option<f64>,
+    /// Round-trip time from the leader in seconds.
+    pub round_trip: Option<f64>,
+    /// Whether it reaches each other monitor, as it last reported.
+    pub reaches: BTreeMap<String, bool>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct OsdCounts {
+    pub total: u32,
+    pub up: u32,
+    #[serde(rename = "in")]
+    pub inside: u32,
 }
 
 /// A monitor of the monmap, or a learner.

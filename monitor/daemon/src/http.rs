@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `/livez` `/startupz` `/readyz` (`?verbose`) | kubelet | no |
 //! | `/metrics` | Prometheus | no |
+//! | `/ui` | administrators | its data does |
 //! | `/v1/...` | operators and programs | yes; if none is configured, only root and the monitor's user pass |
 //!
 //! Without both TLS and a token the endpoint listens on loopback only. Errors are `application/problem+json`
@@ -13,11 +14,13 @@ mod access;
 pub mod address_file;
 mod certificate;
 mod connection_limit;
+pub mod history;
 mod listen;
 pub mod metrics;
 mod peer;
 mod probes;
 pub mod problem;
+mod ui;
 mod v1;
 pub mod view;
 
@@ -44,6 +47,8 @@ pub struct HttpConfig {
     pub tls: Option<TlsFiles>,
     /// A file whose first line is the token that `/v1` asks for.
     pub token_file: Option<PathBuf>,
+    /// The same for a token that can only read the status.
+    pub read_token_file: Option<PathBuf>,
     /// Most connections at a time.
     pub connections_max: usize,
     /// How long a client may take over a handshake, a request's head, its body, or any part of the answer.
@@ -99,6 +104,15 @@ pub enum HttpError {
 pub struct AppState {
     pub core: CoreHandle,
     pub metrics: Arc<Metrics>,
+    pub history: Arc<history::History>,
+    pub backups: Option<Arc<crate::backup::Backups>>,
+}
+
+impl AppState {
+    /// The state of an endpoint without a store.
+    pub fn new(core: CoreHandle, metrics: Arc<Metrics>) -> Self {
+        Self { core, metrics, history: Arc::default(), backups: None }
+    }
 }
 
 pub fn router(state: AppState, access: Arc<Access>) -> Router {
@@ -111,6 +125,7 @@ pub fn router(state: AppState, access: Arc<Access>) -> Router {
         .route("/metrics", get(metrics::show))
         .with_state(state)
         .merge(v1)
+        .merge(ui::router())
         .fallback(problem::not_found)
         .layer(middleware::map_response(problem::refusals))
 }

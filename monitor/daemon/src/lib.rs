@@ -4,6 +4,7 @@
 //! [`offline`] works on the data directory of a stopped monitor.
 
 mod admin;
+pub mod backup;
 pub mod config;
 #[cfg(any(test, feature = "testing"))]
 pub mod docs;

@@ -2,3 +2,4 @@
 
 pub mod mkfs;
 pub mod monmap_store;
+pub mod restore;

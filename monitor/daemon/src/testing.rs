@@ -139,6 +139,7 @@ pub fn plain() -> HttpConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         tls: None,
         token_file: None,
+        read_token_file: None,
         connections_max: 256,
         patience: Duration::from_secs(10),
     }

@@ -28,8 +28,8 @@ mod shapes;
 mod store;
 mod sync;
 mod takeover;
-mod upgrade;
 mod ui;
+mod upgrade;
 mod watch;
 
 use anyhow::Result;

@@ -18,6 +18,7 @@ pub(crate) struct Client {
     agent: Agent,
     url: String,
     token: Option<Zeroizing<String>>,
+    timeout: Option<Duration>,
     pub(super) output: Output,
 }
 
@@ -90,6 +91,11 @@ pub(crate) enum CtlError {
         /// What is wrong with the answer.
         reason: String,
     },
+    #[error(transparent)]
+    Backup(#[from] mon_backup::Error),
+    /// Flags that do not go together.
+    #[error("{0}")]
+    Usage(&'static str),
     /// The reader of our output has gone.
     #[error("cannot write the output: {0}")]
     Output(#[from] std::io::Error),
@@ -160,7 +166,12 @@ impl Client {
             Zeroizing::new(text.lines().next().unwrap_or_default().trim().to_owned())
         });
         let url = url.trim_end_matches('/').to_owned();
-        Ok(Self { agent, url, token, output: endpoint.output })
+        Ok(Self { agent, url, token, timeout: Some(ANSWER_WITHIN), output: endpoint.output })
+    }
+
+    /// For requests that take as long as the store is large.
+    pub(super) fn without_timeout(self) -> Self {
+        Self { timeout: None, ..self }
     }
 
     /// Asks; anything but success is an error.
@@ -181,7 +192,8 @@ impl Client {
         }
         let strange = |reason: String| CtlError::Strange { url: url.clone(), reason };
         let request = request.body(body.unwrap_or_default()).map_err(|error| strange(error.to_string()))?;
-        let sent = self.agent.run(request);
+        let sent =
+            self.agent.run(self.agent.configure_request(request).timeout_recv_response(self.timeout).build());
         let response = sent.map_err(|source| unanswered(url.clone(), source))?;
         let status = response.status();
         let answer = Answer { url: url.clone(), response };
@@ -246,7 +258,7 @@ impl Answer {
         self.response.into_body().into_reader()
     }
 
-    fn json<T: serde::de::DeserializeOwned>(self) -> Result<T, CtlError> {
+    pub(super) fn json<T: serde::de::DeserializeOwned>(self) -> Result<T, CtlError> {
         let url = self.url.clone();
         let bytes = self.bytes()?;
         serde_json::from_slice(&bytes).map_err(|error| CtlError::Strange { url, reason: error.to_string() })

@@ -23,7 +23,7 @@ struct Line {
 async fn endpoint(core: Core) -> (Listening, tokio::sync::watch::Receiver<Vec<String>>) {
     let (core, asked) = core.start();
     let config = plain();
-    let state = AppState { core, metrics: Arc::new(Metrics::default()) };
+    let state = AppState::new(core, Arc::new(Metrics::default()));
     (serve(&config, state).await.unwrap(), asked)
 }
 
@@ -123,7 +123,7 @@ async fn what_is_missing_is_said_with_what_to_do() {
     std::fs::write(&wrong, "fedcba9876543210\n").unwrap();
     let (core, _asked) = Core::new().with_status(status()).start();
     let config = HttpConfig { token_file: Some(right.clone()), ..plain() };
-    let at = serve(&config, AppState { core, metrics: Arc::new(Metrics::default()) }).await.unwrap();
+    let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let error = mon(&at, "status").await.unwrap_err().to_string();
     assert!(error.contains("wants a token: ") && error.ends_with("--token-file"), "{error}");
     let with = |file: &std::path::Path| format!("status --token-file {}", file.display());
@@ -139,7 +139,7 @@ async fn a_watch_prints_changes_until_it_is_told_to_list_anew() {
     let (core, _) = Core::new().start();
     let feed = core.published().kv.clone();
     let config = plain();
-    let at = serve(&config, AppState { core, metrics: Arc::new(Metrics::default()) }).await.unwrap();
+    let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let change = |version, value: Option<&'static [u8]>| KvChange {
         version: Version(version),
         key: "k".into(),
@@ -232,7 +232,7 @@ async fn a_certificate_that_is_not_trusted_is_told_from_a_monitor_that_is_not_th
     let tls = TlsFiles { certificate: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
     let (core, _asked) = Core::new().with_status(status()).start();
     let config = HttpConfig { tls: Some(tls), ..plain() };
-    let at = serve(&config, AppState { core, metrics: Arc::new(Metrics::default()) }).await.unwrap();
+    let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let mon = |line: String| {
         tokio::task::spawn_blocking(move || {
             let Line { ctl } = Line::try_parse_from(line.split(' ')).unwrap();

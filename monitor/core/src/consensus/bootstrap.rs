@@ -11,6 +11,7 @@ impl Consensus {
             // We go by what the store held before. Starting over follows as soon as it can be read again.
             return Ok(());
         }
+        self.cause.note(why);
         cx.out.log(Level::Info, format!("probing for other monitors: {why}"));
         self.leave(cx);
         self.elector.withdraw();

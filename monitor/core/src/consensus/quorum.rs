@@ -66,6 +66,7 @@ impl Consensus {
                 Ok(())
             }
             ElectionEvent::Electing => {
+                self.cause.note("a monitor called an election");
                 self.leave(cx);
                 self.role = Role::Electing;
                 Ok(())
@@ -97,6 +98,7 @@ impl Consensus {
         self.role = if we_lead { Role::Leader } else { Role::Peon };
         self.election_wanted = false;
         self.note_joined(cx);
+        self.cause.quorum_formed();
         let view = QuorumView {
             epoch: elected.epoch,
             leader: elected.leader,
@@ -246,6 +248,7 @@ impl Consensus {
         if let Some(view) = &self.view {
             self.liveness.suspect(&view.leader_addrs);
         }
+        self.cause.note(&format!("leader lost: {why}"));
         cx.out.log(Level::Warn, format!("leader lost: {why}"));
         self.bootstrap_to_election(cx)
     }
@@ -273,9 +276,11 @@ impl Consensus {
             return self.bootstrap(cx, &format!("rank {rank} is gone, and too few are left"));
         }
         cx.out.log(Level::Warn, format!("rank {rank} is gone"));
+        self.cause.note(&format!("rank {rank} is gone"));
         if !view.all_ours {
             return self.bootstrap_to_election(cx);
         }
+        self.cause.quorum_formed();
         self.paxos.remove_peon(cx, rank);
         self.change_view(left);
         Ok(())

@@ -20,6 +20,7 @@ const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
 impl Operations {
     /// Publishes a new snapshot if something in it has changed.
     pub fn publish(&mut self, cx: &mut Cx<'_>, consensus: &Consensus) {
+        self.state.live.health.slow_sync = consensus.slow_sync(cx.now.mono);
         let report = consensus.clock_report();
         if report.round != self.state.live.health.skews.round {
             let (skews, latencies) = (report.skews.clone(), report.latencies.clone());
@@ -52,6 +53,7 @@ impl Operations {
             status.members.push(Member { name: name.into(), behind, ..Member::default() });
         }
         self.fill_status(cx, &mut status);
+        status.overview = self.overview(consensus);
         let scores = consensus.connection_scores();
         if *scores != self.connection_scores {
             self.connection_scores.clone_from(scores);

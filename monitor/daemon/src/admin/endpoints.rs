@@ -16,10 +16,7 @@ pub(crate) struct Endpoints {
 }
 
 /// Opens the endpoints that are configured.
-pub(crate) async fn open(
-    settings: &Settings,
-    state: AppState,
-) -> Result<Endpoints, Failed> {
+pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoints, Failed> {
     let missing = folders(settings).into_iter().find(|folder| !folder.is_dir());
     if let Some(folder) = missing {
         tracing::warn!(

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use mon_core::event::Caller;
@@ -27,6 +27,11 @@ pub enum Access {
     Token(TokenFile),
     /// A process of root or of the monitor's user, over loopback.
     Loopback,
+    /// Also a token for [`READABLE`]. Other requests need what `admin` requires.
+    WithReader {
+        reader: TokenFile,
+        admin: Box<Self>,
+    },
 }
 
 /// The state for a handler whose commands run in the name of the client that [`check`] has admitted.
@@ -37,6 +42,19 @@ pub struct TokenFile {
     file: PathBuf,
     read: Mutex<(Option<SystemTime>, Zeroizing<String>)>,
 }
+
+/// What the read-only token may GET. Keys, backups and the audit log contain secrets.
+const READABLE: [&str; 9] = [
+    "/v1/overview",
+    "/v1/status",
+    "/v1/quorum",
+    "/v1/monmap",
+    "/v1/members",
+    "/v1/learners",
+    "/v1/backups",
+    "/v1/restore",
+    "/v1/openapi.json",
+];
 
 /// A token that can be guessed protects nothing.
 const TOKEN_LEN_MIN: usize = 16;
@@ -52,8 +70,28 @@ impl Access {
         }
     }
 
+    pub fn with_reader(self, read_token_file: Option<&Path>) -> Result<Self, HttpError> {
+        match read_token_file {
+            None => Ok(self),
+            Some(file) => Ok(Self::WithReader { reader: TokenFile::open(file)?, admin: self.into() }),
+        }
+    }
+
+    /// Decides on a request that has the read-only token; none for any other request.
+    fn authorize_reader(&self, request: &Request, peer: &Peer) -> Option<Result<Caller, Problem>> {
+        let Self::WithReader { reader, .. } = self else { return None };
+        let is_readable = request.method() == Method::GET && READABLE.contains(&request.uri().path());
+        reader.is_shown(request.headers()).then(|| match is_readable {
+            true => Ok(Caller { name: "http-read-token".into(), ip: peer.ip() }),
+            false => {
+                Err(Problem::new(StatusCode::FORBIDDEN, "the read-only token does not allow this request"))
+            }
+        })
+    }
+
     fn admits(&self, headers: &HeaderMap) -> Result<(), Problem> {
         match self {
+            Self::WithReader { admin, .. } => admin.admits(headers),
             Self::Token(token) if token.is_shown(headers) => Ok(()),
             Self::Token(_) => Err(Problem::new(
                 StatusCode::UNAUTHORIZED,
@@ -71,6 +109,7 @@ impl Access {
     async fn authorize(&self, headers: &HeaderMap, peer: &Peer) -> Result<Caller, Problem> {
         self.admits(headers)?;
         let name = match self {
+            Self::WithReader { admin, .. } => return Box::pin(admin.authorize(headers, peer)).await,
             Self::Token(_) => "http-token".to_owned(),
             Self::Loopback => format!("http-uid-{}", privileged_uid(peer).await?),
         };
@@ -99,7 +138,10 @@ pub(crate) async fn check(
     next: Next,
 ) -> Result<Response, Problem> {
     let peer = request.extensions().get::<Arc<Peer>>().cloned().ok_or_else(unidentified)?;
-    let caller = access.authorize(request.headers(), &peer).await;
+    let caller = match access.authorize_reader(&request, &peer) {
+        Some(caller) => caller,
+        None => access.authorize(request.headers(), &peer).await,
+    };
     request.extensions_mut().insert(caller.inspect_err(|problem| warn_rejected(&peer, problem))?);
     Ok(next.run(request).await)
 }

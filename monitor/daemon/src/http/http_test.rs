@@ -24,7 +24,7 @@ use crate::testing::Core;
 use crate::testing::{certificate, plain};
 
 pub(crate) fn state(core: CoreHandle) -> AppState {
-    AppState { core, metrics: Arc::new(Metrics::default()) }
+    AppState::new(core, Arc::new(Metrics::default()))
 }
 
 /// An endpoint on any port of loopback, without TLS.

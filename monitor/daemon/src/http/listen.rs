@@ -37,11 +37,11 @@ const RELOAD_EVERY: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
 pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
-    let HttpConfig { listen, tls, token_file, connections_max, patience } = config;
+    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, patience } = config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));
     }
-    let access = Arc::new(Access::new(token_file.as_deref())?);
+    let access = Arc::new(Access::new(token_file.as_deref())?.with_reader(read_token_file.as_deref())?);
     let metrics = state.metrics.clone();
     let service = router(state, access).into_make_service();
     let bind = |source| HttpError::Bind { address: *listen, source };

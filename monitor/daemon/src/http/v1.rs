@@ -3,8 +3,10 @@
 
 #![allow(unused_qualifications, reason = "utoipa's macro repeats type names")]
 
+mod backup;
 mod cluster;
-mod events;
+mod daemons;
+pub(super) mod events;
 mod kv;
 mod members;
 
@@ -31,6 +33,7 @@ use super::problem::{Problem, accepted, described};
     tags(
         (name = "cluster", description = "What the cluster is and does."),
         (name = "members", description = "Who votes and who follows."),
+        (name = "backup", description = "Backups, and the import of OSD maps after a restore."),
         (name = "kv", description = "Ceph's config keys, with compare-and-swap and watches."),
     ),
     components(schemas(Done, Problem))
@@ -68,6 +71,7 @@ fn routes() -> OpenApiRouter<AppState> {
     OpenApiRouter::with_openapi(Document::openapi())
         .routes(routes!(cluster::status))
         .routes(routes!(cluster::quorum))
+        .routes(routes!(cluster::overview))
         .routes(routes!(cluster::monmap))
         .routes(routes!(cluster::log))
         .routes(routes!(events::events))
@@ -77,6 +81,11 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(members::learners, members::learner_add))
         .routes(routes!(members::learner_remove))
         .routes(routes!(members::step_down))
+        .routes(routes!(backup::list, backup::create))
+        .routes(routes!(backup::download))
+        .routes(routes!(backup::restore_status))
+        .routes(routes!(backup::import))
+        .routes(routes!(daemons::gone))
         .routes(routes!(kv::list))
         .routes(routes!(kv::watch))
         .routes(routes!(kv::get, kv::put, kv::delete))

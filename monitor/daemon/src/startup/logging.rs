@@ -155,7 +155,8 @@ impl LogFile {
     /// Rotates the file first if it is large enough. If that fails, lines still go to the open file.
     fn lock_for_writing(&self) -> MutexGuard<'_, Option<File>> {
         let mut file = self.lock();
-        let is_full = |file: &File| file.metadata().is_ok_and(|it| it.is_file() && it.len() >= self.rotate_bytes);
+        let is_full =
+            |file: &File| file.metadata().is_ok_and(|it| it.is_file() && it.len() >= self.rotate_bytes);
         if self.rotate_bytes > 0
             && file.as_ref().is_some_and(is_full)
             && std::fs::rename(&self.path, self.path.with_added_extension("1")).is_ok()
@@ -190,7 +191,8 @@ impl DaemonLog {
         if self.has_file(settings.file.as_deref()) {
             return Ok(());
         }
-        let file = settings.file.as_deref().map(|path| LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes));
+        let file =
+            settings.file.as_deref().map(|path| LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes));
         let opened = file.as_ref().map_or(Ok(()), LogFile::open);
         self.lock().file = file;
         opened

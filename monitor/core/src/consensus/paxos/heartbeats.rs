@@ -27,7 +27,13 @@ pub(super) struct Heartbeats {
     punctuality: Punctuality,
     /// When we last looked: a long gap means that we were not running.
     last_tick: Duration,
+    /// When the term began, and what slow disks add to the silence that is tolerated soon after.
+    started: Duration,
+    slack: Duration,
 }
+
+/// Heartbeats and their acknowledgements wait for the syncs of phase 1, and for none after this time.
+const PHASE_ONE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 struct Peon {
@@ -92,6 +98,7 @@ impl Heartbeats {
         self.peons = peons.map(|rank| (rank, Peon { heard: now, ..Peon::default() })).collect();
         self.leader_heard = now;
         self.answered = None;
+        self.started = now;
         self.punctuality.new_term();
         self.next_heartbeat = now;
         self.last_tick = now;
@@ -103,6 +110,11 @@ impl Heartbeats {
 
     pub(super) fn heard_leader_at(&self) -> Duration {
         self.leader_heard
+    }
+
+    /// When the silence of a member begins to count that was last heard then.
+    fn silent_from(&self, heard: Duration) -> Duration {
+        if heard < self.started + PHASE_ONE_MAX { heard + self.slack } else { heard }
     }
 
     /// How many peons have acknowledged this round.
@@ -129,6 +141,11 @@ impl Heartbeats {
 }
 
 impl Paxos {
+    /// Leader: the version that a peon last reported, if it was behind.
+    pub(crate) fn peon_behind_at(&self, rank: Rank) -> Option<Version> {
+        Some(self.heartbeats.peons.get(&rank)?.lag.stands?.0)
+    }
+
     /// Leader: a sign of life to peons and learners. Returns its round.
     pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) -> u64 {
         self.heartbeats.round += 1;
@@ -248,7 +265,12 @@ impl Paxos {
     }
 
     fn leader_deadline(&self) -> Duration {
-        self.heartbeats.leader_heard + self.heartbeats.punctuality.silence_max(&self.config)
+        let heartbeats = &self.heartbeats;
+        heartbeats.silent_from(heartbeats.leader_heard) + heartbeats.punctuality.silence_max(&self.config)
+    }
+
+    pub(crate) fn set_slack(&mut self, slack: Duration) {
+        self.heartbeats.slack = slack;
     }
 
     pub(super) fn tick_leading(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
@@ -267,7 +289,7 @@ impl Paxos {
             self.send_heartbeat(cx);
         }
         for (rank, peon) in &self.heartbeats.peons {
-            if now >= peon.heard + self.config.peon_silence_max {
+            if now >= self.heartbeats.silent_from(peon.heard) + self.config.peon_silence_max {
                 self.events.push(PaxosEvent::PeonSilent(*rank));
             }
         }

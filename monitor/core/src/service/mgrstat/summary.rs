@@ -73,6 +73,10 @@ fn by_state(digest: &PgMapDigest) -> Vec<(i32, u64)> {
     states
 }
 
+pub(crate) fn pgs_by_state(digest: &PgMapDigest) -> std::collections::BTreeMap<String, i32> {
+    digest.num_pg_by_state.iter().map(|(state, count)| (pg_state::text(*state), *count)).collect()
+}
+
 /// Shares of placement groups that are not served: key, text, and the share as Ceph rounds it.
 fn idle(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static str, f64)> {
     let all = digest.num_pg;

@@ -34,6 +34,25 @@ pub(super) async fn quorum(Authorized(state): Authorized) -> Json<QuorumView> {
     Json(StatusView::from(state.core.status().as_ref()).quorum)
 }
 
+/// Everything that the status page shows
+///
+/// Never waits for a quorum. Its fields follow the page, and can change between versions.
+#[utoipa::path(
+    get, path = "/v1/overview", tag = "cluster",
+    responses((status = OK, description = "Status, recent history and last backup.", body = Value), Problem)
+)]
+pub(super) async fn overview(Authorized(state): Authorized) -> Json<Value> {
+    let status = state.core.status();
+    Json(json!({
+        "time": crate::http::history::now(),
+        "status": StatusView::from(status.as_ref()),
+        "severities": status.health.severities,
+        "overview": status.overview,
+        "history": state.history.past(),
+        "backup": state.backups.map(|backups| backups.record.view()),
+    }))
+}
+
 /// The monmap
 ///
 /// As `ceph mon dump --format json` shows it, read through the quorum.

@@ -20,8 +20,8 @@ use crate::http::problem::Problem;
 use crate::http::view::{QuorumView, StatusView};
 
 /// A line of the cluster log.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub(super) struct LogLine {
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub(in crate::http) struct LogLine {
     /// Seconds since 1970.
     stamp: f64,
     /// Who wrote it.
@@ -157,16 +157,20 @@ impl<T> Stream for ReceiverStream<T> {
     }
 }
 
+impl From<&LogEntry> for LogLine {
+    fn from(entry: &LogEntry) -> Self {
+        Self {
+            stamp: entry.stamp.to_duration().as_secs_f64(),
+            name: entry.name.to_string(),
+            channel: entry.channel.clone(),
+            priority: priority(entry.priority).into(),
+            message: entry.message.clone(),
+        }
+    }
+}
+
 fn log_event(entry: &LogEntry) -> Event {
-    let stamp = entry.stamp.to_duration().as_secs_f64();
-    let line = LogLine {
-        stamp,
-        name: entry.name.to_string(),
-        channel: entry.channel.clone(),
-        priority: priority(entry.priority).into(),
-        message: entry.message.clone(),
-    };
-    Event::default().event("log").data(json!(line).to_string())
+    Event::default().event("log").data(json!(LogLine::from(entry)).to_string())
 }
 
 fn priority(priority: Priority) -> &'static str {

@@ -15,7 +15,7 @@ use crate::service::osd::{Osd, epoch::load};
 use crate::service::versions::stored_optional;
 use crate::service::{Service, View};
 
-const MANIFEST: &str = "osdmap_manifest";
+pub(in crate::service::osd) const MANIFEST: &str = "osdmap_manifest";
 
 #[derive(Debug, Default, Encode, Decode)]
 #[denc(version = 1, compat = 1)]

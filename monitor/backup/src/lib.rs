@@ -1,0 +1,30 @@
+//! Monitor backups: the archive format ([`Writer`], [`Reader`]), where archives are stored ([`Target`]), and which of them
+//! are kept ([`Retention`]). An archive is a sequence of store transactions; this crate does not know what their keys mean.
+
+mod archive;
+mod cipher;
+mod name;
+mod retention;
+mod target;
+
+pub use archive::{Manifest, Reader, Summary, Writer, read_manifest, verify};
+pub use cipher::Secret;
+pub use name::Name;
+pub use retention::Retention;
+pub use target::{Entry, Listed, Target, Upload};
+
+/// Why a backup cannot be written or read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The file is truncated, altered, or not a backup.
+    #[error("invalid backup: {0}")]
+    Invalid(String),
+    /// The key is missing, unusable or not the backup's.
+    #[error("{0}")]
+    Key(String),
+    /// The directory or bucket is misconfigured, or rejects a request.
+    #[error("{0}")]
+    Target(String),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+}

@@ -1,0 +1,175 @@
+//! `mon backup` and `mon restore-maps`.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use comfy_table::Table;
+use mon_backup::{Listed, Name, Reader, Secret, Target, Writer};
+use mon_daemon::backup::Stored;
+use mon_types::kv::KvRead;
+use serde_json::{Value, json};
+use ureq::http::Method;
+
+use super::{Client, CtlError, Endpoint, Output};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct BackupArgs {
+    /// Download the backup to this directory or s3://BUCKET/PREFIX, instead of the monitor's mon_backup_path
+    #[arg(long, value_name = "TARGET")]
+    to: Option<String>,
+    /// File with the encryption key, for --to and verify
+    #[arg(long, env = "MON_BACKUP_KEY_FILE", value_name = "FILE", global = true)]
+    backup_key_file: Option<PathBuf>,
+    /// File with the S3 endpoint and credentials
+    #[arg(long, env = "MON_BACKUP_S3_CONFIG_FILE", value_name = "FILE", global = true)]
+    backup_s3_config_file: Option<PathBuf>,
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, Clone, Subcommand)]
+enum Action {
+    /// List backups, oldest first
+    #[command(after_help = "Examples:\n  \
+        mon backup list                 those in a running monitor's mon_backup_path\n  \
+        mon backup list /srv/backups    needs no monitor")]
+    List {
+        /// Directory or s3://BUCKET/PREFIX
+        target: Option<String>,
+    },
+    /// Read a whole backup and check that it is intact
+    #[command(after_help = "Examples:\n  \
+        mon backup verify /srv/backups/NAME.backup\n  \
+        mon backup verify s3://ceph/mon/NAME.backup --backup-s3-config-file s3.conf")]
+    Verify {
+        /// Path or S3 URL of the backup
+        backup: String,
+    },
+}
+
+pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) -> Result<(), CtlError> {
+    let s3_config = args.backup_s3_config_file.as_deref();
+    let secret = || args.backup_key_file.as_deref().map(Secret::read).transpose();
+    let stored = match (&args.action, &args.to) {
+        (Some(_), Some(_)) => {
+            return Err(CtlError::Usage("--to takes a backup; list and verify take a path instead"));
+        }
+        (Some(Action::List { target }), None) => {
+            let listed = match target {
+                Some(target) => Target::new(target, s3_config)?.describe()?,
+                None => Client::new(endpoint)?.get("/v1/backups")?,
+            };
+            return print_list(&listed, endpoint.output, out);
+        }
+        (Some(Action::Verify { backup }), None) => {
+            let (target, file) = Target::of_file(backup, s3_config)?;
+            Stored {
+                path: backup.clone(),
+                summary: mon_backup::verify(target.open(file)?, secret()?.as_ref())?,
+            }
+        }
+        (None, Some(to)) => {
+            download(&Client::new(endpoint)?, &Target::new(to, s3_config)?, secret()?.as_ref())?
+        }
+        (None, None) if args.backup_key_file.is_some() => {
+            return Err(CtlError::Usage(
+                "--backup-key-file needs --to; otherwise the monitor uses its mon_backup_key_file",
+            ));
+        }
+        (None, None) => {
+            Client::new(endpoint)?.without_timeout().ask(Method::POST, "/v1/backups", &[], None)?.json()?
+        }
+    };
+    print_backup(&stored, endpoint.output, out)
+}
+
+fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result<Stored, CtlError> {
+    let reader = Reader::new(client.ask(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)?;
+    let name = Name::of(reader.manifest());
+    let mut upload = target.create(&name, 0)?;
+    let mut writer = Writer::new(&mut upload, reader.manifest(), secret)?;
+    reader.read_all(|transaction| writer.write(&transaction))?;
+    let summary = writer.finish()?;
+    target.commit(upload, &summary, secret)?;
+    Ok(Stored { path: target.path_of(&name.to_string()), summary })
+}
+
+fn print_backup(stored: &Stored, output: Output, out: &mut impl Write) -> Result<(), CtlError> {
+    let (summary, manifest) = (&stored.summary, &stored.summary.manifest);
+    if !manifest.in_quorum {
+        eprintln!(
+            "mon: warning: mon.{} had no quorum, so the backup may lack recent changes",
+            manifest.monitor
+        );
+    }
+    if output == Output::Json {
+        return Ok(writeln!(out, "{:#}", json!(stored))?);
+    }
+    let encrypted = if manifest.salt.is_some() { "encrypted" } else { "not encrypted" };
+    writeln!(out, "{}", stored.path)?;
+    writeln!(out, "verified: {} keys, {} bytes, {encrypted}", summary.keys, summary.bytes)?;
+    Ok(writeln!(out, "Paxos version {}, OSD map epoch {}", manifest.paxos_version, manifest.osdmap_epoch)?)
+}
+
+fn print_list(all: &[Listed], output: Output, out: &mut impl Write) -> Result<(), CtlError> {
+    if output == Output::Json {
+        return Ok(writeln!(out, "{:#}", json!(all))?);
+    }
+    let mut table = Table::new();
+    table
+        .load_style(comfy_table::presets::NOTHING)
+        .set_header(["BACKUP", "BYTES", "PAXOS", "OSDMAP", "NOTES"]);
+    for Listed { path, bytes, manifest } in all {
+        let details = match manifest {
+            Some(it) => {
+                let notes = [it.salt.as_ref().map(|_| "encrypted"), (!it.in_quorum).then_some("no quorum")];
+                let notes: Vec<_> = notes.into_iter().flatten().collect();
+                [it.paxos_version.to_string(), it.osdmap_epoch.to_string(), notes.join(", ")]
+            }
+            None => ["-", "-", "unreadable"].map(String::from),
+        };
+        table.add_row([path.clone(), bytes.to_string()].into_iter().chain(details));
+    }
+    Ok(writeln!(out, "{}", table.trim_fmt())?)
+}
+
+/// Imports the OSD maps that `ceph-objectstore-tool --op update-mon-db` has collected in a store.
+pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) -> Result<(), CtlError> {
+    let invalid = |error: &dyn std::fmt::Display| {
+        let why = format!("{error}; create it with `ceph-objectstore-tool --op update-mon-db`");
+        CtlError::File { file: store.display().to_string(), source: std::io::Error::other(why) }
+    };
+    let maps = mon_rocksdb::peek(store).map_err(|error| invalid(&error))?;
+    let read = |key: String| maps.read("osdmap", &key).map_err(|error| invalid(&error));
+    let version = |key| maps.read_u64("osdmap", key).map_err(|error| invalid(&error));
+    let last = version("last_committed")?.ok_or_else(|| invalid(&"it has no OSD maps"))?;
+    let first = version("first_committed")?.unwrap_or(1);
+    let before = client.get::<Value>("/v1/restore")?["epoch"].as_u64().unwrap_or_default();
+    let mut have = before;
+    // The newest epoch that both have is sent too: the monitors compare it with theirs.
+    for epoch in first.max(before.min(last))..=last {
+        let incremental = if epoch <= have + 1 { read(epoch.to_string())? } else { None };
+        let (path, map) = match incremental.filter(|bytes| !bytes.is_empty()) {
+            Some(incremental) => ("/v1/restore/osdmaps", incremental),
+            None => match read(format!("full_{epoch}"))? {
+                Some(full) => ("/v1/restore/osdmaps?full=true", full),
+                None => continue,
+            },
+        };
+        client.ask(Method::POST, path, &[], Some(&map))?;
+        have = have.max(epoch);
+    }
+    let status: Value = client.get("/v1/restore")?;
+    if client.output == Output::Json {
+        return Ok(writeln!(out, "{status:#}")?);
+    }
+    match have > before {
+        true => writeln!(out, "imported OSD maps from epoch {before} to {have}")?,
+        false => writeln!(out, "nothing to import: the OSDs have epoch {last}, the monitors {before}")?,
+    }
+    if let Some(osds) = status["waiting_for"].as_array().filter(|osds| !osds.is_empty()) {
+        writeln!(out, "waiting for {} OSDs; `ceph osd restore status` lists them", osds.len())?;
+    }
+    Ok(())
+}

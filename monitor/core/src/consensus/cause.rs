@@ -1,0 +1,29 @@
+//! Remembers why the quorum last changed, for the status page.
+
+#[derive(Clone, Default)]
+pub(crate) struct Cause {
+    /// The first reason since the last quorum formed; later ones are its consequences.
+    pending: Option<String>,
+    last: String,
+}
+
+impl Cause {
+    pub(crate) fn note(&mut self, why: &str) {
+        self.pending.get_or_insert_with(|| why.into());
+    }
+
+    pub(crate) fn quorum_formed(&mut self) {
+        self.last = self.pending.take().unwrap_or_default();
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        self.pending.as_deref().unwrap_or(&self.last)
+    }
+}
+
+/// It decides nothing, so it is left out of the text by which the model checker tells states apart.
+impl std::fmt::Debug for Cause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Cause")
+    }
+}

@@ -1,0 +1,39 @@
+//! The part of the status snapshot that only the status page shows.
+
+use mon_types::id::Rank;
+
+use super::Operations;
+use crate::consensus::Consensus;
+use crate::service::mgrstat;
+use crate::status::{OsdCounts, Overview, PeerOverview};
+
+impl Operations {
+    pub(super) fn overview(&self, consensus: &Consensus) -> Overview {
+        let (maps, clocks, scores) =
+            (&self.state.maps, consensus.clock_report(), consensus.connection_scores());
+        let (monmap, lags) = (self.monmap(), consensus.peon_lags());
+        let name_of = |rank: i32| Some(monmap.name_of(Rank(u32::try_from(rank).ok()?))?.to_owned());
+        let peer = |rank: Rank| {
+            let links = scores.reports.get(&(rank.0 as i32)).into_iter().flat_map(|report| &report.current);
+            PeerOverview {
+                lag: lags.get(&rank).copied(),
+                clock_skew: clocks.skews.get(&rank).copied(),
+                round_trip: clocks.latencies.get(&rank).copied(),
+                reaches: links.filter_map(|(other, is_up)| Some((name_of(*other)?, *is_up))).collect(),
+            }
+        };
+        let mut osds = OsdCounts::default();
+        for (_, osd) in maps.osd.map.existing() {
+            osds.total += 1;
+            osds.up += u32::from(osd.is_up());
+            osds.inside += u32::from(osd.is_in());
+        }
+        Overview {
+            election_cause: consensus.election_cause().into(),
+            peers: monmap.by_rank().map(|(rank, info)| (info.name.clone(), peer(rank))).collect(),
+            osdmap_epoch: maps.osd.map.epoch,
+            osds,
+            pgs_by_state: mgrstat::summary::pgs_by_state(&maps.mgrstat.stat.digest),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! A monitor that was restored from a backup, beside OSDs that have newer maps.
+
+use bytes::Bytes;
+use mon_osdmap::osd::OsdState;
+use mon_osdmap::{OsdId, PgId, PoolId};
+use mon_store::KvStore;
+use mon_types::id::MapEpoch;
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::osd::Superblock;
+use mon_types::message::{MOSDBoot, MOSDPGCreated};
+use serde_json::{Value, json};
+
+use super::harness::{World, fsid};
+use super::moving_groups::with_data;
+use super::stretch::do_all;
+use crate::effect::Effect;
+use crate::event::SessionId;
+
+const EPERM: i32 = -1;
+const EBUSY: i32 = -16;
+const EEXIST: i32 = -17;
+const EINVAL: i32 = -22;
+
+fn epoch(world: &World) -> u32 {
+    world.services.osdmap().epoch.0
+}
+
+fn restore(mut world: World) -> World {
+    let write = crate::restore::complete(&world.store, Transaction::new()).unwrap();
+    world.store.apply(&[write], true).unwrap();
+    world.services = world.restarted().unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+    world.form_quorum();
+    world
+}
+
+/// A cluster that went on after the backup, and the restored one. Equal worlds have equal histories.
+fn lost_and_restored() -> (World, World) {
+    let mut lost = with_data();
+    do_all(&mut lost, &[json!({"prefix": "osd pool create", "pool": "later", "pg_num": 2})]);
+    let session = lost.open_session(201, "osd.0", "allow profile osd");
+    for seed in 0..2 {
+        lost.say(session, 1, MOSDPGCreated { pg: PgId::new(PoolId(2), seed), ..Default::default() });
+    }
+    do_all(&mut lost, &[json!({"prefix": "osd set", "key": "noout"})]);
+    (lost, restore(with_data()))
+}
+
+fn report(world: &mut World, osd: i32, newest: u32) -> SessionId {
+    let session = world.open_session(400 + osd as u64, &format!("osd.{osd}"), "allow profile osd");
+    let superblock = Superblock {
+        cluster: fsid(),
+        whoami: OsdId(osd),
+        newest_map: MapEpoch(newest),
+        ..Superblock::default()
+    };
+    world.say(session, 0, MOSDBoot { superblock, ..MOSDBoot::default() });
+    session
+}
+
+fn stored(world: &World, key: impl ToString) -> Bytes {
+    world.store.read("osdmap", &key.to_string()).unwrap().unwrap()
+}
+
+fn import(world: &mut World, input: &[u8], full: bool) -> i32 {
+    world.run_with_input(&json!({"prefix": "osd restore import", "full": full}), input).code
+}
+
+fn check(world: &mut World) -> Value {
+    world.json(json!({"prefix": "health", "detail": "detail"}))["checks"]["OSDMAP_RESTORE_PAUSED"].clone()
+}
+
+#[test]
+fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
+    let (lost, mut world) = lost_and_restored();
+    let (backup, newest) = (epoch(&world), epoch(&lost));
+    assert_eq!(check(&mut world)["detail"][3]["message"], "osd.3 has not reported its epoch: start it");
+    (0..3).for_each(|osd| drop(report(&mut world, osd, backup)));
+    let session = report(&mut world, 3, newest);
+    report(&mut world, 3, backup);
+    assert_eq!(world.run(&json!({"prefix": "osd set", "key": "nodown"})).code, EBUSY);
+    do_all(&mut world, &[json!({"prefix": "config-key set", "key": "k", "val": "v"})]);
+    // Long enough for silent OSDs to be marked down and out.
+    (0..400).for_each(|_| world.pass(5));
+    world.lose_quorum();
+    world.form_quorum();
+    assert_eq!(epoch(&world), backup);
+    let summary = format!("OSD map is paused at epoch {backup} after a restore; OSDs have epoch {newest}");
+    assert_eq!(check(&mut world)["summary"]["message"], summary);
+
+    world.services.client_closed(session);
+    let session = report(&mut world, 3, newest);
+    world.effects.clear();
+    for epoch in backup..=newest {
+        assert_eq!(import(&mut world, &stored(&lost, epoch), false), 0);
+        assert_eq!(stored(&world, format!("full_{epoch}")), stored(&lost, format!("full_{epoch}")));
+    }
+    assert_eq!(check(&mut world), Value::Null);
+    assert!(
+        world.effects.iter().any(|it| matches!(it, Effect::CloseSession { session: id } if *id == session))
+    );
+    do_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
+    let creating = |world: &World| world.store.read("osd_pg_creating", "creating").unwrap().unwrap().len();
+    assert_eq!(creating(&world), creating(&lost), "PGs that exist are not created again");
+}
+
+#[test]
+fn a_full_map_bridges_epochs_that_the_osds_have_trimmed() {
+    let (lost, mut world) = lost_and_restored();
+    let newest = epoch(&lost);
+    assert_eq!(import(&mut world, &stored(&lost, newest), false), EINVAL);
+    assert_eq!(import(&mut world, &stored(&lost, format!("full_{}", newest - 1)), true), 0);
+    assert_eq!(import(&mut world, &stored(&lost, newest), false), 0);
+    assert_eq!(world.services.osdmap(), lost.services.osdmap());
+    assert_eq!(world.store.read_u64("osdmap", "first_committed"), Ok(Some((newest - 1).into())));
+    (0..4).for_each(|osd| drop(report(&mut world, osd, newest)));
+    do_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
+    assert_eq!(epoch(&world), newest + 1);
+}
+
+#[test]
+fn damaged_and_foreign_maps_are_rejected() {
+    let (lost, mut world) = lost_and_restored();
+    let mut other = with_data();
+    let next = epoch(&world) + 1;
+    do_all(
+        &mut other,
+        &[json!({"prefix": "osd set", "key": "noin"}), json!({"prefix": "osd set", "key": "noup"})],
+    );
+    let inc = stored(&lost, next);
+    assert_eq!(import(&mut world, &inc[..inc.len() - 1], false), EINVAL);
+    assert_eq!(import(&mut world, &inc, true), EINVAL);
+    assert_eq!(import(&mut world, &inc, false), 0);
+    assert_eq!(import(&mut world, &stored(&other, next), false), EEXIST);
+    assert_eq!(import(&mut world, &stored(&other, next + 1), false), EINVAL);
+    assert_eq!(import(&mut with_data(), &inc, false), EPERM, "not paused");
+}
+
+#[test]
+fn resuming_without_an_osd_needs_its_id_and_keeps_it_down() {
+    let mut world = restore(with_data());
+    let backup = epoch(&world);
+    (0..3).for_each(|osd| drop(report(&mut world, osd, backup)));
+    let mut resume = |ids: &[i32], sure: bool| {
+        world.run(&json!({"prefix": "osd restore resume", "ids": ids, "yes_i_really_mean_it": sure})).code
+    };
+    assert_eq!([resume(&[2], true), resume(&[3], false), resume(&[3], true)], [EBUSY, EPERM, 0]);
+    let state = world.services.osdmap().state(OsdId(3));
+    assert!(state.contains(OsdState::NOUP) && !state.contains(OsdState::UP));
+    assert_eq!(check(&mut world), Value::Null);
+}
+
+#[test]
+fn a_backup_without_osds_waits_for_the_administrator() {
+    let mut world = restore(World::new());
+    world.pass(5);
+    assert_eq!(check(&mut world)["severity"], "HEALTH_ERR");
+    do_all(&mut world, &[json!({"prefix": "osd restore resume", "yes_i_really_mean_it": true})]);
+    assert_eq!(check(&mut world), Value::Null);
+    assert!(world.json(json!({"prefix": "fs dump"}))["epoch"].as_u64() > Some(1_000_000));
+}

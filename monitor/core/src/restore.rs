@@ -1,0 +1,84 @@
+//! Turns the content of a backup into a store that is safe to run.
+//!
+//! The cluster went on after the backup, so OSDs have seen numbers that the backup has not issued yet. The changes here keep
+//! them from being issued twice. They depend only on the backup, so all monitors restored from it have the same store.
+
+use mon_types::encode::Encode;
+use mon_types::fsmap::FsMap;
+use mon_types::id::{MapEpoch, Version};
+use mon_types::key_server::{AuthChange, AuthFull, AuthIncremental};
+use mon_types::kv::{KvRead, Transaction};
+
+use crate::consensus::sync;
+use crate::effect::Halt;
+use crate::service::osd;
+use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, stored};
+
+/// An OSD acknowledges a write without applying it if its PG log has the same client id and transaction id. A client's id is
+/// its global id, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
+const GLOBAL_IDS_SKIPPED: u64 = 1_000_000_000;
+const FSMAP_EPOCHS_SKIPPED: u64 = 1_000_000;
+
+/// The store prefixes that a backup contains: everything that monitors agree on, and the identity of the store.
+pub fn prefixes() -> impl Iterator<Item = &'static str> {
+    sync::PREFIXES.iter().copied().chain(["monitor"])
+}
+
+/// The write that completes a restore. `value` has further changes, such as a new monmap.
+///
+/// All of it becomes the next Paxos value. A monitor with a surviving store, or one restored from another backup, then
+/// sees that its history differs.
+///
+/// # Errors
+/// When the store is damaged.
+pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transaction, Halt> {
+    osd::restore::pause(&mut value);
+    skip_global_ids(store, &mut value)?;
+    skip_fsmap_epochs(store, &mut value)?;
+    value.erase(OWN_PREFIX, crate::service::monmap::KEY_LEARNERS);
+
+    let version = store.read_version("paxos", LAST_COMMITTED)?.next();
+    let mut write = Transaction::new();
+    // This replaces a value that was accepted but not committed when the backup was taken.
+    write.put_version("paxos", version, value.to_bytes());
+    write.put_u64("paxos", LAST_COMMITTED, version.0);
+    write.erase("paxos", "pending_v");
+    write.erase("paxos", "pending_pn");
+    // These describe the monitor that took the backup.
+    write.erase("monitor", "connectivity_scores");
+    write.erase("monitor", "leases_about");
+    write.append(value);
+    Ok(write)
+}
+
+fn skip_global_ids(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
+    let (full, last) =
+        (store.read_version("auth", "full_latest")?, store.read_version("auth", LAST_COMMITTED)?);
+    let mut max = match full.0 {
+        0 => 0,
+        _ => stored::<AuthFull>(store, "auth", &format!("full_{full}"))?.max_global_id,
+    };
+    for version in full.0 + 1..=last.0 {
+        for change in stored::<AuthIncremental>(store, "auth", &version.to_string())?.0 {
+            if let AuthChange::MaxGlobalId(id) = change {
+                max = id;
+            }
+        }
+    }
+    let skip = AuthIncremental(vec![AuthChange::MaxGlobalId(max + GLOBAL_IDS_SKIPPED)]);
+    value.put_version("auth", last.next(), skip.to_bytes());
+    value.put_u64("auth", LAST_COMMITTED, last.next().0);
+    Ok(())
+}
+
+fn skip_fsmap_epochs(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
+    let Versions { first, last } = Versions::read(store, "mdsmap")?;
+    let mut map: FsMap = stored(store, "mdsmap", &last.to_string())?;
+    let next = Version(last.0 + FSMAP_EPOCHS_SKIPPED);
+    map.epoch = MapEpoch(next.0 as u32);
+    (first.0..=last.0).for_each(|version| value.erase("mdsmap", version.to_string()));
+    value.put_version("mdsmap", next, map.to_bytes());
+    value.put_u64("mdsmap", FIRST_COMMITTED, next.0);
+    value.put_u64("mdsmap", LAST_COMMITTED, next.0);
+    Ok(())
+}

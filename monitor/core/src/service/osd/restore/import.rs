@@ -1,0 +1,107 @@
+//! `osd restore import`: adds an epoch that OSDs have and the backup lacks, exactly as it was issued.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use mon_osdmap::{Incremental, OsdMap};
+use mon_types::encode::{Decode, Encode};
+use mon_types::id::Version;
+use mon_types::kv::Transaction;
+
+use crate::effect::CommandReply;
+use crate::service::osd::epoch::load::{self, CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
+use crate::service::osd::epoch::prune::MANIFEST;
+use crate::service::osd::{Osd, snaps};
+use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
+use crate::service::{Round, Service};
+
+/// The input is the next incremental, or with `--full` a whole map of any later epoch: OSDs trim old maps, too.
+pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    if round.next.osd.restore.imported.is_some() {
+        return Ok(Prepared::NextRound);
+    }
+    let is_full = call.arguments.switch("full");
+    let inc = match is_full {
+        true => wrap_full_map(&call.input)?,
+        false => Incremental::from_bytes(&call.input)
+            .map_err(|error| invalid(format!("not an incremental: {error}")))?,
+    };
+    let (base, version) = (&round.view.maps.osd, Version(inc.epoch.0.into()));
+    if inc.fsid != base.map.fsid {
+        return Err(invalid(format!("the map belongs to cluster {}", inc.fsid)));
+    }
+    if version <= base.versions.last {
+        return compare(round, &inc);
+    }
+    if !super::is_paused(round) {
+        return Err(Failure::refused(
+            Errno::EPERM,
+            "maps can only be imported while the OSD map is paused after a restore",
+        ));
+    }
+    let map = match is_full {
+        true => OsdMap::from_bytes(&call.input).map_err(invalid)?,
+        false => base.map.apply(&inc).map_err(invalid)?,
+    };
+    let full = map.to_bytes_for(inc.encode_features);
+    if OsdMap::full_crc(&full) != Some(inc.full_crc) {
+        return Err(invalid(format!(
+            "epoch {version} has the wrong checksum: it is damaged, or from another history"
+        )));
+    }
+
+    let mut value = Transaction::new();
+    if version > base.versions.last.next() {
+        for epoch in base.versions.first.0..=base.versions.last.0 {
+            value.erase(Osd::NAME, epoch.to_string());
+            value.erase(Osd::NAME, format!("full_{epoch}"));
+        }
+        value.erase(Osd::NAME, MANIFEST);
+        value.put_u64(Osd::NAME, FIRST_COMMITTED, version.0);
+    }
+    value.put_version(Osd::NAME, version, if is_full { inc.to_bytes().into() } else { call.input.clone() });
+    value.put(Osd::NAME, format!("full_{version}"), full);
+    value.put_u64(Osd::NAME, FULL_LATEST, version.0);
+    value.put_u64(Osd::NAME, LAST_COMMITTED, version.0);
+    value.put(CREATING_PREFIX, CREATING_KEY, base.creating.after_import(&base.map, &map).to_bytes());
+    snaps::store(&Incremental { new_purged_snaps: (*map.new_purged_snaps).clone(), ..inc }, &mut value);
+    round.next.osd.restore.imported = Some(Arc::new(value));
+    Ok(Prepared::changed(CommandReply::done(format!("imported epoch {version}"))))
+}
+
+/// Every stored epoch needs an incremental.
+fn wrap_full_map(bytes: &Bytes) -> Result<Incremental, Failure> {
+    let map = OsdMap::from_bytes(bytes).map_err(|error| invalid(format!("not an OSD map: {error}")))?;
+    Ok(Incremental {
+        fsid: map.fsid,
+        epoch: map.epoch,
+        modified: map.modified,
+        fullmap: bytes.clone(),
+        encode_features: map.encode_features(),
+        full_crc: OsdMap::full_crc(bytes).unwrap_or_default(),
+        ..Incremental::default()
+    })
+}
+
+/// Importing an epoch again is harmless, but a different map under a known epoch must not pass unnoticed.
+fn compare(round: &Round<'_>, inc: &Incremental) -> Result<Prepared, Failure> {
+    let version = Version(inc.epoch.0.into());
+    if version < round.maps.osd.versions.first {
+        return Ok(Prepared::unchanged(CommandReply::done(format!(
+            "epoch {version} is older than all stored maps"
+        ))));
+    }
+    let stored = load::full(round.store, version)?;
+    if OsdMap::full_crc(&stored.to_bytes_for(inc.encode_features)) != Some(inc.full_crc) {
+        return Err(Failure::refused(
+            Errno::EEXIST,
+            format!("the monitors have a different map at epoch {version}"),
+        ));
+    }
+    Ok(Prepared::unchanged(CommandReply::done(format!("epoch {version} is already present"))))
+}
+
+fn invalid(why: impl std::fmt::Display) -> Failure {
+    Failure::refused(Errno::EINVAL, why.to_string())
+}

@@ -1,0 +1,184 @@
+//! Takes backups of the running monitor, on request and on a schedule. It reads a snapshot of the store on another thread,
+//! so writes go on.
+
+mod content;
+mod record;
+mod schedule;
+
+use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use mon_backup::{Manifest, Name, Secret, Summary, Target, Writer};
+use mon_rocksdb::RocksStore;
+use mon_types::crypto_key::CryptoKey;
+use mon_types::kv::{KvRead, StoreError};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+pub use self::content::KEYRING;
+pub use self::record::{Record, RecordView};
+use crate::config::Settings;
+use crate::config::backup::BackupSettings;
+use crate::engine::handle::CoreHandle;
+
+/// The backups of one monitor.
+pub struct Backups {
+    pub(crate) settings: BackupSettings,
+    pub(crate) record: Record,
+    name: String,
+    /// Weak, so that an upload never keeps the store of a stopping monitor open.
+    store: Weak<RocksStore>,
+    mon_key: CryptoKey,
+    /// One backup at a time.
+    running: Arc<Mutex<()>>,
+    is_stopping: AtomicBool,
+}
+
+/// Cancels a running backup when it is dropped.
+pub struct Running(pub Arc<Backups>);
+
+/// A backup that is in its target and was verified there.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Stored {
+    pub path: String,
+    #[serde(flatten)]
+    pub summary: Summary,
+}
+
+/// The right to take a backup now.
+pub(crate) struct Turn {
+    in_quorum: bool,
+    _running: OwnedMutexGuard<()>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error("cannot take a backup now: {0}")]
+    Unavailable(&'static str),
+    #[error(transparent)]
+    Archive(#[from] mon_backup::Error),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+const STOPPING: BackupError = BackupError::Unavailable("the monitor is stopping");
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+impl Backups {
+    /// Starts the schedule, if there is one.
+    pub fn start(
+        settings: &Settings,
+        store: &Arc<RocksStore>,
+        mon_key: &CryptoKey,
+        core: &CoreHandle,
+    ) -> Running {
+        let backups = Arc::new(Self {
+            settings: settings.backup.clone(),
+            record: Record::new(settings.backup.interval),
+            name: settings.name.clone(),
+            store: Arc::downgrade(store),
+            mon_key: mon_key.clone(),
+            running: Arc::default(),
+            is_stopping: AtomicBool::new(false),
+        });
+        tokio::spawn(schedule::run(backups.clone(), core.clone()));
+        Running(backups)
+    }
+
+    /// Waits until no other backup runs, and the store has every write that the quorum has acknowledged. A monitor without a
+    /// quorum can still be backed up: it may be the last one left.
+    pub(crate) async fn turn(&self, core: &CoreHandle) -> Result<Turn, BackupError> {
+        let running = self.running.clone().lock_owned().await;
+        let (deadline, mut version) = (Instant::now() + QUORUM_TIMEOUT, None);
+        if core.status().ready {
+            let reply =
+                timeout(QUORUM_TIMEOUT, core.command(json!({"prefix": "mon backup-version"}), Bytes::new()));
+            let reply = reply.await.ok().and_then(Result::ok);
+            version = reply.and_then(|reply| std::str::from_utf8(&reply.output).ok()?.parse::<u64>().ok());
+        }
+        let store = self.store.upgrade().ok_or(STOPPING)?;
+        content::check(&*store)?;
+        // The core reads a commit from memory some milliseconds before the store has it.
+        while store.read_u64("paxos", "last_committed")? < version {
+            if Instant::now() > deadline {
+                return Err(BackupError::Unavailable("the store is behind the quorum"));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(Turn { in_quorum: version.is_some(), _running: running })
+    }
+
+    /// Writes a backup to `mon_backup_path`, verifies it, and applies the retention.
+    pub(crate) async fn store(self: Arc<Self>, turn: Turn) -> Result<Stored, BackupError> {
+        let work = move || {
+            let stored = self.store_blocking(&turn);
+            match &stored {
+                Ok(Stored { path, summary }) => {
+                    info!(path, bytes = summary.bytes, in_quorum = turn.in_quorum, "backup written");
+                    // Without a quorum its content may be of any age.
+                    if turn.in_quorum {
+                        self.record.succeeded(path.clone(), summary.manifest.created_ms);
+                    }
+                }
+                Err(error) => self.record.failed(error),
+            }
+            stored
+        };
+        tokio::task::spawn_blocking(work).await.map_err(|_| STOPPING)?
+    }
+
+    fn store_blocking(&self, turn: &Turn) -> Result<Stored, BackupError> {
+        let (target, secret) = (self.settings.target()?, self.settings.secret()?);
+        let create =
+            |manifest: &Manifest| target.create(&Name::of(manifest), self.settings.available_percent_min);
+        let (upload, summary) = self.write(turn, secret.as_ref(), create)?;
+        target.commit(upload, &summary, secret.as_ref())?;
+        let name = Name::of(&summary.manifest);
+        if turn.in_quorum
+            && let Err(error) = self.delete_expired(&target, &name)
+        {
+            warn!("cannot delete expired backups: {error}");
+        }
+        Ok(Stored { path: target.path_of(&name.to_string()), summary })
+    }
+
+    fn delete_expired(&self, target: &Target, new: &Name) -> Result<(), mon_backup::Error> {
+        let all = target.list()?.into_iter().map(|entry| entry.name);
+        self.settings.retention.expired(all, new).iter().try_for_each(|name| target.remove(name))
+    }
+
+    /// Writes a snapshot of the store to the output that `open` returns. This blocks.
+    pub(crate) fn write<W: Write>(
+        &self,
+        turn: &Turn,
+        secret: Option<&Secret>,
+        open: impl FnOnce(&Manifest) -> Result<W, mon_backup::Error>,
+    ) -> Result<(W, Summary), BackupError> {
+        let store = self.store.upgrade().ok_or(STOPPING)?;
+        let snapshot = store.snapshot()?;
+        let manifest = content::manifest(&snapshot, &self.name, turn.in_quorum)?;
+        let mut out = open(&manifest)?;
+        let mut writer = Writer::new(&mut out, &manifest, secret)?;
+        content::each_transaction(&snapshot, &self.mon_key, |transaction| {
+            if self.is_stopping.load(Ordering::Relaxed) {
+                return Err(STOPPING);
+            }
+            Ok(writer.write(transaction)?)
+        })?;
+        let summary = writer.finish()?;
+        Ok((out, summary))
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.is_stopping.store(true, Ordering::Relaxed);
+    }
+}

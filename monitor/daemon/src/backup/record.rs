@@ -1,0 +1,82 @@
+//! How the backups of this monitor went, for metrics and the status page.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::Registry;
+use serde::Serialize;
+
+pub struct Record(Mutex<RecordView>);
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct RecordView {
+    /// 0 without a schedule.
+    pub interval_seconds: f64,
+    /// The path or URL of the last good backup.
+    pub path: Option<String>,
+    /// When it was taken, in seconds of Unix time.
+    pub time: Option<f64>,
+    /// Why the last attempt failed, if it did.
+    pub error: Option<String>,
+    pub failures: u64,
+}
+
+impl Record {
+    pub(super) fn new(interval: Duration) -> Self {
+        Self(RecordView { interval_seconds: interval.as_secs_f64(), ..RecordView::default() }.into())
+    }
+
+    pub fn view(&self) -> RecordView {
+        self.lock().clone()
+    }
+
+    /// An older backup does not replace a newer one.
+    pub(super) fn found(&self, path: String, created_ms: i64) {
+        let mut view = self.lock();
+        if view.time.is_none() {
+            (view.path, view.time) = (Some(path), Some(created_ms as f64 / 1e3));
+        }
+    }
+
+    pub(super) fn succeeded(&self, path: String, created_ms: i64) {
+        let mut view = self.lock();
+        (view.path, view.time, view.error) = (Some(path), Some(created_ms as f64 / 1e3), None);
+    }
+
+    pub(super) fn failed(&self, error: &dyn std::fmt::Display) {
+        tracing::warn!("backup failed: {error}");
+        let mut view = self.lock();
+        view.error = Some(error.to_string());
+        view.failures += 1;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, RecordView> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl RecordView {
+    /// Seconds since the last good backup. It is negative if the clock was set back.
+    pub fn age(&self) -> Option<f64> {
+        Some(jiff::Timestamp::now().as_millisecond() as f64 / 1e3 - self.time?)
+    }
+
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        let mut gauge = |name, help, value: f64| registry.register(name, help, ConstGauge::new(value));
+        gauge(
+            "moncluster_backup_interval_seconds",
+            "Interval of scheduled backups; 0 without",
+            self.interval_seconds,
+        );
+        // With a schedule and no backup the age is that of the Unix epoch, so one alert rule covers both cases.
+        if self.time.is_some() || self.interval_seconds > 0.0 {
+            let time = self.time.unwrap_or(0.0);
+            gauge("moncluster_backup_last_success_timestamp_seconds", "Time of the last good backup", time);
+            let age = Self { time: Some(time), ..Self::default() }.age().unwrap_or_default();
+            gauge("moncluster_backup_age_seconds", "Age of the last good backup", age);
+        }
+        registry.register("moncluster_backup_failures", "Failed backups", ConstCounter::new(self.failures));
+    }
+}
