@@ -1,5 +1,6 @@
 //! The endpoint over a scripted core, and over real sockets where it is about them.
 
+mod command;
 mod kv;
 
 use std::net::SocketAddr;

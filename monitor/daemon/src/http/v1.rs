@@ -5,6 +5,7 @@
 
 mod backup;
 mod cluster;
+mod command;
 mod daemons;
 pub(super) mod events;
 mod kv;
@@ -74,6 +75,7 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(cluster::overview))
         .routes(routes!(cluster::monmap))
         .routes(routes!(cluster::log))
+        .routes(routes!(command::command))
         .routes(routes!(events::events))
         .routes(routes!(members::list, members::add))
         .routes(routes!(members::remove))

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use mon_types::addr::AddrVec;
+use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::encode::{Decode, Encode};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, StoreError, Transaction};
@@ -70,7 +70,11 @@ pub fn shrunk(
             ));
         };
         if info.addrs.msgr2_socket() != Some(*socket) {
-            info.addrs = AddrVec::msgr2(*socket);
+            // A v1 address moves along, and keeps its port.
+            let legacy = info.addrs.0.iter().filter(|addr| addr.kind == AddrType::Legacy).map(|addr| {
+                EntityAddr { socket: addr.socket.map(|old| (socket.ip(), old.port()).into()), ..*addr }
+            });
+            info.addrs = AddrVec(std::iter::once(EntityAddr::msgr2(*socket)).chain(legacy).collect());
         }
     }
     let sockets: BTreeSet<_> = smaller.mons.values().filter_map(|info| info.addrs.msgr2_socket()).collect();
@@ -177,6 +181,15 @@ mod tests {
         assert_eq!(to(&[("a", 1), ("c", 3)]), Ok(None), "they are there already");
         assert!(to(&[("a", 3)]).unwrap_err().contains("the same address"));
         assert!(to(&[("d", 4)]).unwrap_err().contains("mon.d has a new address"));
+    }
+
+    #[test]
+    fn a_v1_address_moves_along() {
+        let mut map = map(7);
+        map.add(MonInfo::new("a", AddrVec::at_default_ports([10, 0, 0, 1].into()))).unwrap();
+        let moves = [("a".to_owned(), ([10, 0, 0, 2], 3300).into())];
+        let moved = shrunk(&map, "a", &["a".to_owned()], &moves).unwrap().unwrap();
+        assert_eq!(moved.mons["a"].addrs.to_string(), "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]");
     }
 
     /// As stock's `monmaptool --create --add NAME IP` makes them, and clusters of before Nautilus have them.
