@@ -134,9 +134,19 @@ impl Operations {
     }
 
     /// The OSD maps from an epoch on, for a client or OSD that needs them.
-    fn osd_maps(&self, cx: &mut Cx<'_>, operation: &Operation, from: MapEpoch) -> Answer {
+    fn osd_maps(&mut self, cx: &mut Cx<'_>, operation: &Operation, from: MapEpoch) -> Answer {
+        let session = if let Origin::Client(session) = operation.origin { Some(session) } else { None };
+        let sent = session.and_then(|id| self.state.sessions.find(id)).map(|found| found.osdmap_sent);
+        if sent.is_some_and(|sent| osd::is_catching_up(self.osdmap(), from, sent)) {
+            return Answer::Nothing;
+        }
         match osd::maps_from(&self.state.read(cx).view, &operation.requester, from) {
-            Ok(Some(maps)) => Answer::Message(Box::new(maps)),
+            Ok(Some(maps)) => {
+                if let Some(found) = session.and_then(|id| self.state.sessions.find_mut(id)) {
+                    found.osdmap_sent = osd::last_epoch_in(&maps).unwrap_or(found.osdmap_sent);
+                }
+                Answer::Message(Box::new(maps))
+            }
             Ok(None) => Answer::Nothing,
             Err(halt) => {
                 // The next read finds the damage, too, and stops the process.

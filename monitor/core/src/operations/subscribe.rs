@@ -2,10 +2,12 @@
 //!
 //! A subscription to a service that does not exist here is remembered and gets no answer, as if there were nothing new.
 
+use std::time::Duration;
+
 use mon_types::caps::Access;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
-use mon_types::id::MapEpoch;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::message::{MMonSubscribe, MMonSubscribeAck};
 
 use super::client::osd_of;
@@ -16,12 +18,14 @@ use crate::effect::Halt;
 use crate::event::SessionId;
 use crate::service::request::Requester;
 use crate::service::session::{Session, Subscription};
-use crate::service::{osd, topic};
+use crate::service::{Service, osd, topic};
 
 /// Seconds after which old clients subscribe again (`mon_subscribe_interval`).
 const INTERVAL_SECS: u32 = 86_400;
 /// Limit of subscriptions per session.
 const SUBSCRIPTIONS_MAX: usize = 64;
+/// Pause between two parts of a backlog of OSD maps, in which other events get their turn.
+const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
 impl Operations {
     /// A subscription waits for a confirmed read, because a peon may lack a commit that the leader has acknowledged.
@@ -125,6 +129,17 @@ impl Operations {
         Ok(())
     }
 
+    /// Continues with subscribers that lacked more OSD maps than one turn sends.
+    ///
+    /// # Errors
+    /// If the store is damaged.
+    pub fn send_backlogs(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        match self.next_backlog.take_if(|at| *at <= cx.now.mono) {
+            Some(_) => self.notify_subscribers(cx, |service| service == osd::Osd::NAME),
+            None => Ok(()),
+        }
+    }
+
     /// Tells one OSD of a new map; which one changes from map to map. OSDs subscribe only while they know that they lack some,
     /// and pass on what they have: without this, OSDs that no client writes to would stay at an old map. Every monitor
     /// tells one of those that are connected to it, as in Ceph.
@@ -173,15 +188,20 @@ impl Operations {
                 session.told.insert(topic.name, messages.clone());
             }
         }
+        let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
+        let sent = osdmap_sent.map_or(there.last, |epoch| Version(epoch.0.into()));
+        if sent < there.last && !wanted.onetime {
+            self.next_backlog.get_or_insert(cx.now.mono + BACKLOG_PAUSE);
+        }
         for message in messages {
             cx.out.reply(id, message.with_tid(0), None);
         }
         if let Some(session) = self.state.sessions.find_mut(id) {
+            session.osdmap_sent = osdmap_sent.unwrap_or(session.osdmap_sent);
             if wanted.onetime && is_answered && !bug::is_on(Bug::OneTimeGoesOn) {
                 session.subscriptions.remove(name);
             } else if let Some(wanted) = session.subscriptions.get_mut(name) {
-                wanted.next =
-                    if bug::is_on(Bug::SubscriptionRepeats) { there.last } else { there.last.next() };
+                wanted.next = if bug::is_on(Bug::SubscriptionRepeats) { sent } else { sent.next() };
             }
         }
         Ok(())

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use mon_types::id::Version;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
 use super::config::{CrushIndex, Place};
@@ -18,6 +18,8 @@ pub(crate) struct Session {
     pub(crate) subscriptions: BTreeMap<String, Subscription>,
     /// The last content that was sent, for topics that are sent only when they differ.
     pub(crate) told: BTreeMap<&'static str, Vec<Message>>,
+    /// The last epoch of the latest message with OSD maps that the client asked for.
+    pub(crate) osdmap_sent: MapEpoch,
     /// Number of unanswered operations.
     pub(crate) operations: usize,
     /// When the client was last heard.
@@ -55,6 +57,7 @@ impl Sessions {
             requester: Arc::new(requester),
             subscriptions: BTreeMap::new(),
             told: BTreeMap::new(),
+            osdmap_sent: MapEpoch(0),
             operations: 0,
             alive: now,
             hostname: String::new(),

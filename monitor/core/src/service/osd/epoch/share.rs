@@ -30,6 +30,8 @@ pub(in crate::service::osd) const OSDMAP: Topic = Topic {
 /// Maps of one message at most (`osd_map_message_max`), and about how many bytes (`osd_map_message_max_bytes`).
 const MAPS_MAX: usize = 40;
 const BYTES_MAX: usize = 10 << 20;
+/// Messages for one subscriber in one turn of the event loop.
+const MESSAGES_MAX: usize = 4;
 
 /// The newest map for a subscription from 0, else the incrementals from `next` on. A one-time subscription gets one message
 /// of them: an OSD subscribes again after each, and would otherwise receive its whole backlog over and over.
@@ -44,7 +46,7 @@ fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     let mut messages = Vec::new();
     let mut next = next;
     let is_onetime = session.subscriptions.get(name).is_some_and(|wanted| wanted.onetime);
-    while next <= last {
+    while next <= last && messages.len() < MESSAGES_MAX {
         let (message, reached) = steps(view, reader, next)?;
         let is_enough = is_onetime && !message.incremental_maps.is_empty();
         next = reached.next();
@@ -67,6 +69,17 @@ pub(crate) fn maps_from(
         return Ok(None);
     }
     Ok(Some(steps(view, Features(requester.features), from)?.0.into()))
+}
+
+/// The newest epoch in a message with OSD maps.
+pub(crate) fn last_epoch_in(message: &Message) -> Option<MapEpoch> {
+    let Message::OsdMap(told) = message else { return None };
+    told.maps.keys().chain(told.incremental_maps.keys()).max().copied().map(MapEpoch)
+}
+
+/// Whether an OSD is far behind and was `sent` the maps `from` an epoch on already. It subscribes for the rest by itself.
+pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bool {
+    from.0.max(1) <= sent.0 && map.epoch.0.saturating_sub(from.0) as usize >= MAPS_MAX
 }
 
 /// One message of what leads on from an epoch, and the last epoch in it. What is no longer kept is skipped by a whole map.

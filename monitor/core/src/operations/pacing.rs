@@ -1,0 +1,164 @@
+//! Limits the rate of OSD map epochs, each of which costs every OSD and client work.
+//!
+//! A lone change or a short burst is proposed at once. Each epoch adds one interval of debt, which time pays off. With
+//! more debt than a burst, changes wait until an interval after the last epoch, and share the next one. If that wait
+//! collects only one change, a script is sending one after the other: batching cannot help, and the debt is forgiven.
+//!
+//! Only commands of the OSD service, pool operations and boots wait. Failure reports, `up_thru`, `pg_temp` and the
+//! blocklisting of a replaced manager or MDS do not pass through here, and their epochs add no debt.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use mon_options::{Key, opt};
+use mon_types::id::GlobalId;
+use mon_types::message::Message;
+
+use super::Operations;
+use super::operation::Operation;
+use crate::config::Settings;
+use crate::service::Service;
+use crate::service::osd::Osd;
+
+/// The interval grows from the first to the second, Ceph's `paxos_propose_interval`, with the number of OSDs.
+const INTERVALS: (Duration, Duration) = (Duration::from_millis(350), Duration::from_secs(1));
+const LARGE_CLUSTER_OSDS: u32 = 1000;
+/// Up to this size, successive epochs for one client add only a fraction of the debt.
+const SMALL_CLUSTER_OSDS: u32 = 100;
+const SAME_CLIENT_DISCOUNT: u32 = 8;
+/// Limit for the options. Clients give up before that.
+const CONFIGURED_MAX: Duration = Duration::from_secs(3600);
+
+#[derive(Debug, Default)]
+pub(super) struct Pacer {
+    /// Changes that wait, oldest first.
+    pub(super) held: VecDeque<Operation>,
+    /// When they are released.
+    release_at: Duration,
+    /// When the debt is paid off.
+    paid_at: Duration,
+    /// Set while the debt exceeds a burst: the earliest time for the next epoch.
+    throttled_until: Duration,
+    /// Who asked for the changes that are queued for the next epoch, and for the last one.
+    queued: Clients,
+    last: Clients,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Clients {
+    #[default]
+    None,
+    One(GlobalId),
+    Several,
+}
+
+impl Clients {
+    fn add(&mut self, client: GlobalId) {
+        let is_alone = *self == Self::None || *self == Self::One(client);
+        *self = if is_alone { Self::One(client) } else { Self::Several };
+    }
+}
+
+impl Pacer {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        (!self.held.is_empty()).then_some(self.release_at)
+    }
+}
+
+impl Operations {
+    /// On the leader: queues a write for the next value, or holds it for a later OSD map epoch.
+    pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
+        if !is_paced(&operation) {
+            return self.queue.push_back(operation);
+        }
+        let pacer = &mut self.pacer;
+        if pacer.held.is_empty() {
+            let min_wait = configured(&self.state.settings, opt::PAXOS_MIN_WAIT).unwrap_or_default();
+            pacer.release_at = pacer.throttled_until.max(now + min_wait);
+            if pacer.release_at <= now {
+                pacer.queued.add(operation.requester.global_id);
+                return self.queue.push_back(operation);
+            }
+        }
+        pacer.held.push_back(operation);
+    }
+
+    /// Queues the held changes if their time has come.
+    pub(super) fn release_paced(&mut self, now: Duration) {
+        let pacer = &mut self.pacer;
+        if pacer.deadline().is_none_or(|at| now < at) {
+            return;
+        }
+        if pacer.held.len() == 1 && pacer.release_at == pacer.throttled_until {
+            pacer.paid_at = now;
+        }
+        for operation in pacer.held.drain(..) {
+            pacer.queued.add(operation.requester.global_id);
+            self.queue.push_back(operation);
+        }
+    }
+
+    /// Accounts for the round that was just prepared.
+    pub(super) fn charge_epoch(&mut self, now: Duration) {
+        if self.pacer.queued == Clients::None {
+            return;
+        }
+        if !self.state.changes_osdmap() {
+            if self.queue.is_empty() {
+                self.pacer.queued = Clients::None;
+            }
+            return;
+        }
+        let up = self.osdmap().existing().filter(|(_, osd)| osd.is_up()).count();
+        let up = u32::try_from(up).unwrap_or(u32::MAX);
+        let (settings, pacer) = (&self.state.settings, &mut self.pacer);
+        let interval =
+            configured(settings, opt::PAXOS_PROPOSE_INTERVAL).unwrap_or_else(|| default_interval(up));
+        let clients = std::mem::take(&mut pacer.queued);
+        let is_script = clients == pacer.last && clients != Clients::Several && up <= SMALL_CLUSTER_OSDS;
+        let cost = if is_script { interval / SAME_CLIENT_DISCOUNT } else { interval };
+        let burst = interval.saturating_mul(settings.osdmap_burst);
+        let debt = pacer.paid_at.saturating_sub(now).min(burst) + cost;
+        pacer.last = clients;
+        pacer.paid_at = now + debt;
+        pacer.throttled_until = if debt >= burst { now + interval } else { Duration::ZERO };
+    }
+}
+
+fn is_paced(operation: &Operation) -> bool {
+    match &operation.call {
+        Some(call) => {
+            let is_named = || Osd::COMMANDS.iter().copied().flatten().any(|known| known.name == call.name());
+            // Spares config-key writes the search.
+            !call.command.is_frequent && is_named()
+        }
+        None => {
+            matches!(operation.message, Message::PoolOp(_) | Message::RemoveSnaps(_) | Message::OsdBoot(_))
+        }
+    }
+}
+
+/// Zero while no OSD is up: then there is nobody to protect.
+fn default_interval(osds_up: u32) -> Duration {
+    let (shortest, longest) = INTERVALS;
+    match osds_up {
+        0 => Duration::ZERO,
+        up => shortest + (longest - shortest) * up.min(LARGE_CLUSTER_OSDS) / LARGE_CLUSTER_OSDS,
+    }
+}
+
+/// An option, only if it is set: Ceph's defaults would delay every change.
+fn configured(settings: &Settings, key: Key<Duration>) -> Option<Duration> {
+    key.find(&settings.options).map(|time| time.min(CONFIGURED_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_clusters_get_fewer_epochs() {
+        let intervals = [0, 4, 500, 1000, 10_000].map(|up| default_interval(up).as_millis());
+        assert_eq!(intervals, [0, 352, 675, 1000, 1000]);
+    }
+}

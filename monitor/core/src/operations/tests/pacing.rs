@@ -1,0 +1,163 @@
+//! The rate of OSD map epochs, and how OSDs that are far behind get them.
+
+use std::time::Duration;
+
+use mon_osdmap::OsdId;
+use mon_types::id::{MapEpoch, Version};
+use mon_types::message::osd::FailureFlags;
+use mon_types::message::{
+    MMonSubscribe, MOSDAlive, MOSDFailure, Message, PaxosServiceMessage, SubscribeItem,
+};
+use serde_json::json;
+
+use super::harness::{World, command_message, fsid};
+use super::stretch::two_sites;
+use crate::config::Config;
+use crate::event::SessionId;
+
+fn paced(options: &[(&str, &str)]) -> World {
+    let mut world = two_sites();
+    let mut config = Config::default();
+    config.services.mon_key = world.services.state.settings.mon_key.clone();
+    world.with(|services, cx| services.set_config(cx, &config));
+    for (name, value) in options {
+        assert_eq!(
+            world.run(&json!({"prefix": "config set", "who": "mon", "name": name, "value": value})).code,
+            0
+        );
+    }
+    world.pass(60);
+    world
+}
+
+fn epoch(world: &World) -> u32 {
+    world.services.osdmap().epoch.0
+}
+
+fn pass_ms(world: &mut World, ms: u64) {
+    world.now.mono += Duration::from_millis(ms);
+    world.pass(0);
+}
+
+fn client(world: &mut World, number: u64) -> SessionId {
+    world.open_session(200 + number, "client.admin", "allow *")
+}
+
+fn change(world: &mut World, session: SessionId, number: u64) {
+    let addr = format!("192.0.2.1:0/{}", number + 1);
+    let command = json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": addr});
+    world.say(session, number + 1, command_message(&command));
+}
+
+/// Forty clients change the map 100 times a second. Returns the number of epochs.
+fn churn(world: &mut World, changes: u64) -> u32 {
+    let (before, clients) = (epoch(world), (0..40).map(|n| client(world, n)).collect::<Vec<_>>());
+    for (number, session) in (0..changes).zip(clients.iter().cycle()) {
+        change(world, *session, number);
+        pass_ms(world, 10);
+    }
+    epoch(world) - before
+}
+
+#[test]
+fn a_burst_commits_at_once_and_churn_is_batched() {
+    assert_eq!(churn(&mut paced(&[]), 12), 12);
+    let mut world = paced(&[]);
+    let epochs = churn(&mut world, 600);
+    assert!((25..=31).contains(&epochs), "{epochs}");
+    pass_ms(&mut world, 360);
+    assert_eq!(world.services.osdmap().blocklist.len(), 600);
+}
+
+#[test]
+fn a_script_seldom_waits() {
+    for (clients, waits_max) in [(1, 3), (300, 25)] {
+        let (mut world, mut waits) = (paced(&[]), 0);
+        for number in 0..300 {
+            let session = client(&mut world, number % clients);
+            change(&mut world, session, number);
+            if world.heard(session).is_empty() {
+                waits += 1;
+                pass_ms(&mut world, 360);
+                assert_eq!(world.heard(session).len(), 1);
+            }
+        }
+        assert!((1..=waits_max).contains(&waits), "{waits}");
+    }
+}
+
+#[test]
+fn failures_up_thru_fencing_and_other_services_do_not_wait() {
+    let mut world = paced(&[]);
+    let manager = world.open_session(1, "mgr.x", "allow profile mgr");
+    let available = super::manager::available("x", 11);
+    world.say(manager, 0, mon_types::message::MMgrBeacon { available: false, ..available.clone() });
+    world.say(manager, 0, available);
+    churn(&mut world, 20);
+    let (held, before) = (world.services.pacer.held.len(), epoch(&world));
+    assert!(held > 0);
+    let osd = world.open_session(100, "osd.0", "allow profile osd");
+    let paxos = PaxosServiceMessage::at(Version(before.into()));
+    world.say(osd, 0, MOSDAlive { paxos, want: MapEpoch(before) });
+    let (target, flags) = (OsdId(3), FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0));
+    let target_addrs = world.services.osdmap().addrs(target).unwrap().client.clone();
+    let (fsid, at) = (fsid(), MapEpoch(before));
+    world.say(osd, 0, MOSDFailure { fsid, target, target_addrs, epoch: at, flags, ..Default::default() });
+    assert_eq!(world.run(&json!({"prefix": "mgr fail"})).code, 0);
+    assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "v"})).code, 0);
+    assert_eq!((epoch(&world), world.services.pacer.held.len()), (before + 3, held));
+}
+
+#[test]
+fn held_changes_survive_an_election() {
+    let mut world = paced(&[]);
+    churn(&mut world, 20);
+    world.lose_quorum();
+    world.form_quorum();
+    pass_ms(&mut world, 360);
+    assert_eq!(world.services.osdmap().blocklist.len(), 20);
+}
+
+#[test]
+fn the_options_of_ceph_apply_where_they_are_set() {
+    assert_eq!(churn(&mut paced(&[("paxos_propose_interval", "0")]), 100), 100);
+    assert_eq!(churn(&mut paced(&[("paxos_propose_interval", "2")]), 300), 14);
+    let mut world = paced(&[("paxos_min_wait", "0.05")]);
+    assert_eq!(churn(&mut world, 4), 0);
+    pass_ms(&mut world, 10);
+    assert_eq!(world.services.osdmap().blocklist.len(), 4);
+}
+
+fn epochs_heard(world: &mut World, session: SessionId) -> Vec<u32> {
+    let maps = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
+        Message::OsdMap(maps) => Some(maps.incremental_maps.into_keys()),
+        _ => None,
+    });
+    maps.flatten().collect()
+}
+
+#[test]
+fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
+    let mut world = two_sites();
+    churn(&mut world, 400);
+    let subscribe = |world: &mut World, session, flags| {
+        let what = [("osdmap".to_owned(), SubscribeItem { start: Version(2), flags })].into();
+        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
+        epochs_heard(world, session)
+    };
+    let session = client(&mut world, 50);
+    let mut heard = subscribe(&mut world, session, 0);
+    assert_eq!(heard.len(), 160);
+    for _ in 0..2 {
+        assert!(world.services.next_deadline() <= Some(world.now.mono + Duration::from_millis(10)));
+        pass_ms(&mut world, 10);
+        heard.extend(epochs_heard(&mut world, session));
+    }
+    assert_eq!(heard, (2..=epoch(&world)).collect::<Vec<_>>());
+
+    let osd = world.open_session(100, "osd.0", "allow profile osd");
+    assert_eq!(subscribe(&mut world, osd, 1).len(), 40);
+    world.say(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
+    assert_eq!(epochs_heard(&mut world, osd), [0u32; 0], "these are on their way");
+    assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "it asks on purpose");
+}
