@@ -212,6 +212,16 @@ bugs! {
     MdsNotTold,
     /// `service/fs/pending.rs`: the map of file systems leaves an epoch out.
     FsEpochSkipped,
+    /// `operations/daemon_watch.rs`: a daemon that closes its session counts as dead.
+    ClosedSessionProvesDeath,
+    /// `operations/daemon_watch.rs`: a daemon behind a cut link counts as dead.
+    TimeoutProvesDeath,
+    /// `operations/daemon_watch.rs`: a refusal counts from an address that never accepted a connection.
+    FirewallProvesDeath,
+    /// `operations/daemon_watch.rs`: one member's refused connection is enough.
+    OneRefusalProvesDeath,
+    /// `consensus/disks.rs`: timeouts do not grow with the time that syncs take.
+    SlowDisksTimeOut,
     /// `paxos/collect.rs`: a number that was promised to one leader is promised to the next, too.
     PromisedTwice,
     /// `operations/reply_cache.rs`: results are looked for in the newest segment alone.
@@ -281,6 +291,10 @@ impl Bug {
                 | Self::RankStaysFailed
                 | Self::MdsNotTold
                 | Self::FsEpochSkipped
+                | Self::ClosedSessionProvesDeath
+                | Self::TimeoutProvesDeath
+                | Self::FirewallProvesDeath
+                | Self::OneRefusalProvesDeath
         )
     }
 

@@ -10,6 +10,7 @@ mod daemons;
 mod disk;
 mod drill;
 mod driver;
+mod failover;
 mod faults;
 mod lease_cut;
 mod muted_leader;

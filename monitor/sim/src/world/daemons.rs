@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use mon_core::event::{ClientInfo, Event, SessionId};
+use mon_types::id::GlobalId;
 use rand::RngExt;
 
 use super::users::Word;
@@ -32,6 +33,15 @@ struct Host {
 }
 
 impl Daemons {
+    /// None if the process has ended.
+    pub(super) fn has_session(&self, gid: GlobalId) -> Option<bool> {
+        self.host_of(gid).map(|host| self.hosts[host].link.is_some())
+    }
+
+    fn host_of(&self, gid: GlobalId) -> Option<usize> {
+        self.hosts.iter().position(|host| host.process.as_ref().is_some_and(|(me, _)| me.global_id == gid))
+    }
+
     fn owner(&self, session: SessionId) -> Option<usize> {
         self.hosts.iter().position(|host| host.link.as_ref().is_some_and(|link| link.session == session))
     }
@@ -106,6 +116,21 @@ impl<P: Process> World<P> {
             program.connected(turn);
             Ok(())
         });
+    }
+
+    /// It opens another session at its next turn.
+    pub(super) fn move_daemon(&mut self, gid: GlobalId) {
+        if let Some(host) = self.daemons.host_of(gid) {
+            self.disconnect_daemon(host);
+        }
+    }
+
+    /// For good. Returns whether it ran.
+    pub(super) fn kill_daemon(&mut self, gid: GlobalId) -> bool {
+        let Some(host) = self.daemons.host_of(gid) else { return false };
+        self.end_daemon(host);
+        self.agenda.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
+        true
     }
 
     fn disconnect_daemon(&mut self, host: usize) {

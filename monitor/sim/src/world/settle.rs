@@ -52,7 +52,7 @@ impl<P: Process> World<P> {
             self.violate("caps", what);
         }
         // Drills need a cluster in which nothing else happens.
-        if self.plan.daemons { self.wait_for_daemons() } else { self.drill() }
+        if self.plan.daemons { self.drill_failover() } else { self.drill() }
     }
 
     fn end_all_faults(&mut self) {

@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 
 use super::op::wire_enum;
+use crate::addr::AddrVec;
 use crate::encode::{Decode, Encode};
 use crate::feature_map::FeatureMap;
-use crate::id::{Epoch, Fsid, Pn, Rank, Version};
+use crate::id::{Epoch, Fsid, GlobalId, Pn, Rank, Version};
 
 wire_enum! {
     /// What a read-index message says.
@@ -116,4 +117,42 @@ pub struct Bundled {
 pub struct SessionFeatures {
     /// The counts, with the peon itself.
     pub features: FeatureMap,
+}
+
+wire_enum! {
+    /// What a [`DaemonProbe`] says.
+    DaemonProbeOp: u8, "daemon probe op" {
+        /// The daemon has a session with the sender: check that its address can be reached.
+        Watch = 1,
+        /// That session has closed: check whether the daemon is still there.
+        Lost = 2,
+        /// To the leader: the sender reached the daemon before, and it is not there any more.
+        Gone = 3,
+    }
+}
+
+/// A step in the proof that a manager or MDS is dead.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct DaemonProbe {
+    /// The election epoch; messages of another are dropped.
+    pub epoch: Epoch,
+    /// What it says.
+    pub op: DaemonProbeOp,
+    /// The daemon's global id.
+    pub gid: GlobalId,
+    /// Its addresses in the map.
+    pub addrs: AddrVec,
+}
+
+/// The state of the sender's disk. The default is that of a healthy one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct DiskStatus {
+    /// How long a sync takes; 0 if that is too short to matter.
+    pub sync_ms: u32,
+    /// Whether syncs have been slow for a while.
+    pub is_slow: bool,
+    /// Whether the sender would reject writes as the leader.
+    pub is_full: bool,
 }

@@ -112,7 +112,7 @@ fn denied_commands_are_audited_without_secrets() {
 fn is_answered(world: &mut World, caps: &str, message: impl Into<Message>) -> bool {
     let session = world.open_session(1, "client.x", caps);
     world.say(session, 1, message);
-    world.services.client_closed(session);
+    world.with(|services, cx| services.client_closed(cx, session));
     !world.heard(session).is_empty()
 }
 

@@ -1,5 +1,6 @@
 //! Metadata servers come, get ranks, go silent and are replaced.
 
+mod fast_failover;
 mod settings;
 mod standby_replay;
 

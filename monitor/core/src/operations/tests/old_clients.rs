@@ -54,7 +54,7 @@ fn a_msgr1_client_gets_the_monmap_at_login_and_always_in_its_encoding() {
     }
     assert_eq!(world.run(&json!({"prefix": "mon getmap"})).output[0], 9);
     assert_eq!(world.services.state.sessions.count_msgr1(), 1);
-    world.services.client_closed(old);
+    world.with(|services, cx| services.client_closed(cx, old));
     assert_eq!(world.services.state.sessions.count_msgr1(), 0);
 }
 

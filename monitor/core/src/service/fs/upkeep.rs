@@ -15,13 +15,16 @@ use super::blocklist::fail;
 use super::choose::{standby, substitute};
 use super::pending::{current, edit, edit_fs};
 use super::ranks;
-use crate::service::{Round, log};
+use crate::service::gone::is_unrefuted;
+use crate::service::{Here, Round, log};
 
 /// What the leader has heard of metadata servers.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
     /// When each spoke last.
     pub(super) heard: BTreeMap<Gid, Duration>,
+    /// Those whose death is proven or reported, and since when.
+    dead: BTreeMap<Gid, Duration>,
     /// Since when this leader looks.
     since: Option<Duration>,
     /// When it looked last.
@@ -56,6 +59,18 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     ids.into_iter().for_each(|id| follow(round, id));
 }
 
+/// On the leader: the process with this global id has ended.
+pub(crate) fn proven_dead(here: &mut Here<'_>, gid: Gid) {
+    here.live.fs.dead.insert(gid, here.view.now.mono);
+    here.want_upkeep();
+}
+
+/// The same for a report, in this round.
+pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
+    round.live.fs.dead.insert(gid, round.view.now.mono);
+    silent(round);
+}
+
 /// Once there was a daemon to spare, one should stay. Nobody who reads the file system's map cares.
 fn want_standbys(round: &mut Round<'_>) {
     let map = current(round);
@@ -79,6 +94,8 @@ fn silent(round: &mut Round<'_>) {
     let patience = seconds_of_patience(round);
     let live = &mut round.live.fs;
     live.heard.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
+    live.dead
+        .retain(|gid, at| all.iter().any(|info| info.gid == *gid) && is_unrefuted(*at, live.heard.get(gid)));
     // Daemons whose monitor is gone have to find another first.
     let since = live.since.map_or(Duration::ZERO, |since| now.saturating_sub(since));
     let is_whole = round.view.quorum.is_some_and(|quorum| quorum.members.len() >= round.view.monmap().size());
@@ -87,7 +104,8 @@ fn silent(round: &mut Round<'_>) {
     }
     // One that this leader has not heard of yet gets the whole grace.
     let mut late = |info: &MdsInfo| now.saturating_sub(*live.heard.entry(info.gid).or_insert(now)) >= grace;
-    let silent: Vec<MdsInfo> = all.into_iter().filter(|info| late(info)).collect();
+    let silent: Vec<MdsInfo> =
+        all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
     let hears_somebody = live.heard.values().any(|heard| now.saturating_sub(*heard) < recent);
     for info in silent {
         if !info.is_laggy() {

@@ -1,15 +1,17 @@
-//! `mgr fail` and `mgr set`.
+//! `mgr fail`, `mgr gone` and `mgr set`.
 
-use super::failover::{drop_active, drop_standby, promote};
+use super::failover::{drop_active, drop_standby, promote, review};
 use super::{current, edit};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
+use crate::service::gone::Gone;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use mon_types::mgrmap::MgrMap;
 
 pub(super) const COMMANDS: &[Command] = &[
     write("mgr fail", "treat a manager, or the active one, as failed: another takes over", fail),
+    write("mgr gone", "report that the process of a manager has ended: a standby takes over", gone),
     write("mgr set", "set 'down' to true to have no manager active, to false to have one again", set),
 ];
 
@@ -31,6 +33,23 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Ok(done(round, format!("Daemon not found '{who}', already failed?")));
     }
     promote(round);
+    Ok(done(round, ""))
+}
+
+fn gone(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let (gone, map) = (Gone::parse(round, call)?, current(round));
+    let mut standbys = map.standbys.values();
+    if map.active_gid != 0 && gone.matches(&map.active_name, map.active_gid, &map.active_addrs) {
+        round.live.mgr.dead = Some((map.active_gid, round.view.now.mono));
+        review(round);
+    } else if let Some(standby) =
+        standbys.find(|known| gone.matches(&known.name, known.gid, &Default::default()))
+    {
+        let gid = standby.gid;
+        drop_standby(round, gid);
+    } else {
+        return Ok(gone.not_found());
+    }
     Ok(done(round, ""))
 }
 

@@ -11,12 +11,15 @@ use crate::service::fs::beacon::edit_daemon;
 use crate::service::fs::blocklist;
 use crate::service::fs::filter::{filtered, may_change_id, visible};
 use crate::service::fs::pending::{current, done, edit};
+use crate::service::fs::upkeep::reported_dead;
+use crate::service::gone::Gone;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, log};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write("mds fail", "treat a metadata server as failed: another takes over", fail),
+    write("mds gone", "report that the process of an MDS has ended: a standby takes over", gone),
     write("mds rm", "forget a metadata server that holds no rank", remove),
     write("mds freeze", "let a metadata server keep what it has, whatever happens to it", freeze),
     write("mds set_state", "say what a metadata server does; for tests alone", set_state),
@@ -45,6 +48,16 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = format!("daemon mds.{} marked failed by {}", info.name, call.requester.entity);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     Ok(done(round, format!("failed mds gid {}", info.gid)))
+}
+
+fn gone(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let gone = Gone::parse(round, call)?;
+    let map = filtered(current(round), &call.requester);
+    let found = map.daemons().find(|info| gone.matches(&info.name, info.gid.0, &info.addrs));
+    let Some(gid) = found.map(|info| info.gid) else { return Ok(gone.not_found()) };
+    may_change_daemon(call, &map, gid)?;
+    reported_dead(round, gid);
+    Ok(done(round, ""))
 }
 
 fn may_change_daemon(call: &Call, map: &FsMap, gid: Gid) -> Result<(), Failure> {

@@ -1,0 +1,213 @@
+//! Proves that a manager or MDS is dead, so that it is replaced without the beacon grace.
+//!
+//! ```text
+//!  the daemon's monitor                each member of the quorum                      leader
+//!  session open     --- Watch --->     connects to the daemon; remembers success
+//!  session closed   --- Lost ---->     connects again; refused after success --- Gone ---> from every member: dead
+//! ```
+//! A closed session proves nothing: daemons move between monitors. Nor does one refusal, or one from an address that never
+//! accepted: firewalls refuse connections, too. Whatever is not proven here is left to the beacon grace.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use mon_options::opt;
+use mon_types::addr::AddrVec;
+use mon_types::entity::EntityType;
+use mon_types::fsmap::Gid;
+use mon_types::id::{GlobalId, Rank};
+use mon_types::message::{DaemonProbe, DaemonProbeOp};
+
+use super::Operations;
+use crate::bug::{self, Bug};
+use crate::cx::Cx;
+use crate::effect::{Effect, Level};
+use crate::event::{ProbeResult, SessionId};
+use crate::quorum::QuorumView;
+use crate::service::request::Requester;
+use crate::service::{fs, mgr};
+
+/// How often a running daemon is probed, and how long a success counts.
+const WATCH_INTERVAL: Duration = Duration::from_secs(20);
+const REACHED_VALID: Duration = Duration::from_secs(45);
+/// All members must be refused within this time.
+const REFUSAL_VALID: Duration = Duration::from_secs(3);
+/// A session that closed this recently is announced again to a new quorum.
+const LOST_VALID: Duration = Duration::from_secs(10);
+
+/// Everything is by the daemon's global id, and only for daemons in a map.
+#[derive(Debug, Default)]
+pub(super) struct DaemonWatch {
+    sessions: BTreeMap<SessionId, Local>,
+    /// Daemons whose session with this monitor has closed.
+    lost: BTreeMap<GlobalId, (AddrVec, Duration)>,
+    /// When this monitor last connected to a daemon.
+    reached: BTreeMap<GlobalId, (AddrVec, Duration)>,
+    /// On the leader: when each member was refused.
+    refusals: BTreeMap<GlobalId, BTreeMap<Rank, Duration>>,
+}
+
+/// The session of a manager or MDS with this monitor.
+#[derive(Debug, Clone, Copy)]
+struct Local {
+    gid: GlobalId,
+    ip: IpAddr,
+    next_watch: Duration,
+}
+
+impl DaemonWatch {
+    pub(super) fn opened(&mut self, session: SessionId, client: &Requester) {
+        if let (EntityType::Mgr | EntityType::Mds, Some(ip)) = (client.entity.kind, client.ip()) {
+            self.sessions.insert(session, Local { gid: client.global_id, ip, next_watch: Duration::ZERO });
+            self.lost.remove(&client.global_id);
+        }
+    }
+}
+
+impl Operations {
+    /// Asks the quorum to probe the daemons that are connected here, where that is due.
+    pub(super) fn watch_daemons(&mut self, cx: &mut Cx<'_>) {
+        let now = cx.now.mono;
+        let watch = &mut self.daemon_watch;
+        watch.lost.retain(|_, (_, at)| now < *at + LOST_VALID);
+        watch.reached.retain(|_, (_, at)| now < *at + REACHED_VALID);
+        watch.refusals.retain(|_, members| members.values().any(|at| now < *at + REFUSAL_VALID));
+        if self.watching_quorum().is_none() {
+            return;
+        }
+        let sessions = self.daemon_watch.sessions.iter().filter(|(_, local)| local.next_watch <= now);
+        let due: Vec<_> =
+            sessions.filter_map(|(id, local)| Some((*id, local.gid, self.probed_addrs(local)?))).collect();
+        for (session, gid, addrs) in due {
+            if let Some(local) = self.daemon_watch.sessions.get_mut(&session) {
+                local.next_watch = now + WATCH_INTERVAL;
+            }
+            self.announce(cx, DaemonProbeOp::Watch, gid, addrs);
+        }
+    }
+
+    /// A new quorum may have members that have probed nothing, and a leader that has heard nothing.
+    pub(super) fn restart_daemon_watch(&mut self, cx: &mut Cx<'_>) {
+        self.daemon_watch.refusals.clear();
+        self.daemon_watch.sessions.values_mut().for_each(|local| local.next_watch = Duration::ZERO);
+        self.watch_daemons(cx);
+        for (gid, (addrs, _)) in self.daemon_watch.lost.clone() {
+            if self.addrs_in_map(gid) == Some(&addrs) {
+                self.announce(cx, DaemonProbeOp::Lost, gid, addrs);
+            }
+        }
+    }
+
+    pub(super) fn daemon_session_closed(&mut self, cx: &mut Cx<'_>, session: SessionId) {
+        let Some(local) = self.daemon_watch.sessions.remove(&session) else { return };
+        let Some(addrs) = self.probed_addrs(&local) else { return };
+        self.daemon_watch.lost.insert(local.gid, (addrs.clone(), cx.now.mono));
+        self.announce(cx, DaemonProbeOp::Lost, local.gid, addrs);
+    }
+
+    /// A message of another monitor, or of this one to itself.
+    pub(super) fn take_daemon_probe(&mut self, cx: &mut Cx<'_>, from: Option<Rank>, probe: DaemonProbe) {
+        if self.watching_quorum().is_none_or(|quorum| quorum.epoch != probe.epoch || quorum.learner) {
+            return;
+        }
+        match probe.op {
+            DaemonProbeOp::Lost if bug::is_on(Bug::ClosedSessionProvesDeath) => {
+                self.daemon_probed(cx, probe, ProbeResult::Gone);
+            }
+            DaemonProbeOp::Watch | DaemonProbeOp::Lost => cx.out.push(Effect::ProbeDaemon(probe)),
+            DaemonProbeOp::Gone => {
+                if let Some(from) = from.filter(|_| self.addrs_in_map(probe.gid) == Some(&probe.addrs)) {
+                    self.daemon_watch.refusals.entry(probe.gid).or_default().insert(from, cx.now.mono);
+                    self.count_refusals(cx, probe.gid);
+                }
+            }
+        }
+    }
+
+    /// The result of an `Effect::ProbeDaemon`.
+    pub fn daemon_probed(&mut self, cx: &mut Cx<'_>, probe: DaemonProbe, result: ProbeResult) {
+        let now = cx.now.mono;
+        match result {
+            ProbeResult::Alive => {
+                self.daemon_watch.reached.insert(probe.gid, (probe.addrs, now));
+                return;
+            }
+            ProbeResult::Unknown if !bug::is_on(Bug::TimeoutProvesDeath) => return,
+            ProbeResult::Unknown | ProbeResult::Gone => {}
+        }
+        let reached = self.daemon_watch.reached.get(&probe.gid);
+        let was_reached = reached
+            .is_some_and(|(addrs, at)| *addrs == probe.addrs && now < *at + REACHED_VALID)
+            || bug::is_on(Bug::FirewallProvesDeath);
+        let Some(quorum) = self.watching_quorum().filter(|_| was_reached && probe.op == DaemonProbeOp::Lost)
+        else {
+            return;
+        };
+        let gone = DaemonProbe { op: DaemonProbeOp::Gone, ..probe };
+        match quorum.we_lead {
+            true => self.take_daemon_probe(cx, Some(quorum.leader), gone),
+            false => cx.out.send(&quorum.leader_addrs, gone, None),
+        }
+    }
+
+    fn count_refusals(&mut self, cx: &mut Cx<'_>, gid: GlobalId) {
+        let Some(quorum) = self.watching_quorum().filter(|quorum| quorum.we_lead) else { return };
+        let refusals = self.daemon_watch.refusals.get(&gid).into_iter().flatten();
+        let refused: BTreeSet<Rank> =
+            refusals.filter(|(_, at)| cx.now.mono < **at + REFUSAL_VALID).map(|(rank, _)| *rank).collect();
+        if !refused.is_superset(&quorum.members) && !bug::is_on(Bug::OneRefusalProvesDeath) {
+            return;
+        }
+        self.daemon_watch.refusals.remove(&gid);
+        let text =
+            format!("daemon with gid {} is dead: no monitor of the quorum finds it at its address", gid.0);
+        cx.out.log(Level::Info, text);
+        let here = &mut self.state.here(cx);
+        mgr::proven_dead(here, gid.0);
+        fs::proven_dead(here, Gid(gid.0));
+    }
+
+    /// The quorum has shrunk, and the members that are left may all have been refused.
+    pub(super) fn recount_refusals(&mut self, cx: &mut Cx<'_>) {
+        for gid in self.daemon_watch.refusals.keys().copied().collect::<Vec<_>>() {
+            self.count_refusals(cx, gid);
+        }
+    }
+
+    fn announce(&mut self, cx: &mut Cx<'_>, op: DaemonProbeOp, gid: GlobalId, addrs: AddrVec) {
+        let Some(quorum) = self.watching_quorum() else { return };
+        let probe = DaemonProbe { epoch: quorum.epoch, op, gid, addrs };
+        let me = self.monmap().rank_of(&self.state.identity.name);
+        for (rank, info) in self.monmap().by_rank() {
+            if quorum.members.contains(&rank) && Some(rank) != me {
+                cx.out.send(&info.addrs, probe.clone(), None);
+            }
+        }
+        self.take_daemon_probe(cx, me, probe);
+    }
+
+    /// None beside ceph-mon, which knows no probes.
+    fn watching_quorum(&self) -> Option<&QuorumView> {
+        self.state
+            .quorum
+            .as_ref()
+            .filter(|quorum| quorum.all_ours && self.state.option(opt::MON_FAST_FAILOVER))
+    }
+
+    /// Only on the host that the session comes from: a daemon must not make monitors connect to other hosts.
+    fn probed_addrs(&self, local: &Local) -> Option<AddrVec> {
+        let addrs = self.addrs_in_map(local.gid).filter(|addrs| !addrs.is_blank())?;
+        let mut ips = addrs.0.iter().map(|addr| addr.socket.map(|socket| socket.ip().to_canonical()));
+        ips.all(|ip| ip == Some(local.ip.to_canonical())).then(|| addrs.clone())
+    }
+
+    /// Standby managers have no address.
+    fn addrs_in_map(&self, gid: GlobalId) -> Option<&AddrVec> {
+        let maps = &self.state.maps;
+        match maps.fs.map.daemon(Gid(gid.0)) {
+            Some(mds) => Some(&mds.addrs),
+            None => (maps.mgr.map.active_gid == gid.0).then_some(&maps.mgr.map.active_addrs),
+        }
+    }
+}

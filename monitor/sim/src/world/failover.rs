@@ -1,0 +1,107 @@
+//! Probes of managers and MDSs, and what monitors may conclude from them: a daemon that runs is never declared dead, and
+//! one that was killed is replaced within a second.
+
+use std::time::Duration;
+
+use mon_core::event::{Event, ProbeResult};
+use mon_core::quorum::ConsensusCommand;
+use mon_types::fsmap::MdsState;
+use mon_types::id::GlobalId;
+use mon_types::message::DaemonProbe;
+
+use super::{SimEvent, World};
+use crate::process::{Process, Request};
+
+const FAILOVER_MAX: Duration = Duration::from_secs(1);
+/// Daemons open a new session within a second.
+const RECONNECT: Duration = Duration::from_millis(1500);
+
+/// What stands between monitors and a process. Its global id decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Firewall {
+    None,
+    /// Rejects every connection to it, from its start.
+    RejectsAll,
+    /// While it has no session, connections to it time out.
+    CutDrops,
+    /// While it has no session, connections from this machine are rejected.
+    CutRejects(usize),
+}
+
+impl Firewall {
+    fn of(gid: GlobalId) -> Self {
+        match gid.0 % 5 {
+            0 => Self::RejectsAll,
+            1 => Self::CutDrops,
+            2 => Self::CutRejects((gid.0 % 3) as usize),
+            _ => Self::None,
+        }
+    }
+}
+
+impl<P: Process> World<P> {
+    pub(super) fn probe_daemon(&mut self, node: usize, probe: DaemonProbe) {
+        // A single monitor has no second opinion.
+        let has_peers = self.nodes[node].core().is_some_and(|core| core.consensus().monmap().size() > 1);
+        let result = match (self.daemons.has_session(probe.gid), Firewall::of(probe.gid)) {
+            (None, _) | (_, Firewall::RejectsAll) => ProbeResult::Gone,
+            (Some(false), Firewall::CutDrops) => ProbeResult::Unknown,
+            (Some(false), Firewall::CutRejects(from)) if from == node && has_peers => ProbeResult::Gone,
+            (Some(_), Firewall::None | Firewall::CutDrops | Firewall::CutRejects(_)) => ProbeResult::Alive,
+        };
+        let at = self.now + self.micros(self.plan.weather.delay) * 2;
+        let (life, event) = (self.nodes[node].life, Box::new(Event::DaemonProbed { probe, result }));
+        self.plan_for(at, SimEvent::Session { node, life, event });
+    }
+
+    /// Takes a line of a monitor's log. The maps do not show whether a daemon left for a proof or for the beacon grace.
+    pub(super) fn check_death(&mut self, line: &str) {
+        let gid = line.strip_prefix("daemon with gid ").and_then(|rest| rest.split(' ').next()?.parse().ok());
+        if gid.is_some_and(|gid| self.daemons.has_session(GlobalId(gid)).is_some()) {
+            self.violate("false failover", format!("it runs, but: {line}"));
+        }
+    }
+
+    /// In a calm cluster: moves, an election and a monitor's restart replace nobody, and a kill does.
+    pub(super) fn drill_failover(&mut self) {
+        self.pass(RECONNECT * 2);
+        self.wait_for_daemons();
+        let Some(leader) = self.leader().filter(|_| self.violation.is_none()) else { return };
+        let before = self.serving();
+        match self.plan.seed % 3 {
+            0 => before.iter().for_each(|gid| self.move_daemon(*gid)),
+            1 => drop(self.ask(leader, Request::Consensus(ConsensusCommand::StepDown))),
+            _ => self.strike_down(leader, false, self.now + Duration::from_millis(200)),
+        }
+        self.pass(RECONNECT * 2);
+        if self.serving() != before {
+            return self.violate("false failover", format!("{before:?} became {:?}", self.serving()));
+        }
+        if self.wait_for(RECONNECT * 10, Self::lacks_quorum).is_some() {
+            return;
+        }
+        self.pass(RECONNECT * 2);
+        let maps = &self.invariants.committed().daemon_maps;
+        let manager = maps.mgr.as_ref().filter(|map| !map.standbys.is_empty()).map(|map| map.active_gid);
+        let has_standby = maps.fsmap().is_some_and(|map| !map.standbys.is_empty());
+        let mds = self.serving().into_iter().skip(1).take(1).filter(|_| has_standby);
+        for gid in manager.map(GlobalId).into_iter().chain(mds).collect::<Vec<_>>() {
+            if !matches!(Firewall::of(gid), Firewall::None | Firewall::CutDrops) || !self.kill_daemon(gid) {
+                continue;
+            }
+            let stays =
+                |world: &Self| world.serving().contains(&gid).then(|| format!("{gid:?} still serves"));
+            if let Some(lack) = self.wait_for(FAILOVER_MAX, stays) {
+                return self.violate("slow failover", lack);
+            }
+        }
+    }
+
+    /// The active manager, then the active MDSs.
+    fn serving(&self) -> Vec<GlobalId> {
+        let maps = &self.invariants.committed().daemon_maps;
+        let daemons = maps.fsmap().into_iter().flat_map(|map| map.daemons());
+        let active = daemons.filter(|info| info.state == MdsState::ACTIVE).map(|info| info.gid.0);
+        maps.mgr.iter().map(|map| map.active_gid).chain(active).map(GlobalId).collect()
+    }
+}
