@@ -174,6 +174,8 @@ pub(crate) struct Elector {
     successor: Option<(Epoch, Rank)>,
     /// The last proposal that was ignored for the leader's sake.
     ignored_proposal: Option<IgnoredProposal>,
+    /// What slow disks add to the timeouts.
+    pub(crate) slack: Duration,
     pub(crate) scores: Scores,
     events: Vec<ElectionEvent>,
 }
@@ -254,6 +256,7 @@ impl Elector {
             abstain_until: Duration::ZERO,
             successor: None,
             ignored_proposal: None,
+            slack: Duration::ZERO,
             scores: Scores::new(scores, half_life_s),
             events: Vec::new(),
         })
@@ -322,7 +325,7 @@ impl Elector {
             self.maybe_won(cx, input);
         }
         if let Some(candidacy) = &self.candidacy
-            && now >= candidacy.until
+            && now >= candidacy.until + self.slack
         {
             let count = candidacy.voters.len();
             self.fail(format!("{count} of {} monitors acknowledged us", input.members.size()));
@@ -330,7 +333,7 @@ impl Elector {
         if let Some(deferred) = self.deferred {
             let dead =
                 input.members.addrs_of(deferred.to).is_none_or(|addrs| input.liveness.is_dead(addrs, now));
-            if dead || now >= deferred.until {
+            if dead || now >= deferred.until + self.slack * 2 {
                 self.fail(format!("no victory came from rank {}", deferred.to));
             }
         }
@@ -338,17 +341,21 @@ impl Elector {
 
     /// When `tick` is due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let candidacy = self.candidacy.as_ref().map(|c| c.until);
-        candidacy.into_iter().chain(self.deferred.map(|d| d.until)).min()
+        let candidacy = self.candidacy.as_ref().map(|c| c.until + self.slack);
+        candidacy.into_iter().chain(self.deferred.map(|d| d.until + self.slack * 2)).min()
     }
 
     /// The scores have changed enough to be stored, or the process ends.
     pub(crate) fn store_scores(&mut self, cx: &mut Cx<'_>) {
         if self.scores.take_unstored(self.config.connection_score_persist_interval * 10) {
-            let mut write = Transaction::new();
-            write.put(PREFIX, SCORES_KEY, self.scores.tracker().to_bytes());
-            cx.out.persist(write, false);
+            self.write_scores(cx, false);
         }
+    }
+
+    pub(crate) fn write_scores(&self, cx: &mut Cx<'_>, sync: bool) {
+        let mut write = Transaction::new();
+        write.put(PREFIX, SCORES_KEY, self.scores.tracker().to_bytes());
+        cx.out.persist(write, sync);
     }
 
     fn fail(&mut self, why: String) {

@@ -11,12 +11,13 @@ use mon_types::message::{MMonPing, MTimeCheck2, MonPingOp};
 use crate::consensus::members::Members;
 use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
+use crate::effect::Halt;
 
 impl Consensus {
-    pub(super) fn tick_ping(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn tick_ping(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
         if now < self.next_ping {
-            return;
+            return Ok(());
         }
         self.next_ping = now + self.config.ping_interval;
         let tracker = self.elector.scores.tracker().to_bytes();
@@ -35,6 +36,7 @@ impl Consensus {
             self.elector.scores.note(rank, alive, self.config.ping_interval);
         }
         self.elector.store_scores(cx);
+        self.tick_disks(cx)
     }
 
     /// Not once we are removed: our sessions still show the rank that we had, and a stock monitor of 18 looks it up in

@@ -29,7 +29,11 @@ impl Consensus {
         self.liveness.heard(from, cx.now.mono);
         match envelope.message {
             Message::Probe(m) => self.handle_probe(cx, from, m)?,
-            Message::Election(m) => self.handle_election(cx, from, m)?,
+            Message::Election(m) => {
+                self.handle_election(cx, from, m)?;
+                self.warn_of_disk(cx, from);
+            }
+            Message::DiskStatus(m) => self.handle_disk_status(cx, from, m),
             Message::Paxos(m) => {
                 if self.is_current(cx, m.epoch)? {
                     self.paxos.handle(cx, from, m)?;

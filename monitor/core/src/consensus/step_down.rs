@@ -42,7 +42,9 @@ impl Consensus {
             && (then == Then::TakePart
                 || self.view.as_ref().is_some_and(|view| view.members.len() > self.members.majority()));
         if able {
-            self.stepping = Some(Stepping { then, until: cx.now.mono + PATIENCE, named: false });
+            // A process that is told to end must not outlast its grace period.
+            let slack = if then == Then::Terminate { Duration::ZERO } else { self.elector.slack };
+            self.stepping = Some(Stepping { then, until: cx.now.mono + PATIENCE + slack, named: false });
             return self.continue_step_down(cx);
         }
         if then == Then::TakePart {
@@ -80,15 +82,11 @@ impl Consensus {
         }
         let Some(view) = &self.view else { return Ok(()) };
         let candidates = view.members.iter().copied().filter(|rank| *rank != view.leader);
-        let fit = |rank: &Rank| {
-            self.members.addrs_of(*rank).is_some_and(|addrs| !self.liveness.is_dead(addrs, cx.now.mono))
-                && self
-                    .members
-                    .monmap()
-                    .name_of(*rank)
-                    .is_some_and(|name| !self.members.monmap().is_barred(name))
+        let flaws = |rank: &Rank| {
+            let disk = self.disk_of(*rank, cx.now.mono);
+            (disk.is_full, disk.is_slow)
         };
-        let Some(successor) = candidates.clone().find(fit) else { return Ok(()) };
+        let Some(successor) = self.successors(cx.now.mono).min_by_key(flaws) else { return Ok(()) };
         self.stepping = Some(Stepping { named: true, ..stepping });
         cx.out.log(Level::Info, format!("handing over to rank {successor}"));
         self.elector.abstain(cx.now.mono);
@@ -98,6 +96,17 @@ impl Consensus {
             }
         }
         Ok(())
+    }
+
+    /// The other members of a quorum of our own that could lead it.
+    pub(super) fn successors(&self, now: Duration) -> impl Iterator<Item = Rank> {
+        let view = self.view.as_ref().filter(|view| view.all_ours && !view.learner);
+        let may_lead = self.members.others().filter(move |(rank, info)| {
+            view.is_some_and(|view| view.members.contains(rank))
+                && !self.liveness.is_dead(&info.addrs, now)
+                && !self.members.monmap().is_barred(&info.name)
+        });
+        may_lead.map(|(rank, _)| rank)
     }
 
     /// A new quorum stands: we are done.

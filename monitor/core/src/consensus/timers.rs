@@ -18,13 +18,7 @@ const WITH_OTHERS: fn(&Consensus) -> Option<Duration> = |_| None;
 
 /// Timers that may end the term.
 const OF_THE_TERM: &[Timer] = &[
-    Timer {
-        due: Consensus::ping_deadline,
-        tick: |consensus, cx| {
-            consensus.tick_ping(cx);
-            Ok(())
-        },
-    },
+    Timer { due: Consensus::ping_deadline, tick: Consensus::tick_ping },
     Timer { due: Consensus::step_down_deadline, tick: Consensus::tick_step_down },
     Timer {
         due: WITH_OTHERS,
@@ -83,6 +77,7 @@ impl Consensus {
     /// # Errors
     /// When we must stop.
     pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        self.adapt_timeouts(cx);
         for timers in [OF_THE_TERM, OF_THE_ROLE] {
             timers.iter().try_for_each(|timer| (timer.tick)(self, cx))?;
             self.run_until_idle(cx)?;

@@ -5,7 +5,7 @@
 //! health/leader        what only the leader can tell: who is down, whose clock is off
 //! health/<service>     checks of a service; those of services that a stock leader has and we lack are shown too
 //! health/mutes         muted codes
-//! health/health        all of them merged, as last written to the log
+//! health/health        quorum and leader merged. ceph-mon shows this together with those of the services
 //! ```
 //! Members send their own checks to the leader. The leader commits health only if people would notice the change, so
 //! that an idle cluster commits nothing.
@@ -53,7 +53,6 @@ pub(crate) struct Committed {
     leader: HealthCheckMap,
     services: BTreeMap<String, HealthCheckMap>,
     pub(crate) mutes: HealthMutes,
-    logged: HealthCheckMap,
 }
 
 /// Content of the next version.
@@ -63,7 +62,6 @@ pub(crate) struct Pending {
     leader: HealthCheckMap,
     services: BTreeMap<String, HealthCheckMap>,
     mutes: HealthMutes,
-    logged: HealthCheckMap,
 }
 
 #[derive(Debug, Default)]
@@ -117,7 +115,6 @@ impl Service for Health {
             quorum: stored_optional(cx.store, Self::NAME, "quorum")?.unwrap_or_default(),
             leader: stored_optional(cx.store, Self::NAME, "leader")?.unwrap_or_default(),
             mutes: stored_optional(cx.store, Self::NAME, "mutes")?.unwrap_or_default(),
-            logged: stored_optional(cx.store, Self::NAME, "health")?.unwrap_or_default(),
         });
         Ok(true)
     }
@@ -152,7 +149,7 @@ impl Service for Health {
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         let Some(pending) = round.next.health.take() else { return Ok(()) };
-        let Pending { quorum, leader, services, mutes, logged } = pending;
+        let Pending { quorum, leader, services, mutes } = pending;
         let last = round.maps.health.versions.last;
         value.put_u64(Self::NAME, LAST_COMMITTED, last.next().0);
         if last.0 == 0 {
@@ -166,7 +163,8 @@ impl Service for Health {
             }
         }
         value.put(Self::NAME, "mutes", mutes.to_bytes());
-        value.put(Self::NAME, "health", logged.to_bytes());
+        let own = check::merge(round.monmap(), &quorum, &leader, &BTreeMap::new());
+        value.put(Self::NAME, "health", own.to_bytes());
         Ok(())
     }
 }
@@ -195,7 +193,6 @@ impl Pending {
                 leader: map.leader.clone(),
                 services: map.services.clone(),
                 mutes: map.mutes.clone(),
-                logged: map.logged.clone(),
             }
         })
     }

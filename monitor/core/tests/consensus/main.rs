@@ -11,5 +11,6 @@ mod random;
 mod regressions;
 mod scrub;
 mod short_commits;
+mod slow_disks;
 mod stock_rule;
 mod sync;

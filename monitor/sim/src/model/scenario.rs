@@ -150,6 +150,8 @@ fn config(learner: bool) -> Config {
         timecheck_interval: never,
         scrub_interval: Duration::ZERO,
         learner,
+        // Time passes in jumps here, which are no measure of a disk.
+        sync_time_max: Duration::ZERO,
         ..Config::default()
     }
 }

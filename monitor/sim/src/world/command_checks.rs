@@ -216,15 +216,20 @@ impl<P: Process> World<P> {
         ask(self, question, must);
     }
 
-    /// A leader with a full disk reports it and refuses writes, until there is room again.
+    /// When all disks are full the leader stays, reports it and refuses writes, until there is room again.
     fn check_disk(&mut self, ask: &mut impl FnMut(&mut Self, Json, Expect) -> CommandReply) {
         let Some(leader) = self.leader() else { return };
         let set = || json!({"prefix": "config-key set", "key": "exam/full", "val": "a"});
-        self.nodes[leader].full = true;
-        self.measure_disk(leader);
+        let peons: Vec<usize> = (0..self.nodes.len()).filter(|node| *node != leader).collect();
+        for node in peons.iter().copied().chain([leader]) {
+            self.pass(std::time::Duration::from_millis(10));
+            self.nodes[node].full = true;
+            self.measure_disk(node);
+        }
         ask(self, set(), Expect::Refuse(ENOSPC));
         ask(self, json!({"prefix": "health", "format": "json"}), Expect::Tell("MON_DISK_CRIT".into()));
         self.make_room(leader);
+        peons.into_iter().for_each(|node| self.make_room(node));
         ask(self, set(), Expect::Do);
         ask(self, json!({"prefix": "config-key rm", "key": "exam/full"}), Expect::Do);
     }

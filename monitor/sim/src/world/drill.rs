@@ -19,6 +19,7 @@ use super::faults::both;
 use super::{SimEvent, World};
 use crate::history::Action;
 use crate::node::name;
+use crate::plan::Weather;
 use crate::process::{Process, Request};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,10 +42,14 @@ enum Drill {
     Exit,
     /// All machines lose power, and start again.
     Blackout,
+    /// Every sync takes 2 s, and a peon restarts.
+    SlowDisks,
+    /// A round trip takes 100 ms, and a peon restarts.
+    DistantSites,
 }
 
 impl Drill {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 11] = [
         Self::LeaderStops,
         Self::LeaderCut,
         Self::LeaderDies,
@@ -54,12 +59,15 @@ impl Drill {
         Self::StepDown,
         Self::Exit,
         Self::Blackout,
+        Self::SlowDisks,
+        Self::DistantSites,
     ];
 
     /// Whether the others must soon elect. Then the pauses between elections must be short again.
     fn elects(self) -> bool {
         match self {
             Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::StepDown | Self::Blackout => true,
+            Self::SlowDisks | Self::DistantSites => true,
             Self::PeonCut | Self::PeonDies | Self::LinkCut | Self::Exit => false,
         }
     }
@@ -72,7 +80,7 @@ impl Drill {
             // Stock leaders hand over to nobody, and stock peons follow whoever stands. By scores a peon with better
             // ones takes over from a leader with a dead link, and candidates that call each other have no bound yet.
             Self::StepDown | Self::LinkCut => members > 2 && !stock && !by_scores,
-            Self::Exit => members > 2 && !stock,
+            Self::Exit | Self::SlowDisks | Self::DistantSites => members > 2 && !stock,
             Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::PeonCut | Self::PeonDies => {
                 members > 2
             }
@@ -243,6 +251,17 @@ impl<P: Process> World<P> {
                 self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
                 self.ask(peon, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
+            Drill::SlowDisks => {
+                self.rejoin_in(
+                    drill,
+                    Weather { sync: (2_000_000, 2_000_000), ..Weather::FAIR },
+                    standing,
+                    peon,
+                );
+            }
+            Drill::DistantSites => {
+                self.rejoin_in(drill, Weather { delay: (50_000, 50_000), ..Weather::FAIR }, standing, peon);
+            }
             Drill::Blackout => {
                 let obeys = (0..count).any(|node| self.is_to_sync(node));
                 for node in 0..count {
@@ -261,6 +280,26 @@ impl<P: Process> World<P> {
         if self.violation.is_none() && end > self.now && drill != Drill::Blackout && drill != Drill::StepDown
         {
             self.pass(end - self.now);
+        }
+    }
+
+    /// A peon restarts in bad weather. The quorum takes it in by at most two elections, and then stays.
+    fn rejoin_in(&mut self, drill: Drill, weather: Weather, standing: &Standing, peon: usize) {
+        const LIMIT: Duration = Duration::from_secs(60);
+        if self.is_to_sync(peon) {
+            return;
+        }
+        self.plan.weather = weather;
+        self.strike_down(peon, false, self.now + SHORT);
+        self.pass(SHORT * 2);
+        if let Some(lack) = self.wait_for(LIMIT, Self::lacks_quorum) {
+            return self.fails(drill, lack);
+        }
+        let formed = self.standing();
+        self.pass(PAUSE);
+        let is_quick = formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 4);
+        if !is_quick || self.standing() != formed {
+            self.fails(drill, format!("{standing:?} became {formed:?}, then {:?}", self.standing()));
         }
     }
 
@@ -396,7 +435,7 @@ impl<P: Process> World<P> {
         self.nodes[node].core().map(|core| core.consensus().epoch())
     }
 
-    fn pass(&mut self, time: Duration) {
+    pub(super) fn pass(&mut self, time: Duration) {
         let _nothing_lacks = self.wait_for(time, |_| Some(String::new()));
     }
 

@@ -101,7 +101,7 @@ impl Elector {
                 && !input.liveness.is_dead(&info.addrs, now)
         });
         // A stock monitor may be slow to answer without being dead; leaving it out costs an election later.
-        if !awaited || now >= candidacy.until {
+        if !awaited || now >= candidacy.until + self.slack {
             let next = self.epoch.next();
             self.set_epoch(cx, next);
             self.declare_victory(cx, input);

@@ -82,6 +82,26 @@ fn a_leader_that_is_elected_again_still_knows_the_reports() {
     assert_eq!(up(&world), [0, 1, 2]);
 }
 
+#[test]
+fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
+    let mut world = two_sites();
+    let reporter = session(&mut world, 0);
+    for (target, flags) in [(2, FailureFlags::FAILED), (3, FailureFlags::FAILED), (2, FailureFlags(0))] {
+        world.say(reporter, 0, report(&world, target, flags));
+    }
+    world.pass(7);
+    become_peon(&mut world);
+    world.form_quorum();
+    let again = forwards(&mut world).pop().unwrap().message.envelope().unwrap().message;
+    assert_eq!(again, MOSDFailure { failed_for_secs: 37, ..report(&world, 3, FailureFlags::FAILED) }.into());
+    // As a peon it has forgotten what it counted as the leader.
+    world.view.we_lead = true;
+    world.form_quorum();
+    send_report(&mut world, 1, 2, FailureFlags::FAILED);
+    send_report(&mut world, 1, 3, FailureFlags::FAILED);
+    assert_eq!(up(&world), [0, 1, 2]);
+}
+
 /// All are overdue in the same round where it is the monitors that are cut off.
 #[test]
 fn one_round_marks_no_more_down_than_the_ratio_allows() {

@@ -1,0 +1,168 @@
+//! Slow and full disks: timeouts wait for the former, and a monitor with either leaves the leadership to a better one.
+//!
+//! Votes, victories and promises leave only after a sync, so an election takes several syncs of each member in a row. A
+//! monitor whose syncs matter against the timeouts tells its peers, with each ping. Healthy ones send nothing.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use mon_types::addr::AddrVec;
+use mon_types::id::Rank;
+use mon_types::message::DiskStatus;
+
+use super::sync_times::SyncTimes;
+use crate::bug::{self, Bug};
+use crate::consensus::{Consensus, Role, Then};
+use crate::cx::Cx;
+use crate::effect::{Halt, Level, WriteId};
+
+/// Shorter syncs fit into the timeouts as they are.
+const NOTABLE: Duration = Duration::from_millis(100);
+/// The most syncs in a row that one timeout covers: epoch and promise, at the leader and then at a peon.
+const SYNCS_PER_TIMEOUT: u32 = 4;
+/// A peer's status counts for so many ping intervals.
+const PINGS_VALID: u32 = 3;
+/// A slow leader hands over only to a disk that is so many times as fast.
+const FASTER_BY: u32 = 4;
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
+/// A slow disk without writes is measured again after this time.
+const REMEASURE_AFTER: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Disks {
+    own: SyncTimes,
+    is_full: bool,
+    /// With the time at which each expires.
+    peers: BTreeMap<AddrVec, (DiskStatus, Duration)>,
+    next_handover: Duration,
+}
+
+impl Consensus {
+    /// How long this monitor's syncs take, if its disk has been slow for a while.
+    #[must_use]
+    pub fn slow_sync(&self, now: Duration) -> Option<Duration> {
+        let is_slow = !self.config.sync_time_warn.is_zero() && self.disks.own.is_slow(now);
+        is_slow.then(|| self.disks.own.expected(now))
+    }
+
+    /// Whether this monitor's disk is too full to take writes as the leader.
+    ///
+    /// # Errors
+    /// When we must stop.
+    pub fn set_disk_full(&mut self, cx: &mut Cx<'_>, is_full: bool) -> Result<(), Halt> {
+        if std::mem::replace(&mut self.disks.is_full, is_full) == is_full {
+            return Ok(());
+        }
+        for (_, info) in self.members.others() {
+            self.send_disk_status(cx, &info.addrs);
+        }
+        self.yield_to_better_disk(cx)?;
+        self.run_until_idle(cx)
+    }
+
+    pub(super) fn sync_done(&mut self, cx: &Cx<'_>, id: WriteId) {
+        self.disks.own.persisted(cx.now.mono, id, self.config.sync_time_warn);
+    }
+
+    /// Times new syncs, and extends the timeouts by what is known now.
+    pub(super) fn adapt_timeouts(&mut self, cx: &Cx<'_>) {
+        let now = cx.now.mono;
+        self.disks.own.started(now, cx.out.last_sync());
+        let own = self.slack_for(self.disks.own.expected(now));
+        let of_peer = |addrs| self.slack_for(sync_time(self.peer_disk(addrs, now)));
+        let all = self.disks.peers.keys().map(of_peer).fold(own, Duration::max);
+        let leader = self.view.as_ref().filter(|view| !view.we_lead).map(|view| of_peer(&view.leader_addrs));
+        self.elector.slack = all;
+        self.paxos.set_slack(leader.unwrap_or(all));
+    }
+
+    /// A disk that takes longer than `sync_time_max` hangs, and nobody waits for it.
+    fn slack_for(&self, sync: Duration) -> Duration {
+        let counts = (NOTABLE..=self.config.sync_time_max).contains(&sync);
+        if counts && !bug::is_on(Bug::SlowDisksTimeOut) { sync * SYNCS_PER_TIMEOUT } else { Duration::ZERO }
+    }
+
+    /// With each ping.
+    pub(super) fn tick_disks(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        let now = cx.now.mono;
+        self.disks.peers.retain(|_, (_, expires)| now < *expires);
+        if self.own_disk(now) == DiskStatus::default() {
+            return Ok(());
+        }
+        for (_, info) in self.members.others() {
+            self.send_disk_status(cx, &info.addrs);
+        }
+        let own = &self.disks.own;
+        if self.view.is_some() && own.expected(now) >= NOTABLE && own.idle(now) >= REMEASURE_AFTER {
+            self.elector.write_scores(cx, true);
+        }
+        self.yield_to_better_disk(cx)
+    }
+
+    /// A peer in an election must know before the next ping, as its timeout is shorter.
+    pub(super) fn warn_of_disk(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
+        if self.own_disk(cx.now.mono) != DiskStatus::default() {
+            self.send_disk_status(cx, peer);
+        }
+    }
+
+    fn send_disk_status(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
+        let (now, liveness) = (cx.now.mono, &self.liveness);
+        if !self.config.stock_rule && liveness.is_certainly_ours(peer) && liveness.is_reached(peer, now) {
+            cx.out.send(peer, self.own_disk(now), None);
+        }
+    }
+
+    pub(super) fn handle_disk_status(&mut self, cx: &Cx<'_>, from: &AddrVec, status: DiskStatus) {
+        if self.members.rank_of(from).is_some() {
+            let expires = cx.now.mono + self.config.ping_interval * PINGS_VALID;
+            self.disks.peers.insert(from.clone(), (status, expires));
+        }
+    }
+
+    fn own_disk(&self, now: Duration) -> DiskStatus {
+        let sync = self.disks.own.expected(now);
+        let is_measured = sync >= NOTABLE && !self.config.sync_time_max.is_zero();
+        DiskStatus {
+            sync_ms: if is_measured { u32::try_from(sync.as_millis()).unwrap_or(u32::MAX) } else { 0 },
+            is_slow: is_measured && self.slow_sync(now).is_some(),
+            is_full: self.disks.is_full,
+        }
+    }
+
+    fn peer_disk(&self, peer: &AddrVec, now: Duration) -> DiskStatus {
+        let known = self.disks.peers.get(peer).filter(|(_, expires)| now < *expires);
+        known.map(|(status, _)| *status).unwrap_or_default()
+    }
+
+    pub(super) fn disk_of(&self, rank: Rank, now: Duration) -> DiskStatus {
+        self.members.addrs_of(rank).map(|addrs| self.peer_disk(addrs, now)).unwrap_or_default()
+    }
+
+    /// While another member can lead with a better disk, this one stands back in elections, and hands over if it leads.
+    fn yield_to_better_disk(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        let (now, own) = (cx.now.mono, self.own_disk(cx.now.mono));
+        let is_better = |disk: DiskStatus| {
+            let is_faster = own.is_slow && sync_time(disk) * FASTER_BY <= sync_time(own);
+            !disk.is_full && sync_time(disk) <= self.config.sync_time_max && (own.is_full || is_faster)
+        };
+        if !self.successors(now).any(|rank| is_better(self.disk_of(rank, now))) {
+            return Ok(());
+        }
+        self.elector.abstain(now);
+        if self.role != Role::Leader || self.stepping.is_some() || now < self.disks.next_handover {
+            return Ok(());
+        }
+        self.disks.next_handover = now + HANDOVER_INTERVAL;
+        let why = match own.is_full {
+            true => "is nearly full".to_owned(),
+            false => format!("takes {} ms to sync", own.sync_ms),
+        };
+        cx.out.log(Level::Warn, format!("stepping down: the disk of this monitor {why}"));
+        self.step_down(cx, Then::TakePart)
+    }
+}
+
+fn sync_time(disk: DiskStatus) -> Duration {
+    Duration::from_millis(disk.sync_ms.into())
+}

@@ -1,0 +1,91 @@
+//! How long this monitor's synced writes take.
+
+use std::time::Duration;
+
+use crate::effect::WriteId;
+
+/// A disk is slow when every sync is, for this long and this many times.
+const SLOW_FOR: Duration = Duration::from_secs(15);
+const SLOW_SYNCS: u32 = 3;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct SyncTimes {
+    persisted: WriteId,
+    /// The synced write that is being timed.
+    awaited: Option<WriteId>,
+    /// When the disk began with it, or finished the last one.
+    since: Duration,
+    /// The latest first.
+    samples: [Duration; 2],
+    /// When the present series of slow syncs began, and their number.
+    slow: Option<(Duration, u32)>,
+}
+
+impl SyncTimes {
+    /// `last_sync` is the newest synced write that was started.
+    pub(super) fn started(&mut self, now: Duration, last_sync: WriteId) {
+        if self.awaited.is_none() && last_sync > self.persisted {
+            (self.awaited, self.since) = (Some(last_sync), now);
+        }
+    }
+
+    /// A sync of `slow_from` or more is slow. It takes one of half that to end a series, so that the state does not flap.
+    pub(super) fn persisted(&mut self, now: Duration, id: WriteId, slow_from: Duration) {
+        self.persisted = self.persisted.max(id);
+        let Some(awaited) = self.awaited else { return };
+        // The time in the queue behind earlier writes does not count.
+        let began = std::mem::replace(&mut self.since, now);
+        if id < awaited {
+            return;
+        }
+        let took = now.saturating_sub(began);
+        (self.awaited, self.samples) = (None, [took, self.samples[0]]);
+        if slow_from.is_zero() || took < slow_from / 2 {
+            self.slow = None;
+        } else if took >= slow_from {
+            let (_, count) = self.slow.get_or_insert((began, 0));
+            *count = count.saturating_add(1);
+        }
+    }
+
+    /// How long the next sync may take, going by the last ones and the one under way.
+    pub(super) fn expected(&self, now: Duration) -> Duration {
+        self.samples[0].max(self.samples[1]).max(self.pending(now))
+    }
+
+    pub(super) fn is_slow(&self, now: Duration) -> bool {
+        self.pending(now) >= SLOW_FOR
+            || self.slow.is_some_and(|(since, count)| count >= SLOW_SYNCS && self.since >= since + SLOW_FOR)
+    }
+
+    /// For how long nothing was synced.
+    pub(super) fn idle(&self, now: Duration) -> Duration {
+        if self.awaited.is_some() { Duration::ZERO } else { now.saturating_sub(self.since) }
+    }
+
+    fn pending(&self, now: Duration) -> Duration {
+        if self.awaited.is_some() { now.saturating_sub(self.since) } else { Duration::ZERO }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_series_makes_a_disk_slow_and_one_fast_sync_ends_it() {
+        let (mut times, mut now, mut id) = (SyncTimes::default(), Duration::ZERO, WriteId(0));
+        let mut after = |count, ms| {
+            for _ in 0..count {
+                id.0 += 1;
+                times.started(now, id);
+                now += Duration::from_millis(ms);
+                times.persisted(now, id, Duration::from_millis(500));
+            }
+            (times.expected(now).as_millis(), times.is_slow(now))
+        };
+        assert_eq!([after(1, 60_000), after(2, 1)], [(60_000, false), (1, false)], "a pause");
+        assert_eq!([after(14, 1000), after(1, 1000)], [(1000, false), (1000, true)]);
+        assert_eq!([after(2, 400), after(1, 10)], [(400, true), (400, false)]);
+    }
+}
