@@ -34,6 +34,13 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// After so many quick returns a slow one is an exception.
 const QUICK_RETURNS: u32 = 32;
 
+/// Whether a cgroup quota allows fewer CPUs than the process may run on. Polling would use up the quota, and the kernel would
+/// then throttle the whole monitor for the rest of the period.
+pub(crate) fn has_cpu_quota() -> bool {
+    let allowed = std::thread::available_parallelism().map_or(usize::MAX, std::num::NonZero::get);
+    rustix::thread::sched_getaffinity(None).is_ok_and(|cpus| allowed < cpus.count() as usize)
+}
+
 impl Polling {
     pub fn new(longest: Duration) -> Self {
         Self { longest, credit: 0, last_sync: None, pause: None, quick_returns: 0 }
