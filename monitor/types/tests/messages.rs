@@ -117,7 +117,10 @@ fn fsid() -> Fsid {
 
 fn captured(name: &str) -> Message {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("testdata/messages/{name}.json"));
-    Envelope::decode(&sample(&path)).unwrap().message
+    let raw = sample(&path);
+    let envelope = Envelope::decode(&raw).unwrap();
+    assert_eq!(envelope.to_raw(), raw, "{name}");
+    envelope.message
 }
 
 /// Sent by OSDs whose own encoding of the first epochs had a wrong checksum.
@@ -131,9 +134,10 @@ fn an_osd_asks_for_full_maps() {
     }
 }
 
+/// These samples are apart from the others, as they are too long to be cut at every byte.
 #[test]
 fn ceph_mon_reports_options_counters_and_slow_ops() {
-    let Message::MgrOpen(open) = captured("20/t1792_0") else { panic!() };
+    let Message::MgrOpen(open) = captured("reports/open-20") else { panic!() };
     let config = DaemonConfig::from_bytes(&open.config).unwrap();
     let in_file = DaemonConfig::SOURCES.iter().position(|source| *source == "file").unwrap() as i32;
     assert_eq!(
@@ -143,7 +147,7 @@ fn ceph_mon_reports_options_counters_and_slow_ops() {
     let defaults = BTreeMap::<String, String>::from_bytes(&open.config_defaults).unwrap();
     assert_eq!(defaults["mon_op_complaint_time"], "30");
     for release in [16, 18, 20] {
-        let Message::MgrReport(report) = captured(&format!("{release}/t1794_0")) else { panic!() };
+        let Message::MgrReport(report) = captured(&format!("reports/report-{release}")) else { panic!() };
         // 8 bytes for a counter, 24 for an average.
         let sizes = report.declare_types.iter().map(|counter| if counter.kind & 4 == 0 { 8 } else { 24 });
         assert_eq!(report.packed.len(), 6 + sizes.sum::<usize>());
@@ -172,7 +176,7 @@ fn layouts_of_types_that_were_not_captured() {
     let version = MMonGetVersion { handle: 3, what: "osdmap".into() };
     check_layout(version, 19, (1, 1), "0300000000000000 06000000 6f73646d6170");
     let reply = MMonGetVersionReply { handle: 3, version: Version(8), oldest_version: Version(2) };
-    check_layout(reply, 20, (2, 1), "0300000000000000 0800000000000000 0200000000000000");
+    check_layout(reply, 20, (2, 2), "0300000000000000 0800000000000000 0200000000000000");
     let ack = MLogAck { fsid: fsid(), last: Version(4), channel: "audit".into() };
     check_layout(ack, 53, (1, 1), &format!("{FSID} 0400000000000000 05000000 6175646974"));
     let config = MGetConfig { name: "mon.a".parse().unwrap(), host: "h".into(), device_class: "".into() };

@@ -24,7 +24,7 @@ numbers! {
     MAuth = 17, 1/1;
     MAuthReply = 18, 1/1;
     MMonGetVersion = 19, 1/1;
-    MMonGetVersionReply = 20, 2/1;
+    MMonGetVersionReply = 20, 2/2;
     MMDSMap = 21, 2/1;
     MOSDMap = 41, 4/3;
     MFSMap = 45, 1/1;
