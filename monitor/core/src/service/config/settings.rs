@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mon_options::{Database, Entity, Key, Schema, Stored, Update, Value, opt};
+use mon_options::{Database, Entity, Key, Row, Schema, Stored, Update, Value, opt};
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::release::Release;
@@ -37,9 +37,11 @@ pub(crate) fn settings(local: &Settings, stored: &Stored, release: Release) -> S
         options.insert(opt::AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM.name().to_owned(), "true".to_owned());
     }
     options.extend(local.option_defaults.clone());
+    // The stored public_network never moves the monitor, but OSD_UNREACHABLE goes by it: cephadm sets it only there.
+    let applies = |row: &&Row| row.update == Update::Runtime || row.name == opt::PUBLIC_NETWORK.name();
     // `config set --force` stores any text.
     options.extend(stored.values.iter().filter_map(|(name, text)| {
-        let row = mon_options::row(name).filter(|row| row.update == Update::Runtime)?;
+        let row = mon_options::row(name).filter(applies)?;
         Some((row.name.to_owned(), row.normalize(text, release).ok()?))
     }));
     options.extend(local.options.clone());
