@@ -1,0 +1,195 @@
+//! Checks `data/conformance.tsv` against the code, and docs/differences.md against both it and the option table.
+//! `MON_UPDATE_DOCS=1` rewrites the generated part of that page.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+
+use mon_core::inventory;
+use mon_options::opt;
+use mon_types::message::Message;
+use mon_types::release::Release;
+
+const KINDS: [(&str, &str); 4] = [
+    ("message", "Messages"),
+    ("subscription", "Subscriptions"),
+    ("admin", "Admin socket commands"),
+    ("health", "Health checks"),
+];
+
+/// Ceph's messages that a monitor sends and never acts on.
+const SENT_ONLY: &str = "MAuthReply MCommandReply MConfig MFSMap MFSMapUser MGetPoolStatsReply MKVData MMDSMap MMgrCommand \
+    MMgrDigest MMgrMap MMgrOpen MMgrReport MMgrUpdate MMonCommandAck MMonGetPurgedSnapsReply MMonGetVersionReply MMonMap \
+    MMonSubscribeAck MOSDMap MOSDPGCreate2 MPoolOpReply MServiceMap MStatfsReply";
+
+/// Type numbers from here on are those of our own messages between monitors.
+const OWN_TYPES: u16 = 0x6d00;
+
+struct Row {
+    kind: &'static str,
+    name: &'static str,
+    state: &'static str,
+    note: &'static str,
+}
+
+fn table() -> Vec<Row> {
+    let lines = include_str!("../data/conformance.tsv").lines().filter(|line| !line.starts_with('#'));
+    let row = |line: &'static str| match line.split('\t').collect::<Vec<_>>()[..] {
+        [kind, name, _, state @ ("same" | "implemented")] => Row { kind, name, state, note: "" },
+        [kind, name, _, state @ ("differs" | "unsupported" | "n/a" | "own"), note] => {
+            Row { kind, name, state, note }
+        }
+        _ => panic!("invalid row; every state but same and implemented needs a note: {line}"),
+    };
+    lines.map(row).collect()
+}
+
+#[track_caller]
+fn check<T: Into<String>>(kind: &str, in_code: impl IntoIterator<Item = T>) {
+    let in_code: BTreeSet<String> = in_code.into_iter().map(Into::into).collect();
+    let present =
+        table().into_iter().filter(|row| row.kind == kind && !matches!(row.state, "unsupported" | "n/a"));
+    let listed: BTreeSet<String> = present.map(|row| row.name.into()).collect();
+    let (unlisted, missing): (Vec<_>, Vec<_>) =
+        (in_code.difference(&listed).collect(), listed.difference(&in_code).collect());
+    assert!(
+        unlisted.is_empty(),
+        "update monitor/core/data/conformance.tsv: the code has the {kind} {unlisted:?}"
+    );
+    assert!(
+        missing.is_empty(),
+        "monitor/core/data/conformance.tsv has the {kind} {missing:?}, but the code does not"
+    );
+}
+
+fn path(relative: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
+}
+
+/// The code in a directory, without tests.
+fn source(directory: &Path) -> String {
+    let mut all = String::new();
+    for entry in std::fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.file_stem().unwrap() == "tests" {
+            continue;
+        }
+        match path.is_dir() {
+            true => all += &source(&path),
+            false => {
+                all +=
+                    std::fs::read_to_string(&path).unwrap().split("#[cfg(test)]\nmod tests {").next().unwrap()
+            }
+        }
+    }
+    all
+}
+
+#[test]
+fn rows_are_sorted_and_unique() {
+    let place = |row: &Row| (KINDS.iter().position(|(kind, _)| *kind == row.kind).unwrap(), row.name);
+    for pair in table().windows(2) {
+        assert!(place(&pair[0]) < place(&pair[1]), "{} is out of order", pair[1].name);
+    }
+}
+
+#[test]
+fn messages() {
+    let code = source(&path("src"));
+    let rows: BTreeSet<_> = inventory::service_messages().collect();
+    let sent_only: BTreeSet<_> = SENT_ONLY.split(' ').collect();
+    let mut handled = Vec::new();
+    for (variant, name, _) in Message::TYPES.iter().filter(|(.., number)| *number < OWN_TYPES) {
+        if sent_only.contains(name) {
+            assert!(!rows.contains(variant), "{name} has a handler");
+        } else {
+            // Sessions and the consensus match on their messages themselves.
+            assert!(
+                rows.contains(variant) || code.contains(&format!("Message::{variant}(")),
+                "{name} has no handler"
+            );
+            handled.push(*name);
+        }
+    }
+    check("message", handled);
+}
+
+#[test]
+fn subscriptions() {
+    check("subscription", inventory::subscriptions());
+}
+
+#[test]
+fn admin_socket_commands() {
+    check("admin", inventory::admin_commands());
+}
+
+/// A check's code is a string literal in capitals with an underscore. The services have no other such literals.
+#[test]
+fn health_checks() {
+    let code = source(&path("src/service"));
+    let is_code = |text: &&str| {
+        text.contains('_')
+            && text.starts_with(|first: char| first.is_ascii_uppercase())
+            && text.chars().all(|letter| matches!(letter, 'A'..='Z' | '0'..='9' | '_' | '{' | '}'))
+            && !text.starts_with("HEALTH_")
+    };
+    check("health", code.split('"').filter(is_code));
+}
+
+#[test]
+fn the_page_of_differences_is_current() {
+    const START: &str = "<!-- generated: start -->\n";
+    const END: &str = "<!-- generated: end -->\n";
+    let page = path("../../docs/differences.md");
+    let text = std::fs::read_to_string(&page).unwrap();
+    let (head, rest) = text.split_once(START).unwrap();
+    let (current, tail) = rest.split_once(END).unwrap();
+    let generated = differences();
+    if std::env::var_os("MON_UPDATE_DOCS").is_some() {
+        std::fs::write(&page, format!("{head}{START}{generated}{END}{tail}")).unwrap();
+    } else {
+        assert!(
+            current == generated,
+            "docs/differences.md is out of date: run this test with MON_UPDATE_DOCS=1"
+        );
+    }
+}
+
+/// Names by state and note.
+type Section = BTreeMap<(&'static str, &'static str), BTreeSet<&'static str>>;
+
+fn differences() -> String {
+    let mut out = String::new();
+    for (kind, title) in KINDS {
+        let mut section = Section::new();
+        for row in table().iter().filter(|row| row.kind == kind && !row.note.is_empty()) {
+            section.entry((row.state, row.note)).or_default().insert(row.name);
+        }
+        write_section(&mut out, title, &section);
+    }
+    let mut options = Section::new();
+    for row in opt::rows() {
+        if let Some(reason) = row.default_reason {
+            options.entry(("other default", reason)).or_default().insert(row.name);
+        }
+    }
+    for (name, reason) in
+        [Release::Pacific, Release::Reef, Release::Tentacle].into_iter().flat_map(opt::without_effect)
+    {
+        options.entry(("no effect", reason)).or_default().insert(name);
+    }
+    write_section(&mut out, "Options", &options);
+    out
+}
+
+fn write_section(out: &mut String, title: &str, section: &Section) {
+    writeln!(out, "### {title}\n| name | state | note |\n|---|---|---|").unwrap();
+    for ((state, note), names) in section {
+        let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
+        writeln!(out, "| {} | {state} | {note} |", names.join(", ")).unwrap();
+    }
+    out.push('\n');
+}
