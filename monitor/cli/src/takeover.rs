@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use mon_client::ceph_conf::{CephConf, normal_name};
-use mon_client::{Client, Target};
+use mon_client::{Client, ClientError, Target};
 use mon_daemon::startup::exit::{Exit, Failed};
 use mon_types::entity::EntityName;
 use serde_json::{Value, json};
@@ -70,10 +70,11 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
 }
 
 async fn read_cluster(target: Target) -> Result<Facts, String> {
-    let client = Client::open(target).await.map_err(|error| {
-        format!(
-            "{error}. Monitors without msgr2 cannot be taken over: enable it with `ceph mon enable-msgr2`"
-        )
+    let client = Client::open(target).await.map_err(|error| match error {
+        ClientError::Unreachable { .. } => {
+            format!("{error}. Monitors without msgr2 need `ceph mon enable-msgr2` first")
+        }
+        _ => error.to_string(),
     })?;
     let ask = async |prefix: &str| -> Result<Value, String> {
         let command = json!({"prefix": prefix, "format": "json"}).to_string();

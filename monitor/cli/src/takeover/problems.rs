@@ -160,7 +160,10 @@ mod tests {
             (after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
             (after(|facts| facts.monmap.persistent_features.0 |= 1 << 40), "(0x10000000000)"),
             (after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()), "finish the upgrade"),
-            (after(|facts| drop(facts.monmap.add(v1_only))), "mon.b has no msgr2 address"),
+            (
+                after(|facts| drop(facts.monmap.mons.insert("b".into(), v1_only))),
+                "mon.b has no msgr2 address",
+            ),
             (after(|facts| facts.status["quorum_names"] = json!([])), "mon.a is out of quorum"),
             (after(|facts| facts.features = old_kernel), "2 client session(s)"),
             (after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
