@@ -15,6 +15,7 @@ use crate::bug::{self, Bug};
 use crate::consensus::{Consensus, Role, Then};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
+use crate::quorum::QuorumView;
 
 /// Shorter syncs fit into the timeouts as they are.
 const NOTABLE: Duration = Duration::from_millis(100);
@@ -108,7 +109,11 @@ impl Consensus {
 
     fn send_disk_status(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let (now, liveness) = (cx.now.mono, &self.liveness);
-        if !self.config.stock_rule && liveness.is_certainly_ours(peer) && liveness.is_reached(peer, now) {
+        let is_member = |view: &QuorumView| {
+            view.all_ours && self.members.rank_of(peer).is_some_and(|rank| view.members.contains(&rank))
+        };
+        let is_ours = liveness.is_certainly_ours(peer) || self.view.as_ref().is_some_and(is_member);
+        if !self.config.stock_rule && is_ours && liveness.is_reached(peer, now) {
             cx.out.send(peer, self.own_disk(now), None);
         }
     }

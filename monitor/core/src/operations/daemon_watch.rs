@@ -40,7 +40,7 @@ const LOST_VALID: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct DaemonWatch {
     sessions: BTreeMap<SessionId, Local>,
-    /// Daemons whose session with this monitor has closed.
+    /// Daemons whose session with any monitor has closed.
     lost: BTreeMap<GlobalId, (AddrVec, Duration)>,
     /// When this monitor last connected to a daemon.
     reached: BTreeMap<GlobalId, (AddrVec, Duration)>,
@@ -108,10 +108,16 @@ impl Operations {
 
     /// A message of another monitor, or of this one to itself.
     pub(super) fn take_daemon_probe(&mut self, cx: &mut Cx<'_>, from: Option<Rank>, probe: DaemonProbe) {
-        if self.watching_quorum().is_none_or(|quorum| quorum.epoch != probe.epoch || quorum.learner) {
+        if !self.state.option(opt::MON_FAST_FAILOVER) {
             return;
         }
+        // After an election the message can overtake the victory. The member that gets its victory last announces again.
+        if probe.op == DaemonProbeOp::Lost {
+            self.daemon_watch.lost.entry(probe.gid).or_insert_with(|| (probe.addrs.clone(), cx.now.mono));
+        }
+        let is_member = self.watching_quorum().is_some_and(|it| it.epoch == probe.epoch && !it.learner);
         match probe.op {
+            DaemonProbeOp::Lost | DaemonProbeOp::Gone if !is_member => {}
             DaemonProbeOp::Lost if bug::is_on(Bug::ClosedSessionProvesDeath) => {
                 self.daemon_probed(cx, probe, ProbeResult::Gone);
             }

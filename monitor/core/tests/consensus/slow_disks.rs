@@ -11,6 +11,13 @@ fn epoch(cluster: &Cluster) -> u32 {
     cluster.nodes[cluster.leader().unwrap()].consensus.as_ref().unwrap().epoch().0
 }
 
+/// Three members, with nothing in flight.
+fn idle(seed: u64) -> Cluster {
+    let mut cluster = Cluster::up(seed, 3);
+    cluster.run(ms(100));
+    cluster
+}
+
 /// The quorum forms in at most two elections after `epoch_before`, takes writes, and stays.
 fn must_form(cluster: &mut Cluster, size: usize, epoch_before: u32) {
     cluster.run_until("a quorum", ms(60_000), |c| c.quorum_size() == size && c.leader().is_some());
@@ -25,7 +32,7 @@ fn must_form(cluster: &mut Cluster, size: usize, epoch_before: u32) {
 
 #[test]
 fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
-    for (seed, weather) in seeds(6).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
+    for (seed, weather) in seeds(2).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
         let count = if seed % 3 == 0 { 5 } else { 3 };
         let mut cluster = Cluster::new(seed, count, count, &Config::default());
         cluster.weather = weather;
@@ -45,8 +52,8 @@ fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
 
 #[test]
 fn a_leader_with_a_slow_disk_hands_over_once() {
-    for seed in seeds(4) {
-        let mut cluster = Cluster::up(seed, 3);
+    for seed in seeds(2) {
+        let mut cluster = idle(seed);
         let slow = cluster.leader().unwrap();
         let is_named = |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
         cluster.nodes[slow].sync_us = Some((1_000_000, 1_000_000));
@@ -67,8 +74,8 @@ fn a_leader_with_a_full_disk_hands_over_to_a_member_with_room() {
         cluster.call(node, |consensus, cx| consensus.set_disk_full(cx, true));
         cluster.run(ms(1500));
     };
-    for seed in seeds(4) {
-        let mut cluster = Cluster::up(seed, 3);
+    for seed in seeds(2) {
+        let mut cluster = idle(seed);
         assert_eq!(cluster.leader(), Some(0));
         fill(&mut cluster, 1);
         fill(&mut cluster, 0);

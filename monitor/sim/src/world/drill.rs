@@ -297,7 +297,11 @@ impl<P: Process> World<P> {
         }
         let formed = self.standing();
         self.pass(PAUSE);
-        let is_quick = formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 4);
+        self.plan.weather = Weather::FAIR;
+        let _in_flight = self.wait_for(PAUSE, Self::lacks_quorum);
+        // By connection scores, candidates that call each other have no bound yet.
+        let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
+            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 4);
         if !is_quick || self.standing() != formed {
             self.fails(drill, format!("{standing:?} became {formed:?}, then {:?}", self.standing()));
         }

@@ -64,6 +64,7 @@ impl<P: Process> World<P> {
 
     /// In a calm cluster: moves, an election and a monitor's restart replace nobody, and a kill does.
     pub(super) fn drill_failover(&mut self) {
+        self.agenda.retain(|event| !matches!(event, SimEvent::Repair(_)));
         self.pass(RECONNECT * 2);
         self.wait_for_daemons();
         let Some(leader) = self.leader().filter(|_| self.violation.is_none()) else { return };
@@ -71,7 +72,7 @@ impl<P: Process> World<P> {
         match self.plan.seed % 3 {
             0 => before.iter().for_each(|gid| self.move_daemon(*gid)),
             1 => drop(self.ask(leader, Request::Consensus(ConsensusCommand::StepDown))),
-            _ => self.strike_down(leader, false, self.now + Duration::from_millis(200)),
+            _ => _ = self.strike_down(leader, false, self.now + Duration::from_millis(200)),
         }
         self.pass(RECONNECT * 2);
         if self.serving() != before {

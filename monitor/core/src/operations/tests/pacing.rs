@@ -156,6 +156,7 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     assert_eq!(heard, (2..=epoch(&world)).collect::<Vec<_>>());
 
     let osd = world.open_session(100, "osd.0", "allow profile osd");
+    world.heard(osd);
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40);
     world.say(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
     assert_eq!(epochs_heard(&mut world, osd), [0u32; 0], "these are on their way");

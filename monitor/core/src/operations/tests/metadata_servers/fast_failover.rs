@@ -79,6 +79,19 @@ fn a_death_during_an_election_is_proven_after_it() {
 }
 
 #[test]
+fn announcements_that_overtake_the_victory_are_not_lost() {
+    let (mut world, _, _) = served();
+    let watch = probes_find(&mut world, ProbeResult::Unknown).remove(0);
+    world.lose_quorum();
+    world.peer_says(&addrs(3301), watch.clone());
+    world.peer_says(&addrs(3301), DaemonProbe { op: DaemonProbeOp::Lost, ..watch.clone() });
+    assert_eq!(probes_find(&mut world, ProbeResult::Alive), std::slice::from_ref(&watch));
+    world.form_quorum();
+    let last = probes_find(&mut world, ProbeResult::Unknown).pop();
+    assert_eq!(last, Some(DaemonProbe { op: DaemonProbeOp::Lost, ..watch }));
+}
+
+#[test]
 fn nothing_is_probed_when_the_option_is_off_or_beside_ceph_mon() {
     for is_off in [true, false] {
         let (mut world, a, _) = served();
