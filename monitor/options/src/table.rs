@@ -22,14 +22,16 @@ pub struct Table {
 }
 
 impl Table {
-    /// The table of a release. 17 and 19 were not captured: they have that of the release before.
+    /// The table of a release.
     #[must_use]
     pub fn of(release: Release) -> &'static Self {
-        static TABLES: [OnceLock<Table>; 3] = [const { OnceLock::new() }; 3];
+        static TABLES: [OnceLock<Table>; 5] = [const { OnceLock::new() }; 5];
         let (table, mark) = match release {
-            Release::Pacific | Release::Quincy => (&TABLES[0], "16"),
-            Release::Reef | Release::Squid => (&TABLES[1], "18"),
-            Release::Tentacle => (&TABLES[2], "20"),
+            Release::Pacific => (&TABLES[0], "16"),
+            Release::Quincy => (&TABLES[1], "17"),
+            Release::Reef => (&TABLES[2], "18"),
+            Release::Squid => (&TABLES[3], "19"),
+            Release::Tentacle => (&TABLES[4], "20"),
         };
         table.get_or_init(|| Self::index(mark))
     }

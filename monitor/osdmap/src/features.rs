@@ -18,7 +18,7 @@ pub const SERVER_NAUTILUS: Features = Features(INCARNATION_3 | 1 << 2);
 /// 15.
 pub const SERVER_OCTOPUS: Features = Features(INCARNATION_3 | 1 << 16);
 /// 18.
-pub const SERVER_REEF: Features = Features(INCARNATION_3 | 1 << 31);
+pub const SERVER_REEF: Features = Features::SERVER_REEF;
 
 /// Every feature that any part of a map is written by.
 pub const SIGNIFICANT: Features = Features(0x0f04_0880_9021_2a04);

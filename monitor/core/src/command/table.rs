@@ -88,20 +88,18 @@ pub struct Table {
 const ADDED: [&str; 3] = ["operation_id", "confirm", "fast_read"];
 
 impl Table {
-    /// The commands of a stock monitor of a release, and those that only exist here. 17 and 19 use the table of the
-    /// release before, as theirs were not captured.
+    /// The commands of a stock monitor of a release, and those that only exist here.
     #[must_use]
-    #[expect(
-        clippy::expect_used,
-        reason = "the data is part of the program; the tests read all three tables"
-    )]
+    #[expect(clippy::expect_used, reason = "the data is part of the program; the tests read all tables")]
     pub fn for_release(release: Release) -> &'static Self {
         // Parsed once per process, as the simulator starts thousands of monitors in one.
-        static TABLES: [OnceLock<Table>; 3] = [const { OnceLock::new() }; 3];
+        static TABLES: [OnceLock<Table>; 5] = [const { OnceLock::new() }; 5];
         let (table, stock) = match release {
-            Release::Pacific | Release::Quincy => (&TABLES[0], include_str!("../../data/commands-16.txt")),
-            Release::Reef | Release::Squid => (&TABLES[1], include_str!("../../data/commands-18.txt")),
-            Release::Tentacle => (&TABLES[2], include_str!("../../data/commands-20.txt")),
+            Release::Pacific => (&TABLES[0], include_str!("../../data/commands-16.txt")),
+            Release::Quincy => (&TABLES[1], include_str!("../../data/commands-17.txt")),
+            Release::Reef => (&TABLES[2], include_str!("../../data/commands-18.txt")),
+            Release::Squid => (&TABLES[3], include_str!("../../data/commands-19.txt")),
+            Release::Tentacle => (&TABLES[4], include_str!("../../data/commands-20.txt")),
         };
         table.get_or_init(|| {
             Self::parse(&[stock, include_str!("../../data/commands-own.txt")])
@@ -419,7 +417,7 @@ mod tests {
 
     #[test]
     fn sharing_reads_back_as_the_same_table() {
-        for (release, _) in RELEASES {
+        for release in Release::ALL {
             let table = Table::for_release(release);
             let read = Table::from_sharing(&table.sharing(|_| String::new())).unwrap();
             let key = |c: &CommandDesc| (c.signature.clone(), c.module.clone(), c.perm.clone(), c.flags);
@@ -439,7 +437,7 @@ mod tests {
 
     #[test]
     fn commands_of_every_release_have_the_right_module_and_permission() {
-        for (release, _) in RELEASES {
+        for release in Release::ALL {
             let table = Table::for_release(release);
             let set = table.find("config-key set").unwrap();
             assert_eq!((set.module.as_str(), set.perm.as_str()), ("config-key", "rw"));

@@ -40,7 +40,7 @@ impl OsdMap {
 impl ReadBalance {
     fn dump(&self, release: Release) -> Value {
         let mut out = Map::new();
-        if release >= Release::Tentacle {
+        if release >= Release::Squid {
             out.insert("score_type".into(), "Fair distribution".into());
         }
         for (key, score) in [
@@ -63,7 +63,6 @@ impl Pool {
     /// What is set for a pool, without its number and name.
     #[must_use]
     pub fn dump(&self, release: Release) -> Map<String, Value> {
-        let is_new = release >= Release::Tentacle;
         let mut out = Map::new();
         let mut put = |key: &str, value: Value| out.insert(key.into(), value);
         let none = PeeringCrush {
@@ -84,7 +83,7 @@ impl Pool {
         put("peering_crush_bucket_target", peering.bucket_target.into());
         put("peering_crush_bucket_barrier", peering.bucket_barrier.into());
         put("peering_crush_bucket_mandatory_member", peering.mandatory_member.into());
-        if is_new {
+        if release >= Release::Squid {
             put("is_stretch_pool", self.is_stretched().into());
         }
         put("object_hash", self.object_hash.into());
@@ -128,7 +127,7 @@ impl Pool {
         put("stripe_width", self.stripe_width.into());
         put("expected_num_objects", self.expected_num_objects.into());
         put("fast_read", self.fast_read.into());
-        if is_new {
+        if release >= Release::Tentacle {
             let shards: Vec<_> = (0..u128::BITS)
                 .filter(|bit| self.nonprimary_shards >> bit & 1 == 1)
                 .map(|bit| bit.to_string())

@@ -49,7 +49,7 @@ impl OsdGrant {
         let is_unlimited = self.namespace.is_none() && self.object_prefix.is_none();
         let in_scope = match &self.pool {
             Some(named) => pool == Some(named),
-            None => self.tag.is_none() && (is_unlimited || (pool.is_some() && release > Release::Pacific)),
+            None => self.tag.is_none() && (is_unlimited || (pool.is_some() && release >= Release::Reef)),
         };
         in_scope && self.access.covers(Access::WRITE)
     }

@@ -31,7 +31,7 @@ impl FsMap {
     /// The first map of a cluster.
     #[must_use]
     pub fn first(release: Release, now: UTime) -> Self {
-        let is_new = release >= Release::Tentacle;
+        let is_new = release >= Release::Squid;
         let known = FEATURES.iter().filter(|(number, _)| is_new || *number <= 10);
         let incompat: FeatureSet = known.map(|(number, name)| (*number, (*name).to_owned())).collect();
         Self {

@@ -158,8 +158,8 @@ impl MdsMap {
     pub fn version_of(release: Release) -> u16 {
         match release {
             Release::Pacific | Release::Quincy => 16,
-            Release::Reef | Release::Squid => 18,
-            Release::Tentacle => 19,
+            Release::Reef => 18,
+            Release::Squid | Release::Tentacle => 19,
         }
     }
 

@@ -6,10 +6,10 @@
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
 use mon_types::entity::{EntityName, EntityType};
+use mon_types::features::MonFeatures;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::key_server::{KeyServerChange, KeyServerData};
 use mon_types::monmap::CipherPolicy;
-use mon_types::release::Release;
 use rpds::RedBlackTreeMapSync;
 
 use super::caps::{self, BadCaps};
@@ -103,8 +103,7 @@ pub(super) fn checks(
     checks
 }
 
-/// Key types in use that are below the standard of 20.2.4, as that release checks it. Older releases have no such
-/// checks.
+/// Key types in use that are below the standard of 19.2.6 and 20.2.4, once the cluster has their new key type.
 fn key_types(
     checks: &mut HealthCheckMap,
     view: &View<'_>,
@@ -112,7 +111,7 @@ fn key_types(
     keys: &KeyServerData,
     findings: &Findings,
 ) {
-    if view.identity.release < Release::Tentacle {
+    if !view.monmap().persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
         return;
     }
     let mut warn = |code: &str, severity, summary: String, count: usize, detail: Vec<String>| {
@@ -134,6 +133,8 @@ fn key_types(
     let rotating: Vec<_> = keys
         .rotating
         .iter()
+        // As in ceph-mon: `auth wipe-rotating-service-keys` leaves the keys of the auth service.
+        .filter(|(service, _)| **service != EntityType::Auth)
         .filter(|(_, secrets)| secrets.secrets.values().any(|secret| is_insecure(secret.key.kind())))
         .map(|(service, _)| {
             format!("rotating service keys for {} using insecure key type: aes", service.as_str())

@@ -22,7 +22,7 @@ pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
         let mut map = view.maps.fs.map.clone();
         map.epoch = if bug::is_on(Bug::FsEpochSkipped) { map.epoch.next().next() } else { map.epoch.next() };
         // What an older release wrote lacks it.
-        if view.identity.release >= Release::Tentacle {
+        if view.identity.release >= Release::Squid {
             map.btime.get_or_insert_default();
         }
         map

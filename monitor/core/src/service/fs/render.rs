@@ -55,7 +55,7 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
     };
     put("fs_name", map.fs_name.clone());
     put("epoch", map.epoch.to_string());
-    let names = if release >= Release::Reef { flag_names(map.flags) } else { String::new() };
+    let names = if release >= Release::Quincy { flag_names(map.flags) } else { String::new() };
     put("flags", format!("{}{names}", map.flags));
     put("created", stamp::text(map.created));
     put("modified", stamp::text(map.modified));
@@ -87,7 +87,7 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
         put("bal_rank_mask", map.balancer_ranks.clone());
     }
     put("standby_count_wanted", map.standby_count_wanted.max(0).to_string());
-    if release >= Release::Tentacle {
+    if release >= Release::Squid {
         let members = list(&map.quiesce_members);
         put("qdb_cluster", format!("leader: {} members: {members}", map.quiesce_leader));
     }

@@ -39,7 +39,7 @@ impl Links {
 
 pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut HealthCheckMap) {
     let (view, links) = (round.view, &mut round.live.health.links);
-    if view.identity.release < Release::Tentacle || view.monmap().strategy != ElectionStrategy::Connectivity {
+    if view.identity.release < Release::Squid || view.monmap().strategy != ElectionStrategy::Connectivity {
         links.since.clear();
         return;
     }

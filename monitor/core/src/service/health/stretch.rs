@@ -28,7 +28,7 @@ fn check_locations(view: &View<'_>, checks: &mut HealthCheckMap) {
         detail.len()
     );
     warn_of_each(checks, "MON_LOCATION_NOT_SET", summary, detail);
-    if view.identity.release >= Release::Tentacle {
+    if view.identity.release >= Release::Squid {
         let in_sites = monmap.mons.values().filter(|info| info.name != monmap.tiebreaker);
         let buckets = in_sites.flat_map(|info| info.crush_location.values());
         let missing = buckets.filter(|name| crush.item_named(name).is_none());

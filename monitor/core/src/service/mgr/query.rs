@@ -60,7 +60,7 @@ fn modules(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         others.filter(|module| !map.modules.contains(&module.name) && !always_on.contains(&module.name));
     let is_forced_off = |name: &str| map.force_disabled.iter().any(|disabled| disabled.contains(name));
     let form = call.arguments.format();
-    if form == Format::Plain && release >= Release::Reef {
+    if form == Format::Plain && release >= Release::Quincy {
         let mut table = Columns::new(&[("MODULE", Side::Left), ("", Side::Left)]);
         for name in always_on {
             let state = if is_forced_off(name) { "off (always on)" } else { "on (always on)" };

@@ -6,7 +6,8 @@ use mon_types::features::MonFeatures;
 use mon_types::id::MapEpoch;
 use mon_types::kv::Transaction;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
-use mon_types::release::ReleaseNumber;
+use mon_types::monmap::CipherPolicy;
+use mon_types::release::{Release, ReleaseNumber};
 use serde_json::json;
 
 use super::change::{Change, plain};
@@ -34,17 +35,31 @@ pub(super) fn raise(round: &mut Round<'_>) {
         return;
     }
     let shown = round.identity.release as u8;
-    let persistent = map.persistent_features | (quorum.mon_features & round.identity.mon_features);
     let release = ReleaseNumber(quorum.release_min.min(shown)).max(map.min_mon_release);
+    let mut common = quorum.mon_features & round.identity.mon_features;
+    // Taking over a cluster of an earlier point release must not lock out its ceph-mon. A ceph-mon in the quorum that has
+    // these features would require them too.
+    let enters_tentacle = release >= Release::Tentacle.number() && (is_new || release > map.min_mon_release);
+    if quorum.all_ours && !enters_tentacle && !(is_new && map.ciphers.is_some()) {
+        common = common.without(MonFeatures::OF_POINT_RELEASES);
+    }
+    let persistent = map.persistent_features | common;
     if persistent == map.persistent_features && release == map.min_mon_release {
         return;
     }
     if release > map.min_mon_release && is_held_back_by_osds(round, release) {
         return;
     }
+    require(round, persistent);
+    edit(round).min_mon_release = release;
+}
+
+fn require(round: &mut Round<'_>, features: MonFeatures) {
     let map = edit(round);
-    map.persistent_features = persistent;
-    map.min_mon_release = release;
+    map.persistent_features = map.persistent_features | features;
+    if features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
+        map.ciphers.get_or_insert_with(CipherPolicy::upgraded);
+    }
 }
 
 /// OSDs of `release` cannot boot while `require_osd_release` is more than two releases older. Warns once per quorum.
@@ -97,8 +112,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
         let text = format!("not every member of the quorum has feature '{name}'");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let map = edit(round);
-    map.persistent_features = map.persistent_features | feature;
+    require(round, feature);
     Ok(Change::Done(format!("setting feature '{feature}'")))
 }
 

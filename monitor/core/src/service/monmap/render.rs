@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 
 use crate::command::stamp;
 
-/// The first release with the newer form.
-const NEW_SHAPE: Release = Release::Tentacle;
+/// The first release that shows the cipher policy, and whose JSON keys do not end in a colon.
+const NEW_SHAPE: Release = Release::Squid;
 
 /// An address vector as Ceph dumps it.
 pub(crate) fn addrvec(addrs: &AddrVec) -> Value {
@@ -79,7 +79,7 @@ pub(crate) fn json(map: &MonMap, release: Release) -> Map<String, Value> {
             "optional": features(map.optional_features),
         }),
     );
-    let mons: Vec<_> = map.by_rank().map(|(rank, info)| mon(rank.0, info, new)).collect();
+    let mons: Vec<_> = map.by_rank().map(|(rank, info)| mon(rank.0, info, release)).collect();
     put("mons", mons.into());
     out
 }
@@ -88,7 +88,7 @@ fn removed_ranks(map: &MonMap) -> String {
     map.removed_ranks.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-fn mon(rank: u32, info: &MonInfo, new: bool) -> Value {
+fn mon(rank: u32, info: &MonInfo, release: Release) -> Value {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| out.insert(key.into(), value);
     put("rank", rank.into());
@@ -98,8 +98,10 @@ fn mon(rank: u32, info: &MonInfo, new: bool) -> Value {
     put("public_addr", legacy(&info.addrs).into());
     put("priority", info.priority.into());
     put("weight", info.weight.into());
-    if new {
+    if release >= Release::Squid {
         put("time_added", stamp::coloned(info.time_added.unwrap_or_default()).into());
+    }
+    if release >= Release::Tentacle {
         let location = info.crush_location.iter().map(|(kind, name)| json!({"key": kind, "val": name}));
         put("crush_location", location.collect());
     } else {

@@ -55,7 +55,7 @@ pub(super) fn group(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
         true => Ok(pg),
         false => {
             let missing = match view.identity.release {
-                Release::Pacific => format!("pg {text} does not exist"),
+                Release::Pacific | Release::Quincy => format!("pg {text} does not exist"),
                 _ => format!("pgid '{text}' does not exist"),
             };
             Err(Failure::refused(Errno::ENOENT, missing))

@@ -114,7 +114,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             );
             return Err(Failure::refused(Errno::EPERM, text));
         }
-        if release > Release::Pacific && !call.arguments.switch("yes_i_really_mean_it") {
+        if release >= Release::Reef && !call.arguments.switch("yes_i_really_mean_it") {
             let text = "overriding erasure code profile can be DANGEROUS; add --yes-i-really-mean-it to do it anyway";
             return Err(Failure::refused(Errno::EPERM, text));
         }

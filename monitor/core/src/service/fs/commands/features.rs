@@ -40,8 +40,8 @@ pub(in crate::service::fs) const CLIENT_FEATURES: &[(Release, &str)] = &[
     (Release::Reef, "new_snaprealm_info"),
     (Release::Reef, "has_owner_uidgid"),
     (Release::Reef, "client_mds_auth_caps"),
-    (Release::Tentacle, "charmap"),
-    (Release::Tentacle, "blockdiff"),
+    (Release::Squid, "charmap"),
+    (Release::Squid, "blockdiff"),
 ];
 
 /// A feature's name.

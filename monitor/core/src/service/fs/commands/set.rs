@@ -35,8 +35,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EINVAL, ""));
     }
     let (release, variable) = (round.identity.release, text(call, "var"));
-    if variable == "max_mds" && release >= Release::Tentacle && !call.arguments.switch("yes_i_really_mean_it")
-    {
+    if variable == "max_mds" && release >= Release::Squid && !call.arguments.switch("yes_i_really_mean_it") {
         let told = |info| round.view.maps.fs.health.get(info).is_some_and(|told| !told.metrics.is_empty());
         if fs.daemons.keys().any(told) {
             let text = "daemons of this file system report warnings: another number of ranks may make it worse; to change \

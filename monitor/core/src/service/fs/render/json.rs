@@ -56,7 +56,7 @@ fn mdsmap_json(map: &MdsMap, release: Release) -> Value {
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
     put("epoch", map.epoch.0.into());
     put("flags", map.flags.0.into());
-    if release >= Release::Reef {
+    if release >= Release::Quincy {
         put("flags_state", flag_states(map.flags));
     }
     put("ever_allowed_features", map.ever_allowed.into());
@@ -96,7 +96,7 @@ fn mdsmap_json(map: &MdsMap, release: Release) -> Value {
         put("bal_rank_mask", map.balancer_ranks.as_str().into());
     }
     put("standby_count_wanted", map.standby_count_wanted.max(0).into());
-    if release >= Release::Tentacle {
+    if release >= Release::Squid {
         put("qdb_leader", json!(map.quiesce_leader));
         put("qdb_cluster", json!(map.quiesce_members));
     }

@@ -71,7 +71,7 @@ fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn primary_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = group(&round.view, call)?;
     // Until 17 this command ended it, too.
-    let ends = round.identity.release == Release::Pacific && call.arguments.int("id") == Some(-1);
+    let ends = round.identity.release < Release::Reef && call.arguments.int("id") == Some(-1);
     let osd = if ends { NOBODY } else { existing_osd(round, call, "id")? };
     needs_firefly(round, "primary-temp")?;
     round.next_osdmap().next.new_primary_temp.insert(pg, osd);

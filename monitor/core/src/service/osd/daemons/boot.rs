@@ -83,8 +83,7 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     }
     let required = map.require_osd_release;
     let release = Features(message.osd_features).release().map_or(OCTOPUS, ReleaseNumber::from);
-    // Nothing tells 17 from 18.
-    if release < required && (release.0, required.0) != (18, 17) {
+    if release < required {
         let (name, required) = (release.name(), required.name());
         return Some(format!("it is of {name}, and require_osd_release is {required}"));
     }

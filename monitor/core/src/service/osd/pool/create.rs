@@ -101,7 +101,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 /// Names with a leading dot are reserved for Ceph itself. ceph-mon rejects them with the result code 0.
 pub(super) fn refuse_hidden(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
-    let is_hidden = name.starts_with('.') && round.identity.release > Release::Pacific;
+    let is_hidden = name.starts_with('.') && round.identity.release >= Release::Reef;
     (is_hidden && !call.arguments.switch("yes_i_really_mean_it"))
         .then(|| Prepared::unchanged(CommandReply::done("pool names beginning with . are not allowed")))
 }

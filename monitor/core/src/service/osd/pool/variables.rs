@@ -101,7 +101,8 @@ pub(super) const FLAGS: [(&str, PoolFlags); 8] = [
 pub(super) fn is_known(release: Release, name: &str) -> bool {
     match name {
         "eio" => release > Release::Pacific,
-        "read_ratio" | "allow_ec_optimizations" => release >= Release::Tentacle,
+        "read_ratio" => release >= Release::Squid,
+        "allow_ec_optimizations" => release >= Release::Tentacle,
         _ => ALL.contains(&name),
     }
 }

@@ -65,8 +65,8 @@ fn group_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let text = call.arguments.text("pgid").unwrap_or_default();
     let raw: PgId =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid pgid '{text}'")))?;
-    // 16 answers for seeds beyond the pool's groups, too.
-    let folds = read.identity.release == Release::Pacific;
+    // 16 and 17 answer for seeds beyond the pool's groups, too.
+    let folds = read.identity.release < Release::Reef;
     let pool = map.pool(raw.pool).filter(|_| folds || map.has_pg(raw));
     let pool =
         pool.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pgid '{text}' does not exist")))?;

@@ -2,6 +2,7 @@
 
 use mon_osdmap::OsdId;
 use mon_osdmap::pool::{PeeringCrush, Pool, PoolType};
+use mon_types::release::Release;
 use serde_json::json;
 
 use crate::command::format::text_or_json;
@@ -116,7 +117,10 @@ fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next_osdmap().stretch().enabled {
         return Err(invalid("in stretch mode all pools are spread over the sites"));
     }
-    shape(round, call, &mut pool)?;
+    // Squid's command takes the pool alone, which keeps its rule and size.
+    if round.identity.release > Release::Squid {
+        shape(round, call, &mut pool)?;
+    }
     pool.peering_crush = None;
     let text = format!("pool {name} is no longer a stretch pool, all stretch values are unset successfully");
     stored_as_change(round, id, pool, text)

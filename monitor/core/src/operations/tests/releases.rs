@@ -1,0 +1,158 @@
+//! What sets Quincy and Squid apart from their neighbours. The expected values are from Ceph's source and release notes.
+
+use mon_osdmap::OsdId;
+use mon_types::features::{Features, MonFeatures};
+use mon_types::health::HealthCheckMap;
+use mon_types::message::MOSDBoot;
+use mon_types::release::Release;
+use serde_json::{Value, json};
+
+use super::harness::{World, fsid};
+use super::stretch::do_all;
+use crate::command::table::Table;
+use crate::service::versions::stored_optional;
+
+const UUID: &str = "00000009-0000-4000-8000-000000000009";
+
+/// The releases for which something holds, by number.
+fn releases(holds: impl Fn(Release) -> bool) -> Vec<u8> {
+    Release::ALL.into_iter().filter(|release| holds(*release)).map(|release| release as u8).collect()
+}
+
+fn health(world: &mut World) -> Value {
+    world.pass(10);
+    world.json(json!({"prefix": "health"}))["checks"].take()
+}
+
+fn boots(world: &mut World, release: Release) -> bool {
+    do_all(world, &[json!({"prefix": "osd new", "uuid": UUID})]);
+    let session = world.open_session(1, "osd.0", "allow profile osd");
+    let mut boot = MOSDBoot { osd_features: Features::all(release).0, ..Default::default() };
+    boot.superblock.cluster = fsid();
+    boot.superblock.osd = UUID.parse().unwrap();
+    world.say(session, 1, boot);
+    world.services.osdmap().is_up(OsdId(0))
+}
+
+#[test]
+fn commands_come_with_their_release() {
+    for (prefix, wanted) in [
+        ("mds dump", &[16][..]),
+        ("fs rename", &[17, 18, 19, 20]),
+        ("osd pg-upmap-primary", &[18, 19, 20]),
+        ("auth rotate", &[19, 20]),
+        ("mds last-seen", &[19, 20]),
+        ("osd pool availability-status", &[20]),
+    ] {
+        assert_eq!(
+            releases(|release| Table::for_release(release).find(prefix).is_some()),
+            wanted,
+            "{prefix}"
+        );
+    }
+}
+
+#[test]
+fn options_come_with_their_release() {
+    for (name, wanted) in [
+        ("ms_osd_compress_mode", &[17, 18, 19, 20][..]),
+        ("osd_pool_default_crimson", &[18, 19, 20]),
+        ("mds_log_trim_threshold", &[19, 20]),
+        ("mon_nvmeofgw_beacon_grace", &[20]),
+    ] {
+        let known = |release| {
+            World::of_release(release).run(&json!({"prefix": "config help", "key": name})).code == 0
+        };
+        assert_eq!(releases(known), wanted, "{name}");
+    }
+}
+
+#[test]
+fn each_release_can_be_required_of_osds() {
+    for release in Release::ALL {
+        let mut world = World::of_release(release);
+        do_all(&mut world, &[json!({"prefix": "osd require-osd-release", "release": release.name()})]);
+        assert!(boots(&mut world, release), "{release}");
+        assert_eq!(health(&mut world).get("OSD_UPGRADE_FINISHED"), None, "{release}");
+    }
+}
+
+#[test]
+fn a_quincy_osd_is_not_taken_for_reef() {
+    assert_eq!(releases(|release| boots(&mut World::of_release(release), Release::Quincy)), [16, 17]);
+}
+
+#[test]
+fn quincy_managers_create_their_pool_without_a_confirmation() {
+    let creates = |release| {
+        let mut world = World::of_release(release);
+        world.run(&json!({"prefix": "osd pool create", "pool": ".mgr"}));
+        world.text(&json!({"prefix": "osd pool ls"})).contains(".mgr")
+    };
+    assert_eq!(releases(creates), [16, 17]);
+}
+
+#[test]
+fn file_systems_have_the_fields_of_their_release() {
+    let dumps = Release::ALL.map(|release| {
+        let mut world = World::of_release(release);
+        do_all(&mut world, &["meta", "data"].map(|pool| json!({"prefix": "osd pool create", "pool": pool})));
+        do_all(
+            &mut world,
+            &[json!({"prefix": "fs new", "fs_name": "vol", "metadata": "meta", "data": "data"})],
+        );
+        world.json(json!({"prefix": "fs dump"})).to_string()
+    });
+    for (field, wanted) in [
+        ("flags_state", &[17, 18, 19, 20][..]),
+        ("max_xattr_size", &[18, 19, 20]),
+        ("btime", &[19, 20]),
+        ("qdb_leader", &[19, 20]),
+        ("quiesce subvolumes", &[19, 20]),
+    ] {
+        assert_eq!(releases(|release| dumps[release as usize - 16].contains(field)), wanted, "{field}");
+    }
+}
+
+#[test]
+fn squid_requires_aes256k_only_when_asked() {
+    let required =
+        |world: &mut World| world.json(json!({"prefix": "mon dump"}))["features"]["persistent"].to_string();
+    let set_cipher = json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"});
+    assert!(required(&mut World::new()).contains("cephx_auth_aes256k"));
+
+    let mut world = World::of_release(Release::Squid);
+    assert!(!required(&mut world).contains("cephx_auth_aes256k"));
+    assert_eq!(health(&mut world).get("AUTH_INSECURE_SERVICE_TICKETS"), None);
+    assert!(world.run(&set_cipher).message.contains("ceph mon feature set cephx_auth_aes256k"));
+
+    let require = json!({"prefix": "mon feature set", "feature_name": "cephx_auth_aes256k", "yes_i_really_mean_it": true});
+    do_all(&mut world, &[require]);
+    assert!(health(&mut world).get("AUTH_INSECURE_SERVICE_TICKETS").is_some());
+    do_all(&mut world, &[set_cipher]);
+    assert_eq!(world.json(json!({"prefix": "mon dump"}))["auth_service_cipher"]["name"], "aes256k");
+}
+
+#[test]
+fn beside_ceph_mon_the_features_are_those_of_the_whole_quorum() {
+    for (features, is_required) in [(MonFeatures(0x7ff), false), (MonFeatures::all(Release::Squid), true)] {
+        let mut world = World::of_release(Release::Squid);
+        world.lose_quorum();
+        (world.view.all_ours, world.view.mon_features) = (false, features);
+        world.form_quorum();
+        world.pass(10);
+        let dump = world.json(json!({"prefix": "mon dump"}));
+        assert_eq!(dump.get("auth_service_cipher").is_some(), is_required, "{dump}");
+    }
+}
+
+/// ceph-mon adds up `health/health` and the keys of the services, and would keep a copy there after the cause is gone.
+#[test]
+fn a_check_of_a_service_is_stored_once() {
+    let mut world = World::new();
+    assert!(health(&mut world).get("AUTH_INSECURE_KEYS_ALLOWED").is_some());
+    for (key, is_there) in [("auth", true), ("health", false)] {
+        let stored = stored_optional::<HealthCheckMap>(&world.store, "health", key).unwrap().unwrap();
+        assert_eq!(stored.0.contains_key("AUTH_INSECURE_KEYS_ALLOWED"), is_there, "{key}");
+    }
+}
