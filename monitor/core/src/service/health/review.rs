@@ -37,17 +37,16 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
     netsplit::check(round, quorum, &mut leader);
     old_version::check(round, &mut leader)?;
     filestore::check(round, &mut leader)?;
-    let logged = current.logged.clone();
-    let mut wanted = Pending { quorum: members, leader, services, mutes: current.mutes.clone(), logged };
+    let logged = check::merge(round.monmap(), &current.quorum, &current.leader, &current.services);
+    let mut wanted = Pending { quorum: members, leader, services, mutes: current.mutes.clone() };
     let all = check::merge(round.monmap(), &wanted.quorum, &wanted.leader, &wanted.services);
     for line in mute::expire(&mut wanted.mutes, &all, round.now.wall) {
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, line);
     }
     let changed = committed.versions.last.0 == 0 || !current.looks_like(&wanted);
-    changes::log(round, if changed { &current.logged } else { &all }, &all, &wanted.mutes);
+    changes::log(round, if changed { &logged } else { &all }, &all, &wanted.mutes);
     log_overall(round, &all, &wanted.mutes);
     if changed {
-        wanted.logged = all;
         round.next.health = Some(wanted);
     }
     Ok(())
