@@ -41,7 +41,8 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     check_stores(&cluster)?;
     replace(&mut cluster, "b", Kind::Ours)?;
     change_maps(&cluster, 5)?;
-    for name in ["b", "a", "c"] {
+    // The leader first: the first ceph-mon then outranks the one of ours that has taken over.
+    for name in ALL {
         replace(&mut cluster, name, Kind::Stock)?;
     }
     let (objects, gap) = writer.finish()?;

@@ -224,6 +224,13 @@ impl Elector {
         peer_info: Option<PeerInfo>,
     ) {
         let Some(me) = input.me() else { return };
+        // ceph-mon does not know that the last leader goes first: it would answer each of its proposals with a new election.
+        if peer_info.is_none() {
+            self.led = false;
+            if let Some(deferred) = &mut self.deferred {
+                deferred.standing.led = false;
+            }
+        }
         let (now, candidate) = (cx.now.mono, self.candidacy.is_some());
         let (mine, theirs) =
             (self.standing(now), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
