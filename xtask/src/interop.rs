@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{Build, build_now, cargo};
 use crate::report::Report;
 use crate::rotation::Rotation;
-use crate::{kernel, native, place, stock};
+use crate::{kernel, native, place, previous, stock};
 
 /// Provides the stock roots, builds the daemon and the runner, runs the tests whose name contains the filter: beside all
 /// releases, or beside those whose turn it is.
@@ -37,6 +37,13 @@ pub(crate) fn run(
     if has_client {
         runner.arg("--rados-client").arg(client.join("debug/rados-client-check"));
     }
+    let upgrades = filter.starts_with("upgrade::from") || "upgrade::from_previous_version".contains(filter);
+    if rotation.is_none()
+        && upgrades
+        && let Some(program) = previous::provide(report)
+    {
+        runner.env("PREVIOUS_MON", program);
+    }
     if let Some(Rotation(turn)) = rotation {
         runner.args(["--rotation", &turn.to_string()]);
     }
@@ -58,6 +65,19 @@ pub(crate) fn differ(arguments: &[impl AsRef<OsStr>], report: &mut Report) -> Re
             .arg("--stock")
             .arg(stock::folder());
         report.step("differential tester", tester.args(arguments));
+    }
+    Ok(())
+}
+
+/// Updates the recorded commands, options and messages of a release.
+pub(crate) fn capture(release: u8, report: &mut Report) -> Result<()> {
+    if !stock::root(release).exists() {
+        stock::provide(&[release], report)?;
+    }
+    if build_now(&["mon-interop"], report) {
+        let mut recorder = Command::new(place::target().join("mon-interop"));
+        recorder.arg("capture").arg("--stock").arg(stock::folder());
+        report.step("capture", recorder.args(["--workspace", ".", &release.to_string()]));
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 //! Stock programs run in a root of their release and see the folder at another path; there are two
 //! configuration files with the same content but for paths.
 
+mod upgrade;
+
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -17,7 +19,7 @@ use tempfile::TempDir;
 use crate::port;
 use crate::runner::note;
 use crate::said::Said;
-use crate::stock::Stock;
+use crate::stock::{Stock, release_name};
 
 /// How long a quorum may take to form. Stock needs 5 s for an election that not all answer, twice at worst.
 const QUORUM: Duration = Duration::from_secs(60);
@@ -152,11 +154,7 @@ impl Cluster {
     pub(crate) fn write_configuration(&self) -> Result<()> {
         fs::write(self.path("ceph.conf"), self.configuration(&self.stock.inside(self.folder.path())))?;
         // Ours shows what a stock monitor of the root's release shows.
-        let release = match self.stock.release {
-            16 => "pacific",
-            18 => "reef",
-            _ => "tentacle",
-        };
+        let release = release_name(self.stock.release);
         let ours = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
         fs::write(self.path("ours.conf"), ours)?;
         Ok(())

@@ -10,6 +10,17 @@ use tempfile::TempDir;
 /// Seconds after which a program of the root is stopped.
 const PATIENCE_S: u32 = 120;
 
+/// The name of a release from 16 on; the newest known one stands for those after it.
+pub(crate) fn release_name(release: u8) -> &'static str {
+    match release {
+        ..=16 => "pacific",
+        17 => "quincy",
+        18 => "reef",
+        19 => "squid",
+        _ => "tentacle",
+    }
+}
+
 /// A root.
 #[derive(Debug, Clone)]
 pub(crate) struct Stock {

@@ -1,0 +1,71 @@
+//! Quincy and Squid, of which Debian has no binaries: beside the next release, held at their `require_osd_release`.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use crate::case::plan;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::{Daemons, SETTINGS, active_ranks, rados, wait_for};
+use crate::runner::World;
+use crate::said::Said;
+use crate::stock::release_name;
+
+/// Our monitor presents the release before the root's. It encodes the OSD map as the root's ceph-mon does for that
+/// release, the root's OSD and MDS run on it, and that ceph-mon upgrades its store.
+pub(crate) fn one_older(world: &World) -> Result<()> {
+    let (newer, older) = (release_name(world.stock.release), release_name(world.stock.release - 1));
+    let settings = format!(
+        "{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\ndebug osd = 2\npaxos propose interval = 0.05\n\
+         osd pool default erasure code profile = plugin=jerasure technique=reed_sol_van k=2 m=2\n"
+    );
+    let held = format!("{settings}mon debug no require {newer} = true\n");
+    let stock = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.stock) };
+    let stock = Cluster::begin(&world.binary, &world.stock, world.keep, stock)?;
+    let ours = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.stock) };
+    let mut ours = Cluster::make(&world.binary, &world.stock, world.keep, ours)?;
+    ours.create_one_release_older()?;
+    ours.start("a")?;
+
+    let (wanted, found) = (osdmap(&stock)?, osdmap(&ours)?);
+    ensure!(found.1["require_osd_release"] == older, "{}", found.1);
+    ensure!(found == wanted, "size and content of the OSD map:\nours     {found:?}\nceph-mon {wanted:?}");
+    drop(stock);
+
+    let mut daemons = Daemons::default();
+    daemons.new_osd(&ours, 0)?;
+    daemons.new_metadata_server(&ours, "a")?;
+    ours.ceph(&["fs", "new", "vol", "meta", "files"])?.ok()?;
+    rados(&ours, &["put", "greeting", "-"], "hello")?;
+    wait_for(&ours, "an active MDS", |status| {
+        active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == older
+    })?;
+    super::upgrade::check_crcs(&ours.path("osd.0/log"))?;
+
+    let mut upgraded = ours.successor(&world.binary, &world.stock, world.keep, Kind::Stock)?;
+    ours.hand_over("a", &mut upgraded)?;
+    wait_for(&upgraded, newer, |status| {
+        active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == newer
+    })?;
+    upgraded.ceph(&["osd", "require-osd-release", newer])?.ok()?;
+    ensure!(rados(&upgraded, &["get", "greeting", "-"], "")? == "hello", "the object is lost");
+    super::upgrade::check_crcs(&ours.path("osd.0/log"))
+}
+
+/// Creates pools; the size of the encoded OSD map then, and what the root's osdmaptool reads in it.
+fn osdmap(cluster: &Cluster) -> Result<(u64, Value)> {
+    let commands = ["data", "meta", "files"].map(|pool| json!({"prefix": "osd pool create", "pool": pool}));
+    for (code, message, _) in cluster.rados(&commands)? {
+        ensure!(code == 0, "{message}");
+    }
+    let file = cluster.inside("osdmap").display().to_string();
+    cluster.ceph(&["osd", "getmap", "-o", &file])?.ok()?;
+    let mut map = Said::run(cluster.stock.tool("osdmaptool").args([&file, "--dump", "json"]), "")?.json()?;
+    for key in ["fsid", "epoch", "created", "modified"] {
+        map[key].take();
+    }
+    for pool in map["pools"].as_array_mut().into_iter().flatten() {
+        pool["create_time"].take();
+        pool["last_change"].take();
+    }
+    Ok((cluster.path("osdmap").metadata()?.len(), map))
+}

@@ -1,0 +1,170 @@
+//! Rolling upgrades under a writing client: of the Ceph release, and of moncluster itself.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail, ensure};
+use moncluster_wait as wait;
+use serde_json::{Value, json};
+
+use crate::case::mixed::{QUICK, check_stores};
+use crate::case::{OURS, plan};
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::{Daemons, PATIENCE, SETTINGS, is_clean, up, wait_for};
+use crate::runner::{Skip, World, note};
+use crate::stock::release_name;
+use crate::writer::{Writer, Writes};
+
+const MONS: [&str; 3] = ["a", "b", "c"];
+
+/// From 16 over 18 to 20 as docs/guides/upgrade.md describes it, and then to ceph-mon 20. The client stays at 16.
+pub(crate) fn across_releases(world: &World) -> Result<()> {
+    let root =
+        |release| world.stock.beside(release).ok_or_else(|| Skip(format!("no stock Ceph {release} here")));
+    let (root_18, root_20) = (root(18)?, root(20)?);
+    let (mut pacific, mut daemons) = begin(world, &world.binary)?;
+    daemons.new_manager(&pacific, "x")?;
+    let writer = Writer::start(&pacific, Writes::Objects)?;
+
+    let mut reef = pacific.successor(&world.binary, &root_18, world.keep, Kind::Ours)?;
+    upgrade(&mut pacific, &mut reef, &mut daemons, 2).context("to reef")?;
+    let mut tentacle = reef.successor(&world.binary, &root_20, world.keep, Kind::Ours)?;
+    upgrade(&mut reef, &mut tentacle, &mut daemons, 3).context("to tentacle")?;
+
+    let ours = insecure_auth(&tentacle)?;
+    ensure!(ours.contains_key("AUTH_INSECURE_SERVICE_TICKETS"), "{ours:?}");
+    let mut stock = tentacle.successor(&world.binary, &root_20, world.keep, Kind::Stock)?;
+    for name in MONS {
+        tentacle.hand_over(name, &mut stock)?;
+    }
+    stock.wait_for_quorum(&MONS)?;
+    check_stores(&stock)?;
+    // The checks in the store are ours until ceph-mon has counted the keys itself.
+    stock.ceph(&["auth", "get-or-create", "client.probe", "mon", "allow r"])?.ok()?;
+    wait::until("ceph-mon to count a new key", PATIENCE, || {
+        Ok((insecure_auth(&stock)? != ours).then_some(()))
+    })?;
+    stock.ceph(&["auth", "rm", "client.probe"])?.ok()?;
+    if wait::until("equal health", PATIENCE, || Ok((insecure_auth(&stock)? == ours).then_some(()))).is_err() {
+        bail!("health after the upgrade:\nours     {ours:?}\nceph-mon {:?}", insecure_auth(&stock)?);
+    }
+    note(format!("ours and ceph-mon raise {:?}", ours.keys()));
+
+    daemons.new_osd(&stock, 4)?;
+    wait_for(&stock, "clean PGs on five OSDs", |status| up(5)(status) && is_clean(status))?;
+    let (objects, gap) = writer.finish()?;
+    note(format!("{objects} objects written and read back; longest gap {gap} ms"));
+    (0..4).try_for_each(|id| check_crcs(&tentacle.path(&format!("osd.{id}/log"))))?;
+    MONS.iter().try_for_each(|name| check_crcs(&stock.path(&format!("{name}.log"))))
+}
+
+/// From the program in `PREVIOUS_MON` to this one, in an order in which each version leads the other.
+pub(crate) fn from_previous_version(world: &World) -> Result<()> {
+    let previous = std::env::var_os("PREVIOUS_MON").map(PathBuf::from);
+    let previous =
+        previous.ok_or_else(|| Skip("PREVIOUS_MON does not name the previous version's mon".into()))?;
+    let (mut old, _daemons) = begin(world, &previous)?;
+    old.ceph(&["config", "set", "osd", "osd_max_backfills", "3"])?.ok()?;
+    let state = |cluster: &Cluster| {
+        let read =
+            ["auth ls", "config dump", "mon dump"].map(|prefix| json!({"prefix": prefix, "format": "json"}));
+        let answers = cluster.rados(&read)?;
+        answers.iter().map(|(_, _, output)| Ok(serde_json::from_str(output)?)).collect::<Result<Vec<Value>>>()
+    };
+    let writers = [Writer::start(&old, Writes::Objects)?, Writer::start(&old, Writes::Keys)?];
+    let before = state(&old)?;
+
+    let mut new = old.successor(&world.binary, &world.stock, world.keep, Kind::Ours)?;
+    for name in ["b", "a", "c"] {
+        old.hand_over(name, &mut new)?;
+        new.wait_for_quorum(&MONS)?;
+        new.ceph(&["osd", "pool", "create", &format!("after-{name}"), "1"])?.ok()?;
+    }
+    for (writer, what) in writers.into_iter().zip(["objects", "config keys"]) {
+        let (writes, gap) = writer.finish()?;
+        note(format!("{writes} {what} written; longest gap {gap} ms"));
+    }
+    let after = state(&new)?;
+    ensure!(before[0] == after[0], "the auth database has changed");
+    ensure!(before[1..] == after[1..], "before: {:?}\nafter: {:?}", &before[1..], &after[1..]);
+    check_stores(&new)?;
+    wait_for(&new, "both OSDs", up(2))?;
+    (0..2).try_for_each(|id| check_crcs(&old.path(&format!("osd.{id}/log"))))
+}
+
+/// Three monitors, two OSDs and the pool `data`.
+fn begin(world: &World, binary: &Path) -> Result<(Cluster, Daemons)> {
+    // At this level an OSD logs why it asks for a full map. A fast shutdown would lose what is in memstore.
+    // With dedup, an OSD of 20 that replays Pacific's epochs keeps the old sizes of CRUSH rules, and gets other checksums.
+    let settings = format!(
+        "{SETTINGS}debug osd = 2\nosd pool default size = 2\nosd mclock skip benchmark = true\n\
+         osd fast shutdown = false\nosd map dedup = false\n{QUICK}"
+    );
+    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
+    let cluster = Cluster::up(binary, &world.stock, world.keep, plan)?;
+    let mut daemons = Daemons::default();
+    (0..2).try_for_each(|id| daemons.new_osd(&cluster, id))?;
+    wait_for(&cluster, "two OSDs", up(2))?;
+    cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
+    Ok((cluster, daemons))
+}
+
+/// Monitors, manager, `osds` OSDs, `require_osd_release`; then one more OSD.
+fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: usize) -> Result<()> {
+    let [before, after] = [&*old, &*new].map(|cluster| release_name(cluster.stock.release));
+    let is_at = |release| move |status: &Value| status["monmap"]["min_mon_release_name"] == release;
+    for name in ["c", "a", "b"] {
+        wait_for(old, "the old release while a monitor presents it", is_at(before))?;
+        old.hand_over(name, new)?;
+        new.wait_for_quorum(&MONS)?;
+    }
+    wait_for(new, "min_mon_release to rise", is_at(after))?;
+
+    let mut restart = |program: &str, name: &str| {
+        daemons.stop(name)?;
+        fs::rename(old.path(name), new.path(name))?;
+        daemons.start(new, program, name)
+    };
+    restart("ceph-mgr", "mgr.x")?;
+    for id in 0..osds {
+        restart("ceph-osd", &format!("osd.{id}"))?;
+        wait::until(&format!("osd.{id} to boot with {after}"), PATIENCE, || {
+            let metadata = new.ceph(&["osd", "metadata", &id.to_string()])?.json()?;
+            Ok((metadata["ceph_release"] == after).then_some(()))
+        })?;
+    }
+    let warns = |status: &Value| status["health"]["checks"].get("OSD_UPGRADE_FINISHED").is_some();
+    wait_for(new, "OSD_UPGRADE_FINISHED", warns)?;
+    new.ceph(&["osd", "require-osd-release", after])?.ok()?;
+    daemons.new_osd(new, osds)?;
+    wait_for(new, "clean PGs with a new OSD", |status| {
+        up(osds as u64 + 1)(status) && is_clean(status) && !warns(status)
+    })
+}
+
+/// Severity and summary of the `AUTH_INSECURE_*` health checks.
+fn insecure_auth(cluster: &Cluster) -> Result<BTreeMap<String, (Value, Value)>> {
+    let health = cluster.ceph(&["health", "-f", "json"])?.json()?;
+    let checks = health["checks"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(code, _)| code.starts_with("AUTH_INSECURE_"));
+    Ok(checks
+        .map(|(code, check)| (code.clone(), (check["severity"].clone(), check["summary"].clone())))
+        .collect())
+}
+
+/// A daemon logs it when an incremental does not lead to the map whose checksum it carries.
+pub(super) fn check_crcs(path: &Path) -> Result<()> {
+    let log = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let log = String::from_utf8_lossy(&log).to_lowercase();
+    match log
+        .lines()
+        .find(|line| ["correct crc", "expected crc", "crc mismatch"].iter().any(|text| line.contains(text)))
+    {
+        Some(line) => bail!("{}: {line}", path.display()),
+        None => Ok(()),
+    }
+}

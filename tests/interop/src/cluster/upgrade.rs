@@ -1,0 +1,58 @@
+//! Moves a running cluster to another release or program.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use rustix::process::Signal;
+
+use super::{Cluster, Kind, Mon};
+use crate::said::Said;
+use crate::stock::{Stock, release_name};
+
+impl Cluster {
+    /// The same cluster in a new folder, for the programs of another root and another build of ours. It runs no monitor
+    /// until one is handed over.
+    pub(crate) fn successor(&self, binary: &Path, stock: &Stock, keep: bool, kind: Kind) -> Result<Self> {
+        let mons =
+            self.mons.iter().map(|mon| Mon { name: mon.name.clone(), kind, port: mon.port, child: None });
+        let next = Self {
+            stock: stock.clone(),
+            mons: mons.collect(),
+            fsid: self.fsid.clone(),
+            binary: binary.to_owned(),
+            settings: self.settings.clone(),
+            folder: stock.scratch(keep)?,
+        };
+        next.write_configuration()?;
+        fs::copy(self.path("admin.keyring"), next.path("admin.keyring"))?;
+        Ok(next)
+    }
+
+    /// Restarts a monitor on its data directory with the program and the release of `next`.
+    pub(crate) fn hand_over(&mut self, name: &str, next: &mut Self) -> Result<()> {
+        self.stop(name, Signal::TERM)?;
+        fs::rename(self.data(name), next.data(name))?;
+        next.start(name)?;
+        next.wait_until_in_quorum(name)
+    }
+
+    /// Creates our monitors anew at the release before the root's. None may have run.
+    pub(crate) fn create_one_release_older(&self) -> Result<()> {
+        let release = self.stock.release - 1;
+        let conf = fs::read_to_string(self.path("ours.conf"))?;
+        fs::write(
+            self.path("ours.conf"),
+            conf.replace(release_name(self.stock.release), release_name(release)),
+        )?;
+        // Without the monmap: monmaptool 20 cannot create one of an older release.
+        for mon in &self.mons {
+            fs::remove_dir_all(self.data(&mon.name))?;
+            fs::create_dir(self.data(&mon.name))?;
+            let mut mkfs = self.program(mon, false);
+            mkfs.args(["--mkfs", "--public-addrv", &format!("[v2:127.0.0.1:{}]", mon.port)]);
+            Said::run(mkfs.arg("--keyring").arg(self.path("mon.keyring")), "")?.ok()?;
+        }
+        Ok(())
+    }
+}
