@@ -38,7 +38,9 @@ use std::collections::BTreeMap;
 pub use bucket::{Alg, Bucket, Content};
 pub use choose_args::{ChooseArg, ChooseArgs, DEFAULT_CHOOSE_ARGS};
 pub use dump::TreeNode;
-pub use edit::{BadLocation, ChooseStep, EditError, Location, NewRule, fixed_weight, is_valid_name};
+pub use edit::{
+    BadLocation, ChooseStep, EditError, Location, NewRule, WeightSets, fixed_weight, is_valid_name,
+};
 pub(crate) use mapper::hash2;
 pub use mapper::{Mapper, NONE, RuleMapper};
 pub use rule::{Op, Rule, RuleType, Step};

@@ -15,7 +15,7 @@ mod weights;
 
 pub use location::{BadLocation, Location};
 pub use rules::{ChooseStep, NewRule};
-pub use weights::fixed_weight;
+pub use weights::{WeightSets, fixed_weight};
 
 /// Why a map cannot be changed in that way. The texts are those of stock monitors, which for some say no more
 /// than the error's number.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use mon_osdmap::crush::{
-    CrushMap, DEFAULT_CHOOSE_ARGS, EditError, Location, NewRule, RuleType, fixed_weight,
+    CrushMap, DEFAULT_CHOOSE_ARGS, EditError, Location, NewRule, RuleType, WeightSets, fixed_weight,
 };
 use mon_types::encode::Decode;
 use mon_types::features::Features;
@@ -65,11 +65,13 @@ impl Command {
             "osd crush add" | "osd crush set" => {
                 map.set_item(device(), self.weight(), &device_name(), &location).map(drop)
             }
-            "osd crush create-or-move" => {
-                map.create_or_move_item(device(), self.weight(), &device_name(), &location).map(drop)
+            "osd crush create-or-move" => map
+                .create_or_move_item(device(), self.weight(), &device_name(), &location, WeightSets::Follow)
+                .map(drop),
+            "osd crush reweight" => map.reweight_item(item(map, "name")?, self.weight(), WeightSets::Follow),
+            "osd crush reweight-subtree" => {
+                map.reweight_subtree(item(map, "name")?, self.weight(), WeightSets::Follow)
             }
-            "osd crush reweight" => map.reweight_item(item(map, "name")?, self.weight()),
-            "osd crush reweight-subtree" => map.reweight_subtree(item(map, "name")?, self.weight()),
             "osd crush reweight-all" => map.reweight_all(),
             "osd crush rename-bucket" => map.rename_bucket(self.text("srcname"), self.text("dstname")),
             "osd crush swap-bucket" => map.swap_buckets(item(map, "source")?, item(map, "dest")?),

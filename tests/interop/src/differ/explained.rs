@@ -63,6 +63,7 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd tier add-cache", "has snapshot state"),
     ("mds compat rm_", "Invalid feature"),
     ("mds set_state", "does not exist"),
+    ("fs set", "invalid hex value"),
     ("osd create", "ids must be below"),
 ];
 

@@ -66,6 +66,7 @@ impl CrushMap {
         weight: u32,
         name: &str,
         location: &Location,
+        sets: WeightSets,
     ) -> Result<bool, EditError> {
         check_names(name, &Location::default())?;
         if self.weight_at(item, location).is_some() {
@@ -76,7 +77,7 @@ impl CrushMap {
             weight = as_single(self.weight_of(item).unwrap_or(weight))?;
             self.take_out_everywhere(item, Unheld::Kept)?;
         }
-        self.insert(item, weight, name, location, WeightSets::Follow)?;
+        self.insert(item, weight, name, location, sets)?;
         Ok(true)
     }
 

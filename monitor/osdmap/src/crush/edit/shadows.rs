@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{EditError, is_valid_name};
 use crate::crush::choose_args::ChooseArg;
-use crate::crush::{Bucket, CrushMap, slot};
+use crate::crush::{Alg, Bucket, CrushMap, slot};
 
 /// What is known while shadows are built.
 struct Builder {
@@ -135,6 +135,10 @@ impl CrushMap {
         let (Some(from), Some(to)) = (slot(original.id), slot(shadow.id)) else {
             return;
         };
+        // ceph-mon drops the weight-sets of other algorithms with the old shadows, so the parent's shadow gets 0 for this one.
+        if original.alg() != Alg::Straw2 {
+            return;
+        }
         for args in self.choose_args.values_mut() {
             let Some(arg) = args.get(&(from as u32)).filter(|arg| !arg.weight_set.is_empty()) else {
                 continue;

@@ -25,8 +25,10 @@ pub(super) fn as_single(weight: u32) -> Result<u32, EditError> {
 
 /// Whether a change of a bucket's weight is also made in the weight-sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WeightSets {
+pub enum WeightSets {
+    /// The item gets its new weight in every weight-set too.
     Follow,
+    /// The item keeps its weights there, which are 0 for a new item.
     Keep,
 }
 
@@ -35,8 +37,8 @@ impl CrushMap {
     ///
     /// # Errors
     /// [`EditError::NoItem`] if it is nowhere.
-    pub fn reweight_item(&mut self, item: i32, weight: u32) -> Result<(), EditError> {
-        match self.set_weight(item, weight, WeightSets::Follow) {
+    pub fn reweight_item(&mut self, item: i32, weight: u32, sets: WeightSets) -> Result<(), EditError> {
+        match self.set_weight(item, weight, sets) {
             0 => Err(EditError::NoItem(item)),
             _ => Ok(()),
         }
@@ -46,13 +48,13 @@ impl CrushMap {
     ///
     /// # Errors
     /// [`EditError::NoItem`] if there is no such bucket.
-    pub fn reweight_subtree(&mut self, root: i32, weight: u32) -> Result<(), EditError> {
+    pub fn reweight_subtree(&mut self, root: i32, weight: u32, sets: WeightSets) -> Result<(), EditError> {
         self.bucket(root).ok_or(EditError::NoItem(root))?;
         let mut buckets = VecDeque::from([root]);
         while let Some(id) = buckets.pop_front() {
             for item in self.bucket(id).map_or(Vec::new(), |bucket| bucket.items.clone()) {
                 if item >= 0 {
-                    self.propagate_weight(id, item, weight, WeightSets::Follow);
+                    self.propagate_weight(id, item, weight, sets);
                 } else {
                     buckets.push_back(item);
                 }

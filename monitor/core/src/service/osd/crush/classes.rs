@@ -143,6 +143,10 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let class = class(call);
     let Some(id) = round.next_crush().class_named(class) else { return unchanged(String::new()) };
+    let crush = round.next_crush();
+    let mut devices =
+        crush.item_classes.range(0..).filter(|(_, class)| **class == id).map(|(device, _)| *device);
+    let nameless = devices.find(|device| !crush.names.contains_key(device));
     edit(round, |crush| crush.remove_class(class))?;
     let map = round.next_osdmap();
     let names = map.base.erasure_code_profiles.keys().chain(map.next.new_erasure_code_profiles.keys());
@@ -156,6 +160,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let users = Vec::from_iter(users).join(",");
         let text = format!("class '{class}' is still referenced by erasure-code-profile(s): {users}");
         return Err(Failure::refused(Errno::EBUSY, text));
+    }
+    if let Some(device) = nameless {
+        return Err(Failure::refused(Errno::ENOENT, format!("osd.{device} does not have a name")));
     }
     Ok(changed(round, format!("removed class {class} with id {id} from crush map")))
 }

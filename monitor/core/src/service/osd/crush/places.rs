@@ -1,7 +1,8 @@
 //! Where devices and buckets are, and what they weigh.
 
+use mon_options::opt;
 use mon_osdmap::OsdId;
-use mon_osdmap::crush::{Bucket, CrushMap, EditError, Location, fixed_weight};
+use mon_osdmap::crush::{Bucket, CrushMap, EditError, Location, WeightSets, fixed_weight};
 use mon_osdmap::osd::OsdState;
 
 use super::edit;
@@ -105,7 +106,8 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     if round.next_crush().weight_at(id.0, &location).is_some() {
         return unchanged(format!("create-or-move updated {what}"));
     }
-    edit(round, |crush| crush.create_or_move_item(id.0, fixed, &name, &location))?;
+    let sets = weight_sets(round);
+    edit(round, |crush| crush.create_or_move_item(id.0, fixed, &name, &location, sets))?;
     Ok(changed(round, format!("create-or-move updating {what}")))
 }
 
@@ -137,10 +139,11 @@ fn move_item(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !location.0.is_empty() && round.next_crush().weight_at(id, &location).is_some() {
         return unchanged(format!("no need to move {what}"));
     }
+    let sets = weight_sets(round);
     edit(round, |crush| match id {
         0.. => {
             let weight = crush.weight_of(id).unwrap_or_default();
-            crush.create_or_move_item(id, weight, name, &location).map(|_| ())
+            crush.create_or_move_item(id, weight, name, &location, sets).map(|_| ())
         }
         _ => crush.move_bucket(id, &location),
     })?;
@@ -263,8 +266,14 @@ fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     let (weight, fixed) = weight(call)?;
-    edit(round, |crush| crush.reweight_item(id, fixed))?;
+    let sets = weight_sets(round);
+    edit(round, |crush| crush.reweight_item(id, fixed, sets))?;
     Ok(changed(round, format!("reweighted item id {id} name '{name}' to {weight} in crush map")))
+}
+
+/// With `osd_crush_update_weight_set` off, the balancer raises a new OSD's weight from 0 in steps.
+fn weight_sets(round: &Round<'_>) -> WeightSets {
+    if round.option(opt::OSD_CRUSH_UPDATE_WEIGHT_SET) { WeightSets::Follow } else { WeightSets::Keep }
 }
 
 fn reweight_subtree(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -275,6 +284,7 @@ fn reweight_subtree(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fail
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     let (weight, fixed) = weight(call)?;
-    edit(round, |crush| crush.reweight_subtree(id, fixed))?;
+    let sets = weight_sets(round);
+    edit(round, |crush| crush.reweight_subtree(id, fixed, sets))?;
     Ok(changed(round, format!("reweighted subtree id {id} name '{name}' to {weight} in crush map")))
 }
