@@ -95,7 +95,7 @@ fn write_and_load(format: TableFormat, store: &Path, scratch: &Path) -> Result<S
     std::fs::create_dir_all(scratch).map_err(io)?;
     let text = format!("{OPTIONS}{}", format.options_text());
     std::fs::write(scratch.join("OPTIONS-000001"), text).map_err(io)?;
-    let cache = Cache::new_lru_cache(BLOCK_CACHE_BYTES).map_err(rocksdb)?;
+    let cache = Cache::new_lru_cache(BLOCK_CACHE_BYTES);
     let env = Env::new().map_err(rocksdb)?;
     let (options, families) = Options::load_latest(scratch, env, false, cache).map_err(rocksdb)?;
     Ok(Setup { options, families })

@@ -18,7 +18,7 @@ pub(super) fn typed(command: &Command) -> String {
     let program = Path::new(command.get_program());
     let settings = command.get_envs().filter_map(|(name, value)| {
         // These are found or chosen again by themselves.
-        let ours = name != "ROCKSDB_LIB_DIR" && name != "MON_SIM_COMMIT";
+        let ours = name != "MON_SIM_COMMIT";
         Some(format!("{}='{}'", name.to_string_lossy(), value.filter(|_| ours)?.to_string_lossy()))
     });
     let name = program.file_name().unwrap_or_default().to_string_lossy();
