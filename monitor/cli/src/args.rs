@@ -162,6 +162,20 @@ pub(crate) enum Command {
         mon dev kill --dir /tmp/cluster --mon a\n  \
         mon dev down --dir /tmp/cluster --delete")]
     Dev(crate::dev::DevArgs),
+    /// Print the completion script for a shell
+    #[command(after_help = "Examples:\n  \
+        mon completions bash    save it as /etc/bash_completion.d/mon")]
+    Completions {
+        /// Shell to complete commands in
+        shell: clap_complete::Shell,
+    },
+    /// Write the man pages to a folder
+    #[command(after_help = "Examples:\n  \
+        mon man /usr/local/share/man/man1")]
+    Man {
+        /// Folder for the pages; created if it is missing
+        folder: PathBuf,
+    },
     /// Take the command line of ceph-mon
     #[command(
         name = "ceph-mon",

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use mon_store::KvStore;
 use mon_types::encode::{Decode, Encode};
 use mon_types::monmap::MonMap;
@@ -59,6 +59,18 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::CheckTakeover(args) => crate::takeover::run(args),
         Command::Bench(args) => run_bench(args),
         Command::Dev(arguments) => dev::run(arguments),
+        Command::Completions { shell } => {
+            clap_complete::generate(shell, &mut Cli::command(), "mon", &mut std::io::stdout());
+            Ok(Exit::Success)
+        }
+        Command::Man { folder } => {
+            let written = std::fs::create_dir_all(&folder)
+                .and_then(|()| clap_mangen::generate_to(Cli::command(), &folder));
+            written.map_err(|error| {
+                Failed::new(Exit::Failure, format!("cannot write to {}: {error}", folder.display()))
+            })?;
+            Ok(Exit::Success)
+        }
         Command::CephMon { arguments } => ceph_mon(arguments),
     }
 }
