@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::k8s;
-use crate::native::on_path;
+use crate::native;
 use crate::report::Report;
 
 const CHART: &str = "charts/moncluster";
@@ -69,9 +69,9 @@ fn crds(definitions: &str) -> Result<String> {
 }
 
 fn alerts(report: &mut Report) {
-    if on_path("promtool") {
+    if let Some(promtool) = native::promtool() {
         let tests = format!("{CHART}/testdata/alerts_test.yaml");
-        report.step("alert rules", Command::new("promtool").args(["test", "rules", &tests]));
+        report.step("alert rules", Command::new(promtool).args(["test", "rules", &tests]));
     } else {
         report.skip("alert rules: promtool is not installed (apt-get install prometheus)");
     }
@@ -124,5 +124,16 @@ mod tests {
         assert!(
             made.starts_with("{{- if .Values.crds.install }}\n") && made.ends_with("spec: {}\n{{- end }}\n")
         );
+    }
+
+    #[test]
+    fn the_monitoring_guide_explains_every_alert() {
+        let guide = include_str!("../../docs/guides/monitoring.md");
+        let rules = include_str!("../../charts/moncluster/files/alerts.yaml");
+        let alerts: Vec<_> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+        assert!(!alerts.is_empty());
+        for alert in alerts {
+            assert!(guide.contains(&format!("| `{alert}` |")), "docs/guides/monitoring.md lacks {alert}");
+        }
     }
 }

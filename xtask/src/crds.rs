@@ -1,4 +1,6 @@
-//! The CustomResourceDefinitions as a file, made from the types of operator/api.
+//! The CustomResourceDefinitions and their reference page, generated from the types of operator/api.
+
+mod reference;
 
 use std::fs;
 use std::process::Command;
@@ -8,20 +10,22 @@ use anyhow::{Context, Result, ensure};
 use crate::report::Report;
 use crate::{gate, place};
 
+const REFERENCE: &str = "docs/reference/crds.md";
 const FILE: &str = "crds/moncluster.yaml";
 
-/// Writes the file, or only says whether it is what the types make.
+/// Writes the files, or only checks that they are up to date.
 pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
     report.say("crds");
     said_by(gate::build(&[]).arg("--quiet"))?;
     let made = said_by(&mut Command::new(place::target().join("examples/crd")))?;
-    let fresh = fs::read_to_string(FILE).is_ok_and(|file| file == made);
-    if fresh {
-        report.pass();
-    } else if check {
-        report.fail(format!("{FILE} is not what operator/api makes: run cargo xtask crds"));
-    } else {
-        fs::write(FILE, made).with_context(|| format!("cannot write {FILE}"))?;
+    for (path, text) in [(REFERENCE, reference::page(&made)?), (FILE, made)] {
+        if fs::read_to_string(path).is_ok_and(|file| file == text) {
+            report.pass();
+        } else if check {
+            report.fail(format!("{path} is out of date: run cargo xtask crds"));
+        } else {
+            fs::write(path, text).with_context(|| format!("cannot write {path}"))?;
+        }
     }
     Ok(())
 }

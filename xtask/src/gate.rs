@@ -7,7 +7,7 @@
 //! ```
 
 use std::panic::resume_unwind;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
 
@@ -16,7 +16,7 @@ use anyhow::Result;
 use crate::report::{Report, Track};
 use crate::rotation::Rotation;
 use crate::sim::{self, Effort};
-use crate::{crds, interop, k8s, native, nemesis, room, tidy};
+use crate::{conda, crds, dist, interop, k8s, native, nemesis, room, tidy};
 
 /// The crates that link RocksDB; left out where it cannot be installed.
 const NATIVE: [&str; 4] = ["mon-rocksdb", "mon-lib-daemon", "mon-daemon", "mon-nemesis"];
@@ -65,6 +65,9 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
         tracks.push(("kubernetes", Box::new(|report| k8s::gate(&built, report))));
     }
     report.beside(tracks);
+    if native && with_interop {
+        dist::test("dev", &built, report)?;
+    }
     Ok(())
 }
 
@@ -97,12 +100,22 @@ fn lints(native: bool, report: &mut Report) -> Result<()> {
     tidy::tidy(false, report)?;
     report.step("lints", scoped(native, "clippy").args(["--all-targets", "--", "-D", "warnings"]));
     report.step("docs", scoped(native, "doc").arg("--no-deps").env("RUSTDOCFLAGS", "-D warnings"));
-    if cargo().args(["deny", "--version"]).output().is_ok_and(|said| said.status.success()) {
-        report.step("dependency policy", cargo().args(["deny", "check", "bans", "licenses", "sources"]));
-    } else {
-        report.skip("dependency policy: cargo-deny is not installed (cargo install cargo-deny)");
+    match cargo_deny(report) {
+        Ok(program) => {
+            let check =
+                ["check", "--hide-inclusion-graph", "--allow", "duplicate", "bans", "licenses", "sources"];
+            report.step("dependency policy", Command::new(program).args(check));
+        }
+        Err(error) => report.skip(format!("dependency policy: {error:#}; run `cargo install cargo-deny`")),
     }
     Ok(())
+}
+
+fn cargo_deny(report: &Report) -> Result<PathBuf> {
+    if native::on_path("cargo-deny") {
+        return Ok("cargo-deny".into());
+    }
+    Ok(conda::provide(&["cargo-deny=0.19.0"], report)?.join("cargo-deny"))
 }
 
 /// Does work in a thread that gives way to others; so do the programs that it starts.
@@ -153,11 +166,6 @@ pub(crate) fn cargo() -> Command {
         {
             cargo.env_remove(name);
         }
-    }
-    // Where Debian puts the library on this architecture; .cargo/config.toml can name only one.
-    let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
-    if Path::new(&libraries).join("librocksdb.so").exists() {
-        cargo.env("ROCKSDB_LIB_DIR", libraries);
     }
     cargo
 }

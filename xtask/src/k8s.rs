@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gate::Build;
 use crate::native::{self, on_path};
 use crate::report::Report;
-use crate::{chart, gate, image, place, room, stock};
+use crate::{chart, conda, gate, image, place, room, stock};
 
 /// Where the versions of what is built are pinned.
 const PINS: &str = "tests/k8s/programs";
@@ -26,6 +26,9 @@ const PROGRAMS: [(&str, &str, &str); 8] = [
     ("etcd", "tools", "go.etcd.io/etcd/server/v3"),
     ("helm", "tools", "helm.sh/helm/v3/cmd/helm"),
 ];
+/// The same programs on conda-forge. Building them takes 20 minutes.
+const PACKAGES: [&str; 4] =
+    ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16", "kubernetes-helm=3.19.0"];
 /// The release of stock Ceph whose command line is used.
 const RELEASE: u8 = 18;
 
@@ -101,8 +104,13 @@ pub(crate) fn program(name: &str) -> Option<PathBuf> {
     folder().ok().map(|folder| folder.join(name))
 }
 
-/// Where built programs are kept, by their versions.
+/// Where the programs are.
 fn folder() -> Result<PathBuf> {
+    if conda::is_installed(&PACKAGES) { Ok(conda::folder(&PACKAGES)) } else { built_folder() }
+}
+
+/// Where programs that were built from Go modules are kept, by their versions.
+fn built_folder() -> Result<PathBuf> {
     let version = |pin: &str, module: &str| -> Result<String> {
         let text = fs::read_to_string(Path::new(PINS).join(pin).join("go.mod"))?;
         let line =
@@ -118,10 +126,16 @@ fn folder() -> Result<PathBuf> {
     )))
 }
 
-/// Sees that the programs of a cluster are there, building what is missing: ten minutes, once. What cannot be had is
+/// Sees that the programs of a cluster are there, from conda-forge or else built from Go modules. What cannot be had is
 /// recorded as skipped; the harness then says what it lacks.
 pub(crate) fn provide(report: &mut Report) -> Result<()> {
     native::kubernetes(report);
+    let built = built_folder()?;
+    if !PROGRAMS.iter().all(|(name, ..)| built.join(name).exists())
+        && let Err(error) = conda::provide(&PACKAGES, report)
+    {
+        report.line(&format!("    {error:#}: building Kubernetes from Go modules instead"));
+    }
     let folder = folder()?;
     fs::create_dir_all(&folder)?;
     let lock = File::create(folder.with_extension("lock"))?;

@@ -1,8 +1,10 @@
 //! The project's own tooling. Read `gate.rs` for what `make test` does.
 
 mod chart;
+mod conda;
 mod crds;
 mod demo;
+mod dist;
 mod fix;
 mod gate;
 mod image;
@@ -147,6 +149,18 @@ enum Command {
         #[arg(long, short)]
         out: Option<std::path::PathBuf>,
     },
+    /// Release files: a tarball, a .deb and an .rpm of mon, the chart archive, and checksums.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask dist\n  \
+        cargo xtask dist --profile dev --test    quicker to build; also installs the .deb")]
+    Dist {
+        /// Cargo profile: dist, release or dev.
+        #[arg(long, default_value = "dist")]
+        profile: String,
+        /// Install the .deb in Debian 12 and 13, and form a quorum there.
+        #[arg(long)]
+        test: bool,
+    },
     /// A real Kubernetes on this machine: `k8s up`, `k8s test`, `k8s node-kill n2`, ...; see `k8s --help`.
     #[command(
         disable_help_flag = true,
@@ -245,6 +259,8 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Image { from: None, profile, out, .. } => {
             image::image(&profile, out, &gate::build_now, report)?;
         }
+        Command::Dist { profile, test: true } => dist::test(&profile, &gate::build_now, report)?,
+        Command::Dist { profile, test: false } => drop(dist::dist(&profile, &gate::build_now, report)?),
         Command::K8s { arguments } => k8s::k8s(&arguments, report)?,
         Command::Demo => demo::demo(report)?,
         Command::Sim { arguments } => sim::sim(&arguments)?,

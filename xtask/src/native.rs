@@ -1,11 +1,12 @@
 //! What the build needs from the system, and how it gets there.
 
 use std::io::{BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::place;
 use crate::report::Report;
 
 /// A Debian package, a way to see whether it is there, and what it is for.
@@ -21,7 +22,7 @@ const BUILD: [Package; 3] = [
         present: || Path::new("/usr/include/rocksdb/c.h").exists(),
         purpose: "the store's RocksDB",
     },
-    Package { name: "libclang-dev", present: libclang, purpose: "reads RocksDB's headers during the build" },
+    Package { name: "libclang-dev", present: libclang, purpose: "generates the bindings to RocksDB" },
     Package {
         name: "g++",
         present: || on_path("g++"),
@@ -80,7 +81,7 @@ pub(crate) fn nemesis(report: &mut Report) {
 }
 
 /// What a Kubernetes on this machine consists of, besides what is built from source.
-const KUBERNETES: [Package; 8] = [
+const KUBERNETES: [Package; 7] = [
     Package { name: "containerd", present: || on_path("containerd"), purpose: "runs the pods" },
     Package { name: "runc", present: || on_path("runc"), purpose: "runs their containers" },
     Package {
@@ -92,8 +93,33 @@ const KUBERNETES: [Package; 8] = [
     Package { name: "iptables", present: || on_path("iptables"), purpose: "the addresses of services" },
     Package { name: "conntrack", present: || on_path("conntrack"), purpose: "the same" },
     Package { name: "socat", present: || on_path("socat"), purpose: "kubectl port-forward" },
-    Package { name: "prometheus", present: || on_path("promtool"), purpose: "promtool, for the alert rules" },
 ];
+
+/// What `cargo xtask dist` builds packages with, besides dpkg-deb.
+const DIST: [Package; 1] =
+    [Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" }];
+
+/// Installs what packages are built with.
+pub(crate) fn dist(report: &mut Report) {
+    install_missing(&DIST.iter().collect::<Vec<_>>(), report);
+}
+
+/// Finds promtool, which tests the alert rules. Debian 12 has it only in the package of the Prometheus server, which would enable
+/// a service, so that package is unpacked into the cache.
+pub(crate) fn promtool() -> Option<PathBuf> {
+    if on_path("promtool") {
+        return Some("promtool".into());
+    }
+    let _lock = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
+    let folder = place::cache().join("promtool");
+    let program = folder.join("usr/bin/promtool");
+    if !program.exists() {
+        std::fs::create_dir_all(&folder).ok()?;
+        let script = "{ apt-get -qq download promtool || apt-get -qq download prometheus; } 2>/dev/null && dpkg-deb -x ./*.deb . && rm ./*.deb";
+        Command::new("sh").args(["-c", script]).current_dir(&folder).status().ok()?;
+    }
+    program.exists().then_some(program)
+}
 
 /// Installs what a Kubernetes on this machine needs.
 pub(crate) fn kubernetes(report: &mut Report) {
@@ -134,7 +160,8 @@ pub(crate) fn all(report: &mut Report) -> bool {
         .chain(&IMAGE)
         .chain(&KERNEL)
         .chain(&NEMESIS)
-        .chain(&KUBERNETES);
+        .chain(&KUBERNETES)
+        .chain(&DIST);
     install_missing(&all.collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
 }

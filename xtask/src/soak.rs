@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{interop, k8s, native, nemesis, room, stock};
+use crate::{dist, interop, k8s, native, nemesis, room, stock};
 
 /// How often faults strike real monitors.
 const ROUNDS: &str = "200";
@@ -23,6 +23,7 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
         interop::differ(&["--release", &release, "--seeds", "100"], report)?;
         interop::differ(&["--release", &release, "--live", "--steps", "200"], report)?;
     }
+    dist::test("dist", &build_now, report)?;
     nemesis::run(&["--rounds", ROUNDS].map(str::to_owned), &build_now, report)?;
     k8s::soak(report)?;
     sim::check(Effort::Soak, report)
