@@ -69,7 +69,7 @@ mod tests {
     fn a_panic_is_logged_and_ends_what_cannot_go_on() {
         for (thread, code) in [("store-writer", 41), ("store-flusher", 41), ("main", 41), ("mon-worker", 0)] {
             let output = Command::new(std::env::current_exe().unwrap())
-                .args(["panics::tests::panic_if_told_to", "--exact", "--nocapture"])
+                .args(["startup::panics::tests::panic_if_told_to", "--exact", "--nocapture"])
                 .env(THREAD, thread)
                 .output()
                 .unwrap();

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::harness::{World, fsid};
 use crate::command::stamp;
+use crate::effect::CommandReply;
 
 /// Commands with their answers, a line each. The monitor was alone, osd.0 an SSD on host h1.
 const STEPS: &str = include_str!("../../../../options/testdata/commands-16.jsonl");
@@ -16,6 +17,13 @@ const VALUES: &str = include_str!("../../../../options/testdata/values.jsonl");
 
 fn lines(text: &str) -> impl Iterator<Item = Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap())
+}
+
+/// ceph-mon has no notices about values that a moncluster monitor does not apply.
+fn without_notice(reply: &CommandReply) -> &str {
+    let is_notice =
+        ["moncluster monitors", "when a monitor restarts"].iter().any(|text| reply.message.contains(text));
+    if reply.code == 0 && is_notice { "" } else { &reply.message }
 }
 
 #[test]
@@ -54,7 +62,7 @@ fn commands_are_answered_as_by_a_stock_monitor() {
             status = &reply.message;
         }
         let wanted = (step["rc"].as_i64().unwrap(), status, wanted.as_str());
-        let given = (i64::from(reply.code), reply.message.as_str(), output.as_str());
+        let given = (i64::from(reply.code), without_notice(&reply), output.as_str());
         assert_eq!(given, wanted, "step {number}: {command}");
         answered += 1;
     }
@@ -73,7 +81,7 @@ fn values_are_judged_and_stored_as_by_stock_monitors() {
             let reply = world.run(&set);
             match wanted["set"].as_str() {
                 Some(text) => {
-                    assert_eq!((reply.code, reply.message.as_str()), (0, ""), "{mark} {set}");
+                    assert_eq!((reply.code, without_notice(&reply)), (0, ""), "{mark} {set}");
                     let key = format!("config/global/{name}");
                     let stored = world.store.read("mon_config_key", &key).unwrap().unwrap();
                     assert_eq!(stored, text, "{mark} {set}");

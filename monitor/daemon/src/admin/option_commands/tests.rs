@@ -132,12 +132,12 @@ fn the_database_sets_what_no_local_source_sets() {
 fn the_reply_says_when_an_option_has_no_effect() {
     let commands = &mut commands();
     for line in [
-        "config set|paxos_propose_interval|0.5",
+        "config set|mon_clock_drift_warn_backoff|0.5",
         "injectargs|--debug-rocksdb=5",
         "config set|osd_max_backfills|4",
     ] {
         let reply = run(commands, line).unwrap().to_string();
         assert!(reply.contains("has no effect"), "{reply}");
     }
-    assert_eq!(get(commands, "paxos_propose_interval"), "0.500000");
+    assert_eq!(get(commands, "mon_clock_drift_warn_backoff"), "0.500000");
 }
