@@ -1,0 +1,121 @@
+//! Backups in a directory, readable by their owner only.
+
+use std::fs::{DirBuilder, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use mon_store::DiskSpace;
+use tempfile::NamedTempFile;
+
+use super::Upload;
+use crate::Error;
+
+struct Partial {
+    /// Created with mode 0600.
+    file: NamedTempFile,
+    directory: PathBuf,
+    name: String,
+}
+
+const PARTIAL_PREFIX: &str = ".partial-backup-";
+/// A partial file that was not written to for this long belongs to a process that was killed.
+const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
+
+pub(super) fn create(
+    directory: &Path,
+    name: &str,
+    available_percent_min: u8,
+) -> Result<Box<dyn Upload>, Error> {
+    let cannot = |error| failed("write to", directory, &error);
+    DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(cannot)?;
+    remove_abandoned(directory).map_err(cannot)?;
+    let available = DiskSpace::measure(directory).map_err(cannot)?.available_percent();
+    if available < available_percent_min {
+        return Err(Error::Target(format!(
+            "{} has {available}% of its file system free, and mon_backup_min_avail is {available_percent_min}",
+            directory.display()
+        )));
+    }
+    let file = NamedTempFile::with_prefix_in(PARTIAL_PREFIX, directory).map_err(cannot)?;
+    Ok(Box::new(Partial { file, directory: directory.into(), name: name.into() }))
+}
+
+fn remove_abandoned(directory: &Path) -> io::Result<()> {
+    for entry in std::fs::read_dir(directory)?.flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        if entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX) && age() > Some(ABANDONED_AFTER) {
+            // Another monitor that shares the directory may have removed it first.
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+    Ok(())
+}
+
+impl Write for Partial {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Upload for Partial {
+    fn commit(self: Box<Self>) -> Result<(), Error> {
+        let path = self.directory.join(&self.name);
+        let cannot = |error| failed("write", &path, &error);
+        self.file.as_file().sync_all().map_err(cannot)?;
+        self.file.persist(&path).map_err(|error| cannot(error.error))?;
+        File::open(&self.directory).and_then(|directory| directory.sync_all()).map_err(cannot)
+    }
+}
+
+pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, Error> {
+    if path.is_dir() {
+        let why = format!("{} is a directory: name one backup; `mon backup list` shows them", path.display());
+        return Err(Error::Target(why));
+    }
+    Ok(Box::new(File::open(path).map_err(|error| failed("read", path, &error))?))
+}
+
+pub(super) fn list(directory: &Path) -> Result<Vec<(String, u64)>, Error> {
+    let entries = std::fs::read_dir(directory).map_err(|error| failed("list", directory, &error))?;
+    // Retention may delete a file meanwhile.
+    let file = |entry: std::fs::DirEntry| {
+        Some((entry.file_name().into_string().ok()?, entry.metadata().ok()?.len()))
+    };
+    Ok(entries.flatten().filter_map(file).collect())
+}
+
+pub(super) fn remove(path: &Path) -> Result<(), Error> {
+    std::fs::remove_file(path).map_err(|error| failed("delete", path, &error))
+}
+
+fn failed(verb: &str, path: &Path, error: &io::Error) -> Error {
+    Error::Target(format!("cannot {verb} {}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn a_backup_appears_when_committed_and_only_its_owner_can_read_it() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join("new/backups");
+        drop(create(&directory, "dropped", 0).unwrap());
+        let mut upload = create(&directory, "kept", 0).unwrap();
+        upload.write_all(b"abc").unwrap();
+        assert!(!directory.join("kept").exists());
+        upload.commit().unwrap();
+        assert_eq!(list(&directory).unwrap(), [("kept".to_owned(), 3)]);
+        let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
+        assert_eq!((mode(&directory), mode(&directory.join("kept"))), (0o700, 0o600));
+        assert!(create(&directory, "full", 101).err().unwrap().to_string().contains("mon_backup_min_avail"));
+    }
+}

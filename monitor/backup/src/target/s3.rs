@@ -1,0 +1,213 @@
+//! Backups in an S3 bucket. `rusty-s3` signs the requests and `ureq` sends them. Signed URLs never appear in errors.
+
+use std::io::{self, Read, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use rusty_s3::actions::{CompleteMultipartUploadResponse, CreateMultipartUpload, ListObjectsV2};
+use rusty_s3::{Bucket, Credentials, S3Action};
+use ureq::http::{Request, Response};
+use ureq::tls::{PemItem, RootCerts, TlsConfig};
+use ureq::{Agent, Body};
+use zeroize::Zeroizing;
+
+use super::Upload;
+use super::s3_config::S3Config;
+use crate::Error;
+
+pub(super) struct S3 {
+    agent: Agent,
+    bucket: Bucket,
+    credentials: Credentials,
+    /// Empty, or ends with a slash.
+    prefix: String,
+}
+
+/// A multipart upload; only one part is in memory.
+struct Multipart<'a> {
+    s3: &'a S3,
+    object: String,
+    /// None once the upload is complete.
+    id: Option<String>,
+    part: Vec<u8>,
+    etags: Vec<String>,
+}
+
+/// S3 allows 10,000 parts of at least 5 MiB.
+const PART_BYTES: usize = 8 << 20;
+const PARTS_MAX: usize = 10_000;
+const LIST_PAGES_MAX: usize = 1000;
+const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The system's certificate authorities on Debian and on Red Hat.
+const SYSTEM_CA_FILES: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
+
+impl S3 {
+    /// `path` is `BUCKET` or `BUCKET/PREFIX`.
+    pub(super) fn new(path: &str, config: Option<&Path>) -> Result<Self, Error> {
+        let file = config.ok_or_else(|| {
+            let why =
+                "an S3 target needs a file with its endpoint and credentials: set --backup-s3-config-file";
+            Error::Target(why.into())
+        })?;
+        let invalid = |why: String| Error::Target(format!("cannot use {}: {why}", file.display()));
+        let text = Zeroizing::new(std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?);
+        let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
+        let S3Config { bucket, credentials, ca_bundle } = S3Config::parse(&text, bucket).map_err(invalid)?;
+        let prefix =
+            prefix.split('/').filter(|part| !part.is_empty()).map(|part| format!("{part}/")).collect();
+        Ok(Self { agent: agent(ca_bundle.as_deref()).map_err(invalid)?, bucket, credentials, prefix })
+    }
+
+    pub(super) fn create(&self, file: &str) -> Result<Box<dyn Upload + '_>, Error> {
+        let object = format!("{}{file}", self.prefix);
+        let action = self.bucket.create_multipart_upload(Some(&self.credentials), &object);
+        let created = CreateMultipartUpload::parse_response(&self.text("start an upload", &action, &[])?);
+        let id = created.map_err(|error| self.failed("start an upload", error))?.upload_id().to_owned();
+        Ok(Box::new(Multipart { s3: self, object, id: Some(id), part: Vec::new(), etags: Vec::new() }))
+    }
+
+    pub(super) fn open(&self, file: &str) -> Result<Box<dyn Read>, Error> {
+        let object = format!("{}{file}", self.prefix);
+        let action = self.bucket.get_object(Some(&self.credentials), &object);
+        Ok(Box::new(self.send(&format!("read {object}"), &action, &[])?.into_body().into_reader()))
+    }
+
+    pub(super) fn list(&self) -> Result<Vec<(String, u64)>, Error> {
+        let (mut files, mut token) = (Vec::new(), None::<String>);
+        for _ in 0..LIST_PAGES_MAX {
+            let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
+            action.with_prefix(self.prefix.as_str());
+            action.with_delimiter("/");
+            if let Some(token) = token.take() {
+                action.with_continuation_token(token);
+            }
+            let page = ListObjectsV2::parse_response(&self.text("list backups", &action, &[])?);
+            let page = page.map_err(|error| self.failed("list backups", error))?;
+            files.extend(page.contents.iter().filter_map(|object| {
+                Some((object.key.strip_prefix(&self.prefix)?.to_owned(), object.size.unwrap_or(0)))
+            }));
+            token = page.next_continuation_token;
+            if token.is_none() {
+                return Ok(files);
+            }
+        }
+        Err(self.failed("list backups", "too many objects; use a prefix that has only backups"))
+    }
+
+    pub(super) fn remove(&self, file: &str) -> Result<(), Error> {
+        let object = format!("{}{file}", self.prefix);
+        let action = self.bucket.delete_object(Some(&self.credentials), &object);
+        self.send(&format!("delete {object}"), &action, &[]).map(drop)
+    }
+
+    fn send<'a, A: S3Action<'a>>(
+        &self,
+        what: &str,
+        action: &A,
+        body: &[u8],
+    ) -> Result<Response<Body>, Error> {
+        let url = action.sign(SIGNATURE_LIFETIME);
+        let request = Request::builder().method(A::METHOD.to_str()).uri(url.as_str()).body(body);
+        let sent = self.agent.run(request.map_err(|error| self.failed(what, error))?);
+        let mut response = sent.map_err(|error| self.failed(what, error))?;
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        // Only the code: the rest of an error can repeat the signature.
+        let text = response.body_mut().read_to_string().unwrap_or_default();
+        let code = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')).unwrap_or_default().0;
+        Err(self.failed(what, format!("{} {code:.64}", response.status())))
+    }
+
+    fn text<'a>(&self, what: &str, action: &impl S3Action<'a>, body: &[u8]) -> Result<String, Error> {
+        self.send(what, action, body)?.body_mut().read_to_string().map_err(|error| self.failed(what, error))
+    }
+
+    fn failed(&self, what: &str, why: impl std::fmt::Display) -> Error {
+        Error::Target(format!("cannot {what} at {}: {why}", self.bucket.base_url()))
+    }
+}
+
+fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
+    // Another part of the process may have installed it already.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let mut authorities = Vec::new();
+    if let Some(file) =
+        ca_bundle.or_else(|| SYSTEM_CA_FILES.into_iter().find(|file| Path::new(file).exists()))
+    {
+        let pem = std::fs::read(file).map_err(|error| format!("{file}: {error}"))?;
+        for item in ureq::tls::parse_pem(&pem) {
+            if let PemItem::Certificate(certificate) = item.map_err(|error| format!("{file}: {error}"))? {
+                authorities.push(certificate.to_owned());
+            }
+        }
+    }
+    let config = Agent::config_builder()
+        .tls_config(TlsConfig::builder().root_certs(RootCerts::from(authorities)).build())
+        .http_status_as_error(false)
+        .max_redirects(0)
+        .timeout_connect(Some(CONNECT_TIMEOUT))
+        .timeout_send_body(Some(REQUEST_TIMEOUT))
+        .timeout_recv_response(Some(REQUEST_TIMEOUT))
+        .timeout_recv_body(Some(DOWNLOAD_TIMEOUT))
+        .build();
+    Ok(config.into())
+}
+
+impl Multipart<'_> {
+    fn send_part(&mut self) -> Result<(), Error> {
+        let (s3, what) = (self.s3, "upload a part");
+        if self.etags.len() >= PARTS_MAX {
+            return Err(s3.failed(what, "the backup is too large"));
+        }
+        let (number, id) = (self.etags.len() as u16 + 1, self.id.as_deref().unwrap_or_default());
+        let action = s3.bucket.upload_part(Some(&s3.credentials), &self.object, number, id);
+        let response = s3.send(what, &action, &self.part)?;
+        let etag = response.headers().get("etag").and_then(|etag| etag.to_str().ok());
+        self.etags.push(etag.ok_or_else(|| s3.failed(what, "the reply has no ETag"))?.to_owned());
+        self.part.clear();
+        Ok(())
+    }
+}
+
+impl Write for Multipart<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.part.len() == PART_BYTES {
+            self.send_part().map_err(io::Error::other)?;
+        }
+        let taken = bytes.len().min(PART_BYTES - self.part.len());
+        self.part.extend_from_slice(&bytes[..taken]);
+        Ok(taken)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Upload for Multipart<'_> {
+    fn commit(mut self: Box<Self>) -> Result<(), Error> {
+        self.send_part()?;
+        let (s3, what, id) = (self.s3, "complete an upload", self.id.as_deref().unwrap_or_default());
+        let etags = self.etags.iter().map(String::as_str);
+        let action = s3.bucket.complete_multipart_upload(Some(&s3.credentials), &self.object, id, etags);
+        let reply = s3.text(what, &action, action.clone().body().as_bytes())?;
+        // S3 can report a failure with status 200.
+        CompleteMultipartUploadResponse::parse(&reply).map_err(|error| s3.failed(what, error))?;
+        self.id = None;
+        Ok(())
+    }
+}
+
+impl Drop for Multipart<'_> {
+    fn drop(&mut self) {
+        if let Some(id) = &self.id {
+            let action = self.s3.bucket.abort_multipart_upload(Some(&self.s3.credentials), &self.object, id);
+            // The caller reports the error that ended the upload.
+            let _ = self.s3.send("abort an upload", &action, &[]);
+        }
+    }
+}
