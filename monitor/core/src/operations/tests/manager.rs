@@ -314,11 +314,9 @@ fn what_modules_bring_is_known() {
     let all = descriptions.as_object().unwrap();
     assert!(all.values().filter(|known| known["flags"] == 8).count() == 1 && all.len() > 250);
     for command in ["balancer status", "pg stat"] {
-        let reply = world.run(&json!({ "prefix": command }));
-        assert!(
-            reply.code == -95 && reply.message.contains("send it to mgr.x at v2:127.0.0.1:6800/0"),
-            "{reply:?}"
-        );
+        let request = world.send(&json!({ "prefix": command }), &[]);
+        world.settle();
+        assert_eq!(world.reply_to(request), None, "{command} waits for the manager");
     }
     let enable = json!({"prefix": "mgr module enable", "module": "alerts"});
     let mut lacking = available("x", 11);

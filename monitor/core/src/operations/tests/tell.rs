@@ -75,7 +75,8 @@ fn every_command_is_answered_by_the_monitor_or_passed_to_the_process() {
         let about_process = socket::about_process().any(|word| word == words);
         assert_eq!((answer.is_some(), passed), (!about_process, about_process), "{words}");
         let refused = answer.is_some_and(|reply| reply.code == -95 || reply.message.contains("unknown"));
-        assert!(!refused, "{words}");
+        let is_unsupported = socket::find(words).unwrap().about == socket::About::Unsupported;
+        assert_eq!(refused, is_unsupported, "{words}");
     }
 }
 
