@@ -216,7 +216,7 @@ impl Service for Auth {
         let map = &round.view.maps.auth;
         let (keys, findings) =
             round.next.auth.keys.as_ref().map_or((&map.keys, &map.findings), |(k, f)| (k, f));
-        checks::checks(&round.view, &policy(round), keys, findings)
+        checks::checks(round, &policy(round), keys, findings)
     }
 }
 

@@ -13,8 +13,8 @@ use mon_types::monmap::CipherPolicy;
 use rpds::RedBlackTreeMapSync;
 
 use super::caps::{self, BadCaps};
-use crate::service::View;
 use crate::service::health::DETAIL_MAX;
+use crate::service::{Round, View, monmap};
 
 /// Findings by entity. Copies share what they have in common.
 #[derive(Debug, Clone, Default)]
@@ -85,13 +85,15 @@ fn bad_caps(name: &EntityName, auth: &EntityAuth) -> Vec<String> {
 }
 
 pub(super) fn checks(
-    view: &View<'_>,
+    round: &Round<'_>,
     policy: &CipherPolicy,
     keys: &KeyServerData,
     findings: &Findings,
 ) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
-    key_types(&mut checks, view, policy, keys, findings);
+    if monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
+        key_types(&mut checks, &round.view, policy, keys, findings);
+    }
     // Every release makes this check (`AuthMonitor::encode_pending`; measured with 16.2.15).
     let bad = &findings.bad_caps;
     if !bad.is_empty() {
@@ -111,9 +113,6 @@ fn key_types(
     keys: &KeyServerData,
     findings: &Findings,
 ) {
-    if !view.monmap().persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
-        return;
-    }
     let mut warn = |code: &str, severity, summary: String, count: usize, detail: Vec<String>| {
         if count > 0 {
             let check = checks.add(code, severity, summary);
