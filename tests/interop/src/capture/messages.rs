@@ -13,6 +13,8 @@ use super::proxy::Message;
 
 pub(super) const ELECTION: u16 = 65;
 pub(super) const VICTORY: u8 = 4;
+const LOG: u16 = 52;
+const PRIORITY_MON: u16 = 196;
 const SEGMENTS: [&str; 3] = ["front", "middle", "data"];
 /// Marks command descriptions. Ceph's help texts are not ours to keep.
 const HELP: &[u8] = b"\"help\"";
@@ -51,7 +53,9 @@ pub(super) fn record(messages: &[Message], folder: &Path) -> Result<()> {
         let op = op(*kind, &segments[0]);
         let is_large = segments.iter().map(Vec::len).sum::<usize>() > SIZE_MAX;
         let has_help = segments[2].windows(HELP.len()).any(|window| window == HELP);
-        if is_large || has_help || !known.insert((*kind, op, *version)) {
+        // The tests encode a sample again, and an `MLog` of an OSD has another priority than one of a monitor.
+        let is_foreign_log = *kind == LOG && *priority != PRIORITY_MON;
+        if is_large || has_help || is_foreign_log || !known.insert((*kind, op, *version)) {
             continue;
         }
         let op = op.map(|op| format!("_op{op}")).unwrap_or_default();
