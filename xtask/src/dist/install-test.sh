@@ -16,6 +16,7 @@ fi
 trap 'echo "failed: $BASH_COMMAND"; tail -n 20 /tmp/mon.*.out' ERR
 cd /tmp
 
+rm -rf /run/ceph /var/log/ceph /var/lib/ceph/mon
 before=$(sha256sum /usr/bin/ceph-mon /lib/systemd/system/ceph-mon@.service; find /etc/systemd)
 dpkg --install moncluster.deb
 [ "$before" = "$(sha256sum /usr/bin/ceph-mon /lib/systemd/system/ceph-mon@.service; find /etc/systemd)" ]
