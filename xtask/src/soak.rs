@@ -10,7 +10,7 @@ use crate::{dist, interop, k8s, native, nemesis, room, stock};
 
 /// How often faults strike real monitors.
 const ROUNDS: &str = "200";
-/// More crash points and damages of the store (docs/testing.md).
+/// More crash points and damages of the store (docs/internals/testing.md).
 const MORE: [(&str, &str); 2] = [("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFORT", "20")];
 
 /// Runs all of it, one thing after the other: some of it measures times.

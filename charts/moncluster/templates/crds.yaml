@@ -111,7 +111,7 @@ spec:
                   maxLength: 1024
                   type: string
                 default: {}
-                description: Options of the monitor, by name, as docs/configuration.md lists them.
+                description: Options of the monitor, by name, as docs/reference/configuration.md lists them.
                 maxProperties: 64
                 type: object
               deletionPolicy:

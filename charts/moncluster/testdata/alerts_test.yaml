@@ -38,7 +38,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
               summary: "a/ceph has no quorum: nothing that needs a monitor works"
-              action: "kubectl moncluster doctor -c ceph -n a; docs/runbook.md, 'Quorum lost'"
+              action: "kubectl moncluster doctor -c ceph -n a; docs/guides/runbook.md, 'Quorum lost'"
   - name: a quorum is lost and the operator is dead, seen by the monitor that is left
     interval: 15s
     input_series:
@@ -51,7 +51,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
               summary: "a/ceph has no quorum: nothing that needs a monitor works"
-              action: "kubectl moncluster doctor -c ceph -n a; docs/runbook.md, 'Quorum lost'"
+              action: "kubectl moncluster doctor -c ceph -n a; docs/guides/runbook.md, 'Quorum lost'"
       - eval_time: 6m
         alertname: MonOperatorDown
         exp_alerts:

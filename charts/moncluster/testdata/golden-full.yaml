@@ -894,7 +894,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "{{ $labels.namespace }}/{{ $labels.cluster }} has no quorum: nothing that needs a monitor works"
-            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}; docs/runbook.md, 'Quorum lost'"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}; docs/guides/runbook.md, 'Quorum lost'"
         - alert: MonQuorumAtRisk
           expr: moncluster_cluster_fault_tolerance == 0 and on (namespace, cluster) moncluster_cluster_quorum_required > 1 and on (namespace, cluster) moncluster_cluster_quorum_members >= moncluster_cluster_quorum_required
           for: 2m

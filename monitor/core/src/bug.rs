@@ -1,7 +1,7 @@
 //! Planted bugs: named switches that break the core on purpose, to prove that the simulator would notice.
 //!
 //! They exist only in builds with the feature `planted-bugs`, which only the simulator uses; elsewhere `is_on` is the
-//! constant `false`. docs/testing.md says how to add one.
+//! constant `false`. docs/internals/testing.md says how to add one.
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $name:ident,)*) => {

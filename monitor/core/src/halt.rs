@@ -3,7 +3,7 @@
 use mon_types::addr::AddrVec;
 use mon_types::release::ReleaseNumber;
 
-/// Why the process must stop. Each reason has an exit code (docs/exit-codes.md).
+/// Why the process must stop. Each reason has an exit code (docs/reference/exit-codes.md).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Halt {
     #[error("terminated as asked")]

@@ -1,4 +1,4 @@
-//! Checks `data/conformance.tsv` against the code, and docs/differences.md against both it and the option table.
+//! Checks `data/conformance.tsv` against the code, and docs/reference/differences.md against both it and the option table.
 //! `MON_UPDATE_DOCS=1` rewrites the generated part of that page.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -143,7 +143,7 @@ fn health_checks() {
 fn the_page_of_differences_is_current() {
     const START: &str = "<!-- generated: start -->\n";
     const END: &str = "<!-- generated: end -->\n";
-    let page = path("../../docs/differences.md");
+    let page = path("../../docs/reference/differences.md");
     let text = std::fs::read_to_string(&page).unwrap();
     let (head, rest) = text.split_once(START).unwrap();
     let (current, tail) = rest.split_once(END).unwrap();
@@ -153,7 +153,7 @@ fn the_page_of_differences_is_current() {
     } else {
         assert!(
             current == generated,
-            "docs/differences.md is out of date: run this test with MON_UPDATE_DOCS=1"
+            "docs/reference/differences.md is out of date: run this test with MON_UPDATE_DOCS=1"
         );
     }
 }

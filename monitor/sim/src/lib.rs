@@ -2,7 +2,7 @@
 //!
 //! [`World`] steps the same core that the daemon runs, over a simulated network, disks and clocks, while faults that
 //! the seed chose happen to it. After every event the [`invariant`]s are looked at; in the end the [`history`] of what
-//! clients saw is checked. docs/testing.md tells how to read a failed run and how to add to all of this.
+//! clients saw is checked. docs/internals/testing.md tells how to read a failed run and how to add to all of this.
 
 mod agenda;
 pub mod clients;

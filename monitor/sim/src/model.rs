@@ -1,6 +1,6 @@
 //! The model: the core, driven through every order in which messages arrive, disks finish, timers fire, sessions break
 //! and processes die, within a [`Budget`] for each. The simulator goes far in one random order; the model goes a few
-//! steps in all of them. `cargo xtask model` runs it, docs/testing.md says how.
+//! steps in all of them. `cargo xtask model` runs it, docs/internals/testing.md says how.
 //!
 //! A state holds three or four members with their disks, the messages on each link, and what is left of the budget. Each
 //! member has a clock of its own that moves only when its timer fires. So clocks may drift apart at will, and steps of
@@ -10,7 +10,7 @@
 //! * An epoch has one leader, whose quorum is a majority of its map. A member acknowledges one candidate per epoch.
 //! * A committed version is the same bytes at every member, for ever, and there are no gaps.
 //! * A committed value stays on the synced disks of a majority of those who had a vote in it. Where it changes the
-//!   monmap, it is on so many disks of the new members that every majority of these has it (docs/paxos.md).
+//!   monmap, it is on so many disks of the new members that every majority of these has it (docs/internals/paxos.md).
 //! * A promise, acceptance or epoch in a message is what a power cut at that moment would leave on disk.
 //! * No member stops because of a broken invariant or a damaged store.
 //!

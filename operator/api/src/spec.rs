@@ -176,7 +176,7 @@ pub struct MonClusterSpec {
     /// How changes reach running monitors.
     #[serde(default)]
     pub update: UpdateSpec,
-    /// Options of the monitor, by name, as docs/configuration.md lists them.
+    /// Options of the monitor, by name, as docs/reference/configuration.md lists them.
     #[serde(default)]
     #[schemars(schema_with = "bounded::config")]
     pub config: BTreeMap<String, String>,

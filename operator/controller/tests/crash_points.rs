@@ -108,7 +108,7 @@ fn scenario(name: &str) {
     );
 }
 
-/// docs/operator.md promises 45 s, whatever the operator is doing when the node goes.
+/// docs/reference/operator.md promises 45 s, whatever the operator is doing when the node goes.
 #[test]
 fn a_member_without_its_node_is_replaced_in_time() {
     for scenario in INTERRUPTED {

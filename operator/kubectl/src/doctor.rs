@@ -129,7 +129,7 @@ const fn advice(cause: CauseOfOutage) -> &'static str {
         CauseOfOutage::SyncStalled => "see its log: it copies a store and gets no further",
         CauseOfOutage::Synchronizing => "wait: it copies a store",
         CauseOfOutage::Electing => "wait; if it lasts, see the network between it and the others",
-        CauseOfOutage::Foreign => "its volume belongs to another cluster: see docs/runbook.md",
+        CauseOfOutage::Foreign => "its volume belongs to another cluster: see docs/guides/runbook.md",
     }
 }
 

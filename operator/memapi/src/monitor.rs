@@ -1,4 +1,4 @@
-//! What the monitors answer over HTTP: as docs/http.md says, as far as the operator asks.
+//! What the monitors answer over HTTP: as docs/reference/http.md says, as far as the operator asks.
 
 use serde_json::{Value, json};
 

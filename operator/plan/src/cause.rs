@@ -102,12 +102,12 @@ pub(crate) const fn is_local(cause: CauseOfOutage) -> bool {
     }
 }
 
-/// docs/exit-codes.md: 20 is "no store", 22 is "the store cannot be trusted".
+/// docs/reference/exit-codes.md: 20 is "no store", 22 is "the store cannot be trusted".
 fn says_store_is_bad(pod: &PodFact) -> bool {
     pod.container != ContainerState::Running && matches!(pod.exit_code, Some(20 | 22))
 }
 
-/// Whether a monitor is down after it exited with code 25, "the disk is full" (docs/exit-codes.md).
+/// Whether a monitor is down after it exited with code 25, "the disk is full" (docs/reference/exit-codes.md).
 pub(crate) fn has_full_disk(view: &View<'_>, name: &MemberName) -> bool {
     view.answer(name).is_none() && view.seen.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
 }

@@ -4,7 +4,7 @@
 //!   controller: observe --> Observation --> plan --> Decision --> controller: publish, then act
 //! ```
 //! [`plan`] knows no clock, no randomness, no hash order and no IO: the same observation gives the same
-//! decision. docs/operator.md has the decision table; each row is a file in `row/`, each operation one in
+//! decision. docs/reference/operator.md has the decision table; each row is a file in `row/`, each operation one in
 //! `operation/`.
 //!
 //! What the controller does with a [`Decision`], in this order, stopping at the first error:

@@ -1,4 +1,4 @@
-//! The decision table of docs/operator.md, one row a file, tried in this order.
+//! The decision table of docs/reference/operator.md, one row a file, tried in this order.
 
 pub(crate) mod backoff;
 pub(crate) mod migrate;

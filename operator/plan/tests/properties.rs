@@ -1,4 +1,4 @@
-//! The invariants of docs/operator.md on random observations: healthy clusters with any number of damages, most of
+//! The invariants of docs/reference/operator.md on random observations: healthy clusters with any number of damages, most of
 //! them such as never happen together.
 
 #![allow(

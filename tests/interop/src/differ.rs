@@ -1,5 +1,5 @@
 //! The differential tester: two clusters, one on ceph-mon and one on our monitor, get the same seeded steps. After each step
-//! the return codes, the outputs and the clusters' maps must be equal. docs/testing.md says how to run it.
+//! the return codes, the outputs and the clusters' maps must be equal. docs/internals/testing.md says how to run it.
 
 mod arguments;
 mod client;

@@ -113,7 +113,7 @@ const CLOCK_BLUR_S: i64 = 4;
 const SLOW_WRITE: Duration = Duration::from_millis(100);
 /// No longer than this goes without such a write.
 const SLOW_PERIOD: Duration = Duration::from_secs(1);
-/// Exit codes of docs/exit-codes.md.
+/// Exit codes of docs/reference/exit-codes.md.
 const NO_SPACE: i32 = 25;
 const REMOVED: i32 = 40;
 

@@ -1,5 +1,5 @@
 //! Faults on real monitors. `cargo xtask nemesis` builds what is needed and runs this in namespaces of its own;
-//! docs/testing.md says what a round is and how to read a failure.
+//! docs/internals/testing.md says what a round is and how to read a failure.
 
 mod campaign;
 mod cluster;

@@ -11,7 +11,7 @@
 //! b       has accepted it, goes by the map {a, b}, waits for the vote of a for ever
 //! ```
 //! But phase 1 under a map of two hears both. What either has accepted on its disk is taken up by every later leader,
-//! so nothing else can be chosen any more: the one that stays may commit it without asking. docs/paxos.md has the
+//! so nothing else can be chosen any more: the one that stays may commit it without asking. docs/internals/paxos.md has the
 //! argument.
 
 use std::collections::BTreeSet;

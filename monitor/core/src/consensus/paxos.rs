@@ -12,7 +12,7 @@
 //!
 //! The leader's BEGIN leaves before its own disk has the value; its own acceptance counts once the disk has it.
 //! What makes a value chosen is in [`requirement`], what makes a read current in [`read_index`] (among our own)
-//! and [`lease`] (beside stock monitors). docs/paxos.md argues why.
+//! and [`lease`] (beside stock monitors). docs/internals/paxos.md argues why.
 
 mod begin;
 mod collect;

@@ -1,4 +1,4 @@
-//! What the simulator (docs/testing.md) found, each as the shortest story that shows it.
+//! What the simulator (docs/internals/testing.md) found, each as the shortest story that shows it.
 
 mod elections;
 mod forced_sync;

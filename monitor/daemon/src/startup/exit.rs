@@ -1,4 +1,4 @@
-//! How the process ends. docs/exit-codes.md explains each code to those who watch it.
+//! How the process ends. docs/reference/exit-codes.md explains each code to those who watch it.
 
 use std::process::ExitCode;
 
@@ -47,7 +47,7 @@ pub enum Exit {
 
 impl Exit {
     #[cfg(test)]
-    /// All of them, with what docs/exit-codes.md says.
+    /// All of them, with what docs/reference/exit-codes.md says.
     pub const ALL: [(Self, &str, &str); 17] = [
         (Self::Success, "done, or terminated as asked", "nothing"),
         (Self::Failure, "something without a code of its own", "read the message"),
@@ -191,6 +191,6 @@ mod tests {
         for (exit, meaning, action) in Exit::ALL {
             table.push_str(&format!("| {} | {meaning} | {action} |\n", exit as u8));
         }
-        crate::docs::check("exit-codes.md", &table);
+        crate::docs::check("reference/exit-codes.md", &table);
     }
 }

@@ -9,7 +9,7 @@
 //!        v
 //!  the store is opened again and compared                      crash.rs
 //! ```
-//! `damage.rs` does the same with single damages of files at rest. docs/testing.md says how to run more of both.
+//! `damage.rs` does the same with single damages of files at rest. docs/internals/testing.md says how to run more of both.
 //!
 //! What a power cut may leave (`disk.rs`) is what POSIX allows, and no file system under a monitor does worse. What was
 //! done before it is no model: it is the calls of the process itself. Three checks see that none was missed: the replayed

@@ -103,4 +103,4 @@ fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
 }
 
 const KEY_LOST: &str = "the Secret with the key of mon. is gone while the cluster's volumes are there: restore it, see \
-                        docs/runbook.md, \"Key lost\"";
+                        docs/guides/runbook.md, \"Key lost\"";

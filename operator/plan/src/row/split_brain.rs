@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             if disjoint && (a.monmap_epoch != b.monmap_epoch || names(a) != names(b)) {
                 let text = format!(
                     "mon.{one} and mon.{other} both lead, with different monmaps: nothing is changed; \
-                     see docs/runbook.md, \"Two leaders\""
+                     see docs/guides/runbook.md, \"Two leaders\""
                 );
                 p.block(Reason::SplitBrainSuspected, None, text);
                 return Some(p.rest(Row::SplitBrain));

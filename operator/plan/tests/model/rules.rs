@@ -1,4 +1,4 @@
-//! What must hold of every step; the numbers are those of docs/operator.md, "Invariants".
+//! What must hold of every step; the numbers are those of docs/reference/operator.md, "Invariants".
 
 use std::time::Duration;
 

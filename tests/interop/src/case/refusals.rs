@@ -19,7 +19,7 @@ use crate::said::Said;
 
 const ONE: &[(&str, Kind)] = &[("a", Kind::Ours)];
 
-/// Exit codes of docs/exit-codes.md.
+/// Exit codes of docs/reference/exit-codes.md.
 const CONFIGURATION: i32 = 10;
 const STORE_LOCKED: i32 = 21;
 const STORE_DAMAGED: i32 = 22;

@@ -1,4 +1,4 @@
-//! What the tester leaves out, and why. docs/differences.md lists the deliberate differences for users.
+//! What the tester leaves out, and why. docs/reference/differences.md lists the deliberate differences for users.
 
 use super::client::Reply;
 use super::step::Step;

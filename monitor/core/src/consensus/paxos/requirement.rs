@@ -3,7 +3,7 @@
 //! A majority of the monmap must have accepted it. Where the value itself changes the monmap, the next leader is
 //! chosen by a majority of the *new* map, which must not be able to miss the value: so among the members that
 //! stay, so many must have accepted that no majority of the new map can do without one of them. Adding or
-//! removing one member satisfies this by itself; replacing one does not (docs/paxos.md has the argument).
+//! removing one member satisfies this by itself; replacing one does not (docs/internals/paxos.md has the argument).
 
 use std::collections::BTreeSet;
 

@@ -18,7 +18,7 @@ use crate::effect::{CommandReply, Halt};
 use crate::service::request::{Call, Errno};
 use crate::service::versions::{OWN_PREFIX, stored_optional};
 
-/// Number of results that are kept. docs/http.md tells clients.
+/// Number of results that are kept. docs/reference/http.md tells clients.
 const KEPT: u64 = 1000;
 
 #[derive(Debug, Clone)]

@@ -21,7 +21,7 @@ fn is_tell_denied(world: &mut World, session: SessionId, command: &Value) -> boo
     matches!(reply, Some(Message::CommandReply(reply)) if reply.code == EACCES)
 }
 
-/// The differences that docs/differences.md lists.
+/// The differences that docs/reference/differences.md lists.
 fn is_known_difference(release: Release, command: &Value, caps: &str, is_denied: bool) -> bool {
     let prefix = command["prefix"].as_str().unwrap();
     let desc = Table::for_release(release).find(prefix);

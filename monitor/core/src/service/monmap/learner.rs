@@ -94,7 +94,7 @@ fn replace(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     }
     known(round, voter)?;
     if map.size() == 1 && !bug::is_on(Bug::OnlyVoterReplaced) {
-        // A member that knows of the change must be in the new map (docs/paxos.md).
+        // A member that knows of the change must be in the new map (docs/internals/paxos.md).
         let text = format!(
             "mon.{voter} is the only monitor, and nobody who has the change would be left: add mon.{name} with 'ceph mon \
              add', wait until both are in quorum, then remove mon.{voter}"
