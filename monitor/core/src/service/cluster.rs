@@ -29,24 +29,24 @@ use crate::quorum::{ConsensusCommand, QuorumView};
 pub(crate) struct Cluster;
 
 const COMMANDS: &[Command] = &[
-    read("status", "print the cluster's state on one page", status::status),
-    read("quorum_status", "print who is in quorum and who leads", quorum_status),
+    read("status", "print a summary of health, services, data and IO", status::status),
+    read("quorum_status", "print the monitors in quorum, the leader and the monmap", quorum_status),
     read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),
-    long("report", "print everything that monitors know, to look into problems from afar", report::report),
+    long("report", "print all maps, health and monitor state as JSON, for bug reports", report::report),
     read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
-    read("time-sync-status", "print how far the monitors' clocks are apart", time_sync)
+    read("time-sync-status", "print the clock skew and latency of each monitor", time_sync)
         .xml(Xml::Root("time_sync")),
     order(
         "mon step-down",
-        "hand leadership to another monitor, without a gap",
+        "transfer leadership to another monitor",
         || ConsensusCommand::StepDown,
         "leadership is handed over",
     ),
     // As in Ceph, the answer is empty and the cluster log has the result.
     order(
         "mon scrub",
-        "compare the monitors' stores; the cluster log tells the result",
+        "compare the stores of the monitors; the result goes to the cluster log",
         || ConsensusCommand::Scrub,
         "",
     ),

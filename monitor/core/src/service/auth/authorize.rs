@@ -14,10 +14,13 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, fs};
 
-pub(super) const COMMANDS: &[Command] =
-    &[write("fs authorize", "let a client into a file system, made first when absent", authorize)
-        .xml(XML)
-        .revealing()];
+pub(super) const COMMANDS: &[Command] = &[write(
+    "fs authorize",
+    "grant a client access to a CephFS file system; creates the client if needed",
+    authorize,
+)
+.xml(XML)
+.revealing()];
 
 fn invalid(text: impl Into<String>) -> Failure {
     Failure::refused(Errno::EINVAL, text)

@@ -17,21 +17,21 @@ use crate::service::command::{Command, Xml, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("auth add", "create an entity with the given or read-in key and caps", add).xml(XML),
-    write("auth get-or-create", "print an entity as a keyring, made first when absent", |round, call| {
+    write("auth add", "create an entity, with caps and an optional keyring given with -i", add).xml(XML),
+    write("auth get-or-create", "print an entity's keyring; creates the entity if needed", |round, call| {
         get_or_create(round, call, false)
     })
     .xml(XML)
     .revealing(),
-    write("auth get-or-create-key", "print an entity's key, made first when absent", |round, call| {
+    write("auth get-or-create-key", "print an entity's key; creates the entity if needed", |round, call| {
         get_or_create(round, call, true)
     })
     .xml(XML)
     .revealing(),
     write("auth caps", "replace the caps of an entity", set_caps).xml(XML),
     write("auth rm", "remove an entity", remove).xml(XML),
-    write("auth del", "old name of auth rm", remove).xml(XML),
-    write("auth rotate", "give an entity a new key and print it", rotate).xml(XML),
+    write("auth del", "deprecated alias of auth rm", remove).xml(XML),
+    write("auth rotate", "replace an entity's key, and print the new keyring", rotate).xml(XML),
 ];
 
 pub(super) const XML: Xml = Xml::Root("auth");

@@ -11,7 +11,8 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(super) const COMMANDS: &[Command] =
-    &[write("auth import", "take entities from a keyring given with -i", import).xml(commands::XML)];
+    &[write("auth import", "create or update entities from a keyring given with -i", import)
+        .xml(commands::XML)];
 
 /// The largest keyring that one command takes: about 50,000 entities.
 const KEYRING_BYTES_MAX: usize = 8 << 20;

@@ -22,13 +22,13 @@ use crate::service::{Here, Round};
 pub(super) const COMMANDS: &[Command] = &[
     write(
         "auth get-or-create-pending",
-        "print an entity with its next key, made first when absent",
+        "print an entity's keyring with its pending key; creates the pending key if needed",
         get_or_create,
     )
     .xml(commands::XML)
     .revealing(),
-    write("auth commit-pending", "make an entity's pending key its key", commit).xml(commands::XML),
-    write("auth clear-pending", "drop an entity's pending key", clear).xml(commands::XML),
+    write("auth commit-pending", "replace an entity's key with its pending key", commit).xml(commands::XML),
+    write("auth clear-pending", "remove an entity's pending key", clear).xml(commands::XML),
 ];
 
 /// Pending keys that were used, and have not replaced the present ones yet.

@@ -20,14 +20,15 @@ use crate::service::command::{Command, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("auth get", "print one entity as a keyring", get).xml(XML).revealing(),
-    read("auth get-key", "print an entity's key alone", print_key).xml(XML).revealing(),
-    read("auth print-key", "another name of auth get-key", print_key).xml(XML).revealing(),
-    read("auth print_key", "another name of auth get-key", print_key).xml(XML).revealing(),
+    read("auth get", "print an entity's keyring", get).xml(XML).revealing(),
+    read("auth get-key", "print an entity's key", print_key).xml(XML).revealing(),
+    read("auth print-key", "alias of auth get-key", print_key).xml(XML).revealing(),
+    read("auth print_key", "alias of auth get-key", print_key).xml(XML).revealing(),
     read("auth export", "print an entity, or all of them, as a keyring", export).xml(XML).revealing(),
     read("auth ls", "print all entities with their keys and caps", ls).xml(XML).revealing(),
-    read("auth list", "old name of auth ls", ls).xml(XML).revealing(),
-    read("auth dump-keys", "print all entities and service keys, as far as caps allow", dump_keys).xml(XML),
+    read("auth list", "deprecated alias of auth ls", ls).xml(XML).revealing(),
+    read("auth dump-keys", "print the keys of all entities and the rotating service keys", dump_keys)
+        .xml(XML),
 ];
 
 /// Releases before 17 tell more on the second output.

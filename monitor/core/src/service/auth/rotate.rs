@@ -12,9 +12,12 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Failure, Prepared};
 use crate::service::{Round, monmap};
 
-pub(super) const COMMANDS: &[Command] =
-    &[write("auth wipe-rotating-service-keys", "make new service keys now, in the current cipher", wipe)
-        .xml(commands::XML)];
+pub(super) const COMMANDS: &[Command] = &[write(
+    "auth wipe-rotating-service-keys",
+    "replace the rotating service keys now, using the current cipher",
+    wipe,
+)
+.xml(commands::XML)];
 
 /// Makes new secrets where one expires soon.
 pub(super) fn rotate_if_due(round: &mut Round<'_>) {

@@ -10,7 +10,7 @@ use crate::service::command::{Command, fixed};
 use crate::service::request::{Call, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    fixed("fsid", "print the cluster's id", fsid),
+    fixed("fsid", "print the cluster's FSID", fsid),
     fixed("version", "print this monitor's version", version),
 ];
 

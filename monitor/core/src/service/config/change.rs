@@ -12,12 +12,12 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("config set", "set an option for daemons or clients", set_option).secret(&["value"]).frequent(),
-    write("config rm", "give an option its default again", remove_option),
-    write("config reset", "go back to what was set at an earlier version of config log", reset),
+    write("config set", "set an option in the config database", set_option).secret(&["value"]).frequent(),
+    write("config rm", "remove an option from the config database", remove_option),
+    write("config reset", "revert the config database to a version listed by config log", reset),
     write(
         "config assimilate-conf",
-        "take the options of a ceph.conf, given with -i, and print the rest",
+        "import a ceph.conf given with -i, and print the options that were not imported",
         take,
     )
     .xml(Xml::Plain),

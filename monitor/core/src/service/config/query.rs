@@ -15,14 +15,18 @@ use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, kv};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("config dump", "print all options that are set", dump).xml(Xml::Root("config")),
-    read("config get", "print what is set for a daemon or client, or one option's value", get)
+    read("config dump", "print the config database", dump).xml(Xml::Root("config")),
+    read("config get", "print the options that apply to a daemon or client, or one option's value", get)
         .xml(Xml::Root("config")),
-    read("config log", "print the latest changes of options", log).xml(Xml::Root("changesets")),
-    read("config ls", "list the options that there are", ls).xml(Xml::Root("options")),
-    read("config help", "explain an option", help).xml(Xml::Root("option")),
-    read("config generate-minimal-conf", "print a ceph.conf that clients can start with", minimal_conf)
-        .xml(Xml::Plain),
+    read("config log", "print recent changes to the config database", log).xml(Xml::Root("changesets")),
+    read("config ls", "list all option names", ls).xml(Xml::Root("options")),
+    read("config help", "print an option's type, default and description", help).xml(Xml::Root("option")),
+    read(
+        "config generate-minimal-conf",
+        "print a minimal ceph.conf for clients, with fsid and mon_host",
+        minimal_conf,
+    )
+    .xml(Xml::Plain),
 ];
 
 /// Number of changes that `config log` shows by default.

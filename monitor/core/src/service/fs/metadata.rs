@@ -17,11 +17,9 @@ use crate::service::versions::stored_optional;
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mds metadata", "print what one metadata server, or each, says of its host and version", metadata),
-    read("mds versions", "count metadata servers by version", |read, call| {
-        counted(read, call, "ceph_version")
-    }),
-    read("mds count-metadata", "count metadata servers by one property of their metadata", |read, call| {
+    read("mds metadata", "print the metadata of one MDS or all: host, version, addresses", metadata),
+    read("mds versions", "count MDS daemons by version", |read, call| counted(read, call, "ceph_version")),
+    read("mds count-metadata", "count MDS daemons by a metadata field", |read, call| {
         counted(read, call, call.arguments.text("property").unwrap_or_default())
     })
     .xml(Xml::Argument("property", "mds count-metadata")),

@@ -19,14 +19,18 @@ use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("fs ls", "list file systems", list),
-    read("fs dump", "print the map of file systems, or an earlier epoch of it", dump).xml(Xml::Root("fsmap")),
-    read("fs get", "print what is set for a file system", get).xml(Xml::Root("filesystem")),
-    read("fs lsflags", "list what is switched on for a file system", flags).xml(Xml::Root("flags_state")),
-    read("fs compat show", "print what daemons of a file system must understand", compat),
-    read("fs feature ls", "list what clients of file systems may be asked for", features),
-    read("mds stat", "print which daemon holds which rank", stat).xml(Xml::Root("mds_stat")),
-    read("mds compat show", "print what daemons of a new file system must understand", default_compat),
-    read("mds last-seen", "tell for how long a metadata server has not been in the map", last_seen),
+    read("fs dump", "print the FSMap, optionally of an earlier epoch", dump).xml(Xml::Root("fsmap")),
+    read("fs get", "print the MDS map of a file system", get).xml(Xml::Root("filesystem")),
+    read("fs lsflags", "list the flags of a file system", flags).xml(Xml::Root("flags_state")),
+    read("fs compat show", "print the compat and incompat features of a file system", compat),
+    read("fs feature ls", "list the client features that a file system can require", features),
+    read("mds stat", "print the MDS ranks and their states on one line", stat).xml(Xml::Root("mds_stat")),
+    read(
+        "mds compat show",
+        "print the default compat and incompat features of new file systems",
+        default_compat,
+    ),
+    read("mds last-seen", "print how long ago an MDS was last in the FSMap", last_seen),
 ];
 
 /// The file system that an argument names, if whoever asks may see it.

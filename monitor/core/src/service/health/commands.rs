@@ -7,13 +7,9 @@ use crate::service::command::{Command, read, write};
 use crate::service::request::{Call, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("health", "tell what is wrong, if anything", health),
-    write(
-        "health mute",
-        "leave a health check out of the summary, for a time or until it changes",
-        mute::mute,
-    ),
-    write("health unmute", "take a health check, or all, back into the summary", mute::unmute),
+    read("health", "print the health status and the failing health checks", health),
+    write("health mute", "mute a health check, optionally for a limited time", mute::mute),
+    write("health unmute", "unmute one health check, or all", mute::unmute),
 ];
 
 fn health(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -16,22 +16,22 @@ use crate::service::{Read, Round};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("config-key get", "print a key's value", get).xml(Xml::Plain).revealing(),
-    read("config-key exists", "succeed if the key is there", exists),
-    read("config-key ls", "print all keys", ls).xml(Xml::Root("keys")),
-    read("config-key list", "old name of config-key ls", ls).xml(Xml::Root("keys")),
+    read("config-key exists", "succeed if a key exists", exists),
+    read("config-key ls", "list all keys", ls).xml(Xml::Root("keys")),
+    read("config-key list", "deprecated alias of config-key ls", ls).xml(Xml::Root("keys")),
     read("config-key dump", "print keys with their values, optionally those with a prefix", dump)
         .xml(Xml::Root("config-key_store"))
         .revealing(),
     read("config-key stat", "print a key's value with the revision that config-key cas takes", stat)
         .revealing(),
-    read("config-key page", "list some of the keys that begin with a text, after one of them", page),
-    write("config-key set", "give a key a value, from the command line or with -i", put)
+    read("config-key page", "list one page of the keys with a prefix, starting after a given key", page),
+    write("config-key set", "set a key to a value given as an argument or with -i", put)
         .secret(&["val"])
         .frequent(),
-    write("config-key put", "old name of config-key set", put).secret(&["val"]),
+    write("config-key put", "deprecated alias of config-key set", put).secret(&["val"]),
     write("config-key rm", "remove a key", remove),
-    write("config-key del", "old name of config-key rm", remove),
-    write("config-key cas", "set a key if it has not changed since a version of the store", swap)
+    write("config-key del", "deprecated alias of config-key rm", remove),
+    write("config-key cas", "compare and swap: set a key only if it is unchanged since a revision", swap)
         .secret(&["val"]),
 ];
 

@@ -14,8 +14,8 @@ use crate::service::versions::stored_optional;
 use crate::service::{Read, Round, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("log last", "print the newest lines of the cluster log", last).xml(Xml::Root("tail")),
-    write("log", "write a line to the cluster log", log),
+    read("log last", "print the latest entries of the cluster log", last).xml(Xml::Root("tail")),
+    write("log", "write a message to the cluster log", log),
 ];
 
 fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

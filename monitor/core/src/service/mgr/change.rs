@@ -10,9 +10,9 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use mon_types::mgrmap::MgrMap;
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mgr fail", "treat a manager, or the active one, as failed: another takes over", fail),
+    write("mgr fail", "mark a manager (default: the active one) failed, so that a standby takes over", fail),
     write("mgr gone", "report that the process of a manager has ended: a standby takes over", gone),
-    write("mgr set", "set 'down' to true to have no manager active, to false to have one again", set),
+    write("mgr set", "set 'down' to true to keep all managers from becoming active", set),
 ];
 
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

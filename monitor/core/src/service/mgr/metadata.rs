@@ -14,9 +14,9 @@ use crate::service::versions::stored_optional;
 use crate::service::{Read, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mgr metadata", "print what one manager, or each, says of its host and version", metadata),
+    read("mgr metadata", "print the metadata of one manager or all: host, version, addresses", metadata),
     read("mgr versions", "count managers by version", versions).xml(Xml::Root("ceph_version")),
-    read("mgr count-metadata", "count managers by one property of their metadata", count_metadata)
+    read("mgr count-metadata", "count managers by a metadata field", count_metadata)
         .xml(Xml::Argument("property", "mgr count-metadata")),
 ];
 

@@ -13,13 +13,9 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mgr module enable", "enable a module of the managers", enable),
-    write("mgr module disable", "disable a module of the managers", disable),
-    write(
-        "mgr module force disable",
-        "disable a module that is always on, to get out of trouble",
-        force_disable,
-    ),
+    write("mgr module enable", "enable a manager module", enable),
+    write("mgr module disable", "disable a manager module", disable),
+    write("mgr module force disable", "disable an always-on manager module", force_disable),
 ];
 
 /// Modules that are always on in every release.

@@ -16,11 +16,10 @@ use crate::service::{Read, Service};
 use mon_types::release::Release;
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mgr dump", "print the manager map, or an earlier epoch of it", dump).xml(Xml::Root("mgrmap")),
-    read("mgr stat", "tell whether a manager is active, and how many stand by", stat).xml(Xml::Root("stat")),
-    read("mgr services", "list what the managers' modules serve, with URLs", services)
-        .xml(Xml::Root("services")),
-    read("mgr module ls", "list the managers' modules", modules).xml(Xml::Root("modules")),
+    read("mgr dump", "print the manager map, optionally of an earlier epoch", dump).xml(Xml::Root("mgrmap")),
+    read("mgr stat", "print the active manager and the number of standbys", stat).xml(Xml::Root("stat")),
+    read("mgr services", "list the URLs that manager modules serve", services).xml(Xml::Root("services")),
+    read("mgr module ls", "list manager modules", modules).xml(Xml::Root("modules")),
 ];
 
 fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

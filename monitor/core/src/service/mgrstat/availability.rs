@@ -21,8 +21,12 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("osd pool availability-status", "print for how long pools were available", status),
-    write("osd pool clear-availability-status", "count anew for how long a pool is available", clear),
+    read(
+        "osd pool availability-status",
+        "print the uptime, downtime and availability score of each pool",
+        status,
+    ),
+    write("osd pool clear-availability-status", "reset the availability statistics of a pool", clear),
 ];
 
 /// What is counted so far. A newer release may write it in a way that we don't know; it is then kept, and not counted.

@@ -19,7 +19,7 @@ use crate::service::request::{Call, Failure};
 use crate::service::{Read, View};
 
 pub(super) const COMMANDS: &[Command] =
-    &[read("df", "print how full the cluster and its pools are", df).xml(Xml::Root("stats"))];
+    &[read("df", "print the capacity and usage of the cluster and its pools", df).xml(Xml::Root("stats"))];
 
 fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let detail = call.arguments.text("detail") == Some("detail");

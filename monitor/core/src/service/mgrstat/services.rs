@@ -15,7 +15,7 @@ use crate::service::mgr::render::legacy_or_blank;
 use crate::service::request::{Call, Failure};
 
 pub(super) const COMMANDS: &[Command] =
-    &[read("service dump", "print the daemons of other services, such as gateways", dump)
+    &[read("service dump", "print the service map: RGW, rbd-mirror and other daemons", dump)
         .xml(Xml::Root("service_map"))];
 
 fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

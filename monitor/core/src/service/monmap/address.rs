@@ -12,10 +12,12 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon set-addrs", "give a monitor other addresses", |round, call| plain(round, call, set_addrs)),
-    write("mon enable-msgr2", "give monitors that have only a v1 address a v2 address", |round, call| {
-        plain(round, call, enable_msgr2)
-    }),
+    write("mon set-addrs", "set the addresses of a monitor", |round, call| plain(round, call, set_addrs)),
+    write(
+        "mon enable-msgr2",
+        "add a msgr2 address to monitors that have only a msgr1 address",
+        |round, call| plain(round, call, enable_msgr2),
+    ),
 ];
 
 /// Parses addresses, and refuses those that no monitor can have.

@@ -20,9 +20,9 @@ use crate::service::versions::stored_optional;
 use crate::service::{Here, Read, Round, log};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mon feature ls", "print monitor features: known, and required by the cluster", ls)
+    read("mon feature ls", "list the supported and the required monitor features", ls)
         .xml(Xml::Root("features")),
-    write("mon feature set", "require a monitor feature from now on", |round, call| plain(round, call, set)),
+    write("mon feature set", "add a persistent feature to the monmap", |round, call| plain(round, call, set)),
 ];
 
 /// Raises the requirements when a complete quorum meets them, as in Ceph. A new cluster starts with those of its first

@@ -16,16 +16,14 @@ use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, Round};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read(
-        "mon learner ls",
-        "print the learners and, if the leader answers, how many values each lacks while it follows",
-        ls,
+    read("mon learner ls", "list learners and how many Paxos versions each is behind", ls),
+    write(
+        "mon learner add",
+        "add a learner: a monitor that replicates the store but does not vote",
+        |round, call| plain(round, call, add),
     ),
-    write("mon learner add", "add a monitor that follows but does not vote", |round, call| {
-        plain(round, call, add)
-    }),
     write("mon learner rm", "remove a learner", |round, call| plain(round, call, remove)),
-    write("mon replace", "swap a voter for a synced learner in one step", |round, call| {
+    write("mon replace", "atomically replace a voting monitor with a synced learner", |round, call| {
         members(round, call, replace)
     }),
 ];

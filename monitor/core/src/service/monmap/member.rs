@@ -14,7 +14,7 @@ use crate::service::request::{Call, Errno, Failure};
 pub(super) const COMMANDS: &[Command] = &[
     write("mon add", "add a voting monitor at an address", |round, call| members(round, call, add)),
     write("mon rm", "remove a monitor", |round, call| members(round, call, remove)),
-    write("mon remove", "old name of mon rm", |round, call| members(round, call, remove)),
+    write("mon remove", "deprecated alias of mon rm", |round, call| members(round, call, remove)),
 ];
 
 /// `TYPE=NAME ...`

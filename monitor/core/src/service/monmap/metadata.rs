@@ -16,9 +16,9 @@ use crate::service::versions::stored_optional;
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mon metadata", "print what one monitor, or each, says of its host and version", metadata),
+    read("mon metadata", "print the metadata of one monitor or all: host, version, addresses", metadata),
     read("mon versions", "count monitors by version", versions).xml(Xml::Root("ceph_version")),
-    read("mon count-metadata", "count monitors by one property of their metadata", count_metadata)
+    read("mon count-metadata", "count monitors by a metadata field", count_metadata)
         .xml(Xml::Argument("property", "mon count-metadata")),
 ];
 

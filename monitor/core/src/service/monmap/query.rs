@@ -12,9 +12,9 @@ use crate::service::versions::stored_optional;
 use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("mon dump", "print the monmap, or an earlier epoch of it", dump).xml(Xml::Root("monmap")),
+    read("mon dump", "print the monmap, optionally of an earlier epoch", dump).xml(Xml::Root("monmap")),
     read("mon stat", "print epoch, addresses and quorum on one line", stat).xml(Xml::Root("monmap")),
-    read("mon getmap", "write the monmap in its binary form to -o FILE", getmap),
+    read("mon getmap", "write the binary monmap, for monmaptool", getmap),
 ];
 
 /// The map of the requested epoch.

@@ -11,22 +11,24 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon set-rank", "give a monitor another rank", |round, call| plain(round, call, set_rank)),
-    write("mon set-weight", "set a monitor's weight for clients that choose one", |round, call| {
+    write("mon set-rank", "set the rank of a monitor", |round, call| plain(round, call, set_rank)),
+    write("mon set-weight", "set the weight with which clients choose a monitor", |round, call| {
         plain(round, call, set_weight)
     }),
-    write("mon set_location", "set where a monitor stands in the CRUSH hierarchy", |round, call| {
+    write("mon set_location", "set the CRUSH location of a monitor", |round, call| {
         plain(round, call, set_location)
     }),
     write(
         "mon set election_strategy",
-        "choose how leaders are elected: classic, disallow or connectivity",
+        "set the election strategy: classic, disallow or connectivity",
         |round, call| plain(round, call, set_strategy),
     ),
-    write("mon add disallowed_leader", "keep a monitor from leading", |round, call| {
+    write("mon add disallowed_leader", "prevent a monitor from becoming leader", |round, call| {
         plain(round, call, disallow)
     }),
-    write("mon rm disallowed_leader", "let a monitor lead again", |round, call| plain(round, call, allow)),
+    write("mon rm disallowed_leader", "allow a monitor to become leader again", |round, call| {
+        plain(round, call, allow)
+    }),
 ];
 
 fn name(call: &Call) -> &str {

@@ -9,13 +9,15 @@ use crate::service::fs::pending::{current, done, edit, edit_fs};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs compat", "change what daemons of a file system must understand", change),
-    write("mds compat rm_compat", "forget a feature that new file systems have", |round, call| {
-        forget(round, call, "compat")
-    }),
+    write("fs compat", "add or remove a compat or incompat feature of a file system", change),
+    write(
+        "mds compat rm_compat",
+        "remove a compat feature from the default for new file systems",
+        |round, call| forget(round, call, "compat"),
+    ),
     write(
         "mds compat rm_incompat",
-        "forget a feature that daemons of new file systems must have",
+        "remove an incompat feature from the default for new file systems",
         |round, call| forget(round, call, "incompat"),
     ),
 ];

@@ -18,11 +18,11 @@ use crate::service::{Read, Round, log};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("mds fail", "treat a metadata server as failed: another takes over", fail),
+    write("mds fail", "mark an MDS failed and blocklist it, so that a standby takes over", fail),
     write("mds gone", "report that the process of an MDS has ended: a standby takes over", gone),
-    write("mds rm", "forget a metadata server that holds no rank", remove),
-    write("mds freeze", "let a metadata server keep what it has, whatever happens to it", freeze),
-    write("mds set_state", "say what a metadata server does; for tests alone", set_state),
+    write("mds rm", "remove an MDS that holds no rank from the FSMap", remove),
+    write("mds freeze", "freeze or unfreeze an MDS; a frozen MDS is neither replaced nor promoted", freeze),
+    write("mds set_state", "force the state of an MDS in the FSMap (for tests)", set_state),
     read("mds ok-to-stop", "tell whether file systems stay available without these daemons", ok_to_stop),
 ];
 

@@ -12,9 +12,9 @@ use crate::service::fs::pending::{current, done, edit, edit_fs};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs fail", "take a file system offline at once: no daemon serves it any more", fail),
-    write("fs reset", "forget which ranks a file system has; for recovery alone", reset),
-    write("fs rm", "remove a file system; its pools stay", remove),
+    write("fs fail", "fail all MDS ranks of a file system, and mark it not joinable", fail),
+    write("fs reset", "reset a file system to a single rank (for disaster recovery)", reset),
+    write("fs rm", "remove a file system; its pools are kept", remove),
 ];
 
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

@@ -10,7 +10,7 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[write(
     "fs required_client_features",
-    "ask clients of a file system for a feature, or no longer",
+    "add or remove a feature that a file system requires of clients",
     change,
 )];
 

@@ -9,10 +9,14 @@ use crate::service::fs::pending::{current, done, edit, touch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs mirror enable", "let a file system be mirrored", |round, call| switch(round, call, true)),
-    write("fs mirror disable", "mirror a file system no longer", |round, call| switch(round, call, false)),
-    write("fs mirror peer_add", "mirror a file system to another cluster", add),
-    write("fs mirror peer_remove", "mirror a file system to a cluster no longer", remove),
+    write("fs mirror enable", "enable snapshot mirroring of a file system", |round, call| {
+        switch(round, call, true)
+    }),
+    write("fs mirror disable", "disable snapshot mirroring of a file system", |round, call| {
+        switch(round, call, false)
+    }),
+    write("fs mirror peer_add", "add a mirror peer to a file system", add),
+    write("fs mirror peer_remove", "remove a mirror peer from a file system", remove),
 ];
 
 fn switch(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Failure> {

@@ -12,8 +12,8 @@ use crate::service::osd::cephfs;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs rename", "give a file system another name", rename),
-    write("fs swap", "let two file systems trade names, and with swap_fscids their numbers", swap),
+    write("fs rename", "rename a file system", rename),
+    write("fs swap", "swap the names of two file systems, and optionally their FSCIDs", swap),
 ];
 
 /// Whether a file system may be called otherwise: nobody must be about to mount it by its old name.

@@ -15,7 +15,7 @@ use crate::service::osd::cephfs::{self, Use};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] =
-    &[write("fs new", "make a file system of two pools", new)];
+    &[write("fs new", "create a CephFS file system on a metadata pool and a data pool", new)];
 
 fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = text(call, "fs_name");

@@ -11,8 +11,8 @@ use crate::service::osd::cephfs::{self, Use};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs add_data_pool", "let a file system keep files in another pool, too", add),
-    write("fs rm_data_pool", "keep no new files in a pool", remove),
+    write("fs add_data_pool", "add a data pool to a file system", add),
+    write("fs rm_data_pool", "remove a data pool from a file system", remove),
 ];
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

@@ -8,8 +8,12 @@ use crate::service::fs::pending::{current, done, edit_fs};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("mds repaired", "say that a damaged rank is repaired: a daemon takes it over", repaired),
-    write("mds rmfailed", "let nobody take over a failed rank", forget_failed),
+    write("mds repaired", "mark a damaged MDS rank repaired, so that a standby takes it over", repaired),
+    write(
+        "mds rmfailed",
+        "remove a rank from the failed set, so that no standby takes it over",
+        forget_failed,
+    ),
 ];
 
 fn repaired(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

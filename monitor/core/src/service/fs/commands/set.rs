@@ -11,10 +11,10 @@ use crate::service::fs::upkeep::drop_followers;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
-    write("fs set", "set a variable of a file system", set),
-    write("fs flag set", "allow for several file systems, or for one alone", set_flag),
-    write("fs set-default", "choose what clients mount that name no file system", set_default),
-    write("fs set_default", "the former name of fs set-default", set_default),
+    write("fs set", "set a variable of a file system, such as max_mds", set),
+    write("fs flag set", "set enable_multiple, which allows more than one file system", set_flag),
+    write("fs set-default", "set the file system for clients that name none", set_default),
+    write("fs set_default", "deprecated alias of fs set-default", set_default),
 ];
 
 /// What came of a variable.

@@ -15,12 +15,16 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd blocklist", "turn a client or, with 'range', a network away for a time, or no longer", change),
-    write("osd blacklist", "the former name of osd blocklist", change),
-    read("osd blocklist ls", "print who is turned away, and until when", list).xml(Xml::Plain),
-    read("osd blacklist ls", "the former name of osd blocklist ls", list).xml(Xml::Plain),
-    write("osd blocklist clear", "let everybody in again", clear),
-    write("osd blacklist clear", "the former name of osd blocklist clear", clear),
+    write(
+        "osd blocklist",
+        "add or remove a blocklist entry for a client address or, with 'range', a network",
+        change,
+    ),
+    write("osd blacklist", "deprecated alias of osd blocklist", change),
+    read("osd blocklist ls", "list blocklist entries and their expiry times", list).xml(Xml::Plain),
+    read("osd blacklist ls", "deprecated alias of osd blocklist ls", list).xml(Xml::Plain),
+    write("osd blocklist clear", "remove all blocklist entries", clear),
+    write("osd blacklist clear", "deprecated alias of osd blocklist clear", clear),
 ];
 
 /// The target of a command: a client (or with port and nonce 0 a whole host), or a network.

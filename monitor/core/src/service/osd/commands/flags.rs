@@ -13,24 +13,36 @@ use crate::service::osd::epoch::pending::{announce, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd set", "set a flag for the whole cluster, such as noout", set),
-    write("osd unset", "take a flag of the whole cluster back", unset),
-    write("osd pause", "stop all reads and writes of clients", |round, _| Ok(change(round, PAUSE, true))),
-    write("osd unpause", "let clients read and write again", |round, _| Ok(change(round, PAUSE, false))),
+    write("osd set", "set a cluster-wide OSD map flag, such as noout", set),
+    write("osd unset", "clear a cluster-wide OSD map flag, such as noout", unset),
+    write("osd pause", "pause all client reads and writes", |round, _| Ok(change(round, PAUSE, true))),
+    write("osd unpause", "resume client reads and writes", |round, _| Ok(change(round, PAUSE, false))),
     write(
         "osd set-group",
-        "set flags (noup, nodown, noin, noout) for OSDs, hosts or device classes",
+        "set noup, nodown, noin or noout on OSDs, CRUSH nodes or device classes",
         set_group,
     ),
-    write("osd unset-group", "take flags of OSDs, hosts or device classes back", unset_group),
-    write("osd add-noup", "keep OSDs from being marked up", |r, c| one(r, c, OsdState::NOUP, true)),
-    write("osd add-nodown", "keep OSDs from being marked down", |r, c| one(r, c, OsdState::NODOWN, true)),
-    write("osd add-noin", "keep OSDs from being marked in", |r, c| one(r, c, OsdState::NOIN, true)),
-    write("osd add-noout", "keep OSDs from being marked out", |r, c| one(r, c, OsdState::NOOUT, true)),
-    write("osd rm-noup", "let OSDs be marked up again", |r, c| one(r, c, OsdState::NOUP, false)),
-    write("osd rm-nodown", "let OSDs be marked down again", |r, c| one(r, c, OsdState::NODOWN, false)),
-    write("osd rm-noin", "let OSDs be marked in again", |r, c| one(r, c, OsdState::NOIN, false)),
-    write("osd rm-noout", "let OSDs be marked out again", |r, c| one(r, c, OsdState::NOOUT, false)),
+    write(
+        "osd unset-group",
+        "clear noup, nodown, noin or noout on OSDs, CRUSH nodes or device classes",
+        unset_group,
+    ),
+    write("osd add-noup", "set noup on OSDs, so that they are not marked up", |r, c| {
+        one(r, c, OsdState::NOUP, true)
+    }),
+    write("osd add-nodown", "set nodown on OSDs, so that they are not marked down", |r, c| {
+        one(r, c, OsdState::NODOWN, true)
+    }),
+    write("osd add-noin", "set noin on OSDs, so that they are not marked in automatically", |r, c| {
+        one(r, c, OsdState::NOIN, true)
+    }),
+    write("osd add-noout", "set noout on OSDs, so that they are not marked out automatically", |r, c| {
+        one(r, c, OsdState::NOOUT, true)
+    }),
+    write("osd rm-noup", "clear noup on OSDs", |r, c| one(r, c, OsdState::NOUP, false)),
+    write("osd rm-nodown", "clear nodown on OSDs", |r, c| one(r, c, OsdState::NODOWN, false)),
+    write("osd rm-noin", "clear noin on OSDs", |r, c| one(r, c, OsdState::NOIN, false)),
+    write("osd rm-noout", "clear noout on OSDs", |r, c| one(r, c, OsdState::NOOUT, false)),
 ];
 
 const PAUSE: MapFlags = MapFlags::PAUSERD.with(MapFlags::PAUSEWR);

@@ -15,17 +15,17 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, log};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd in", "place data on OSDs again", mark_in),
-    write("osd out", "move data away from OSDs", mark_out),
-    write("osd down", "mark OSDs down; those that run come up again", mark_down),
-    write("osd stop", "have OSDs stop, until somebody starts them", stop),
-    write("osd reweight", "set how much of an OSD's CRUSH weight counts, from 0 to 1", reweight),
+    write("osd in", "mark OSDs in, so that PGs map to them", mark_in),
+    write("osd out", "mark OSDs out, so that their PGs move to other OSDs", mark_out),
+    write("osd down", "mark OSDs down; running OSDs boot again", mark_down),
+    write("osd stop", "tell OSD daemons to shut down", stop),
+    write("osd reweight", "set the override weight of an OSD, from 0 to 1", reweight),
     write(
         "osd reweightn",
-        "the same for several OSDs, as JSON: {ID: \"0x10000 times the share\"}",
+        "set the override weights of several OSDs, as JSON: {ID: \"weight times 65536\"}",
         reweight_many,
     ),
-    write("osd primary-affinity", "set how readily an OSD becomes a primary, from 0 to 1", primary_affinity),
+    write("osd primary-affinity", "set the primary affinity of an OSD, from 0 to 1", primary_affinity),
 ];
 
 /// What becomes of one OSD of a list.

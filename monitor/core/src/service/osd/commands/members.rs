@@ -26,14 +26,14 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd new", "give an OSD its number, and keep its keys, given as JSON with -i", new),
-    write("osd create", "give an OSD the next free number", create),
-    write("osd rm", "take the numbers of OSDs back that are down", remove),
-    write("osd purge-new", "forget an OSD that has never been up", purge_new),
-    write("osd purge-actual", "forget an OSD, with its keys and its place", purge),
-    write("osd destroy-actual", "keep an OSD's number for another disk, without its keys", destroy),
-    write("osd lost", "declare that what an OSD had is gone for good", lost),
-    write("osd setmaxosd", "set how many numbers there are for OSDs", set_max_osd),
+    write("osd new", "create an OSD or reuse a destroyed id; keys are given as JSON with -i", new),
+    write("osd create", "create an OSD id without keys", create),
+    write("osd rm", "remove OSDs from the OSD map; they must be down", remove),
+    write("osd purge-new", "purge an OSD that has never been up", purge_new),
+    write("osd purge-actual", "remove an OSD, its keys and its CRUSH entry", purge),
+    write("osd destroy-actual", "mark an OSD destroyed and remove its keys; its id can be reused", destroy),
+    write("osd lost", "mark an OSD permanently lost, so that PGs peer without its data", lost),
+    write("osd setmaxosd", "set max_osd, the number of OSD ids in the map", set_max_osd),
 ];
 
 fn uuid(call: &Call) -> Result<Option<Fsid>, Failure> {

@@ -11,36 +11,52 @@ use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd set-nearfull-ratio", "set from how full on devices warn", |round, call| {
-        let ratio = ratio(call)?;
-        round.next_osdmap().next.new_nearfull_ratio = Some(ratio as f32);
-        Ok(changed(round, format!("osd set-nearfull-ratio {ratio}")))
-    }),
+    write(
+        "osd set-nearfull-ratio",
+        "set the usage ratio at which an OSD is reported nearfull",
+        |round, call| {
+            let ratio = ratio(call)?;
+            round.next_osdmap().next.new_nearfull_ratio = Some(ratio as f32);
+            Ok(changed(round, format!("osd set-nearfull-ratio {ratio}")))
+        },
+    ),
     write(
         "osd set-backfillfull-ratio",
-        "set from how full on devices take no more backfill",
+        "set the usage ratio at which an OSD rejects backfill",
         |round, call| {
             let ratio = ratio(call)?;
             round.next_osdmap().next.new_backfillfull_ratio = Some(ratio as f32);
             Ok(changed(round, format!("osd set-backfillfull-ratio {ratio}")))
         },
     ),
-    write("osd set-full-ratio", "set from how full on devices take no more writes", |round, call| {
-        let ratio = ratio(call)?;
-        round.next_osdmap().next.new_full_ratio = Some(ratio as f32);
-        Ok(changed(round, format!("osd set-full-ratio {ratio}")))
-    }),
+    write(
+        "osd set-full-ratio",
+        "set the usage ratio at which an OSD is full and writes stop",
+        |round, call| {
+            let ratio = ratio(call)?;
+            round.next_osdmap().next.new_full_ratio = Some(ratio as f32);
+            Ok(changed(round, format!("osd set-full-ratio {ratio}")))
+        },
+    ),
     read(
         "osd get-require-min-compat-client",
-        "print the oldest release whose clients are let in",
+        "print the oldest client release that the cluster must support",
         |read, _| {
             let release = read.maps.osd.map.require_min_compat_client;
             Ok(CommandReply::output(format!("{release}\n")))
         },
     ),
-    write("osd set-require-min-compat-client", "set the oldest release whose clients are let in", set_client),
-    write("osd require-osd-release", "let in no older OSDs, and use what newer ones can", set_osd),
-    write("osd set-allow-crimson", "let experimental OSDs in", |_, _| {
+    write(
+        "osd set-require-min-compat-client",
+        "set the oldest client release that the cluster must support",
+        set_client,
+    ),
+    write(
+        "osd require-osd-release",
+        "reject OSDs older than a release, and enable that release's features",
+        set_osd,
+    ),
+    write("osd set-allow-crimson", "allow experimental Crimson OSDs to boot", |_, _| {
         Err(Failure::refused(Errno::EPERM, CRIMSON))
     }),
 ];

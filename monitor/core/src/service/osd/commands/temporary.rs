@@ -12,15 +12,15 @@ use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pg-temp", "have other OSDs serve a placement group until those that should can", pg_temp),
-    write("osd primary-temp", "have another OSD lead a placement group for the time being", primary_temp),
-    write("osd rm-primary-temp", "end osd primary-temp", |round, call| {
+    write("osd pg-temp", "set the temporary acting set of a PG", pg_temp),
+    write("osd primary-temp", "set the temporary primary of a PG", primary_temp),
+    write("osd rm-primary-temp", "remove the temporary primary of a PG", |round, call| {
         let pg = group(&round.view, call)?;
         round.next_osdmap().next.new_primary_temp.insert(pg, NOBODY);
         Ok(changed(round, format!("set {pg} primary_temp mapping to -1")))
     }),
-    write("osd force-create-pg", "make a placement group anew whose data is lost", force_create),
-    write("pg repeer", "have the OSDs of a placement group agree anew", repeer),
+    write("osd force-create-pg", "recreate a lost PG as an empty one", force_create),
+    write("pg repeer", "make a PG peer again", repeer),
 ];
 
 const NOBODY: OsdId = OsdId(-1);

@@ -11,8 +11,8 @@ use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pg-upmap", "place a placement group on these OSDs", upmap),
-    write("osd rm-pg-upmap", "end osd pg-upmap", |round, call| {
+    write("osd pg-upmap", "map a PG to a list of OSDs, overriding CRUSH", upmap),
+    write("osd rm-pg-upmap", "remove the pg-upmap entry of a PG", |round, call| {
         needs(round, LUMINOUS, "pg-upmap")?;
         let pg = group(&round.view, call)?;
         let next = round.next_osdmap().next;
@@ -20,8 +20,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         next.old_pg_upmap.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap mapping")))
     }),
-    write("osd pg-upmap-items", "replace single OSDs of a placement group, given as pairs: from, to", items),
-    write("osd rm-pg-upmap-items", "end osd pg-upmap-items", |round, call| {
+    write("osd pg-upmap-items", "replace OSDs in the mapping of a PG, given as from-to pairs", items),
+    write("osd rm-pg-upmap-items", "remove the pg-upmap-items entry of a PG", |round, call| {
         needs(round, LUMINOUS, "pg-upmap")?;
         let pg = group(&round.view, call)?;
         let next = round.next_osdmap().next;
@@ -29,8 +29,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         next.old_pg_upmap_items.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_items mapping")))
     }),
-    write("osd pg-upmap-primary", "have an OSD of a placement group lead it", primary),
-    write("osd rm-pg-upmap-primary", "end osd pg-upmap-primary", |round, call| {
+    write("osd pg-upmap-primary", "choose the primary OSD of a PG", primary),
+    write("osd rm-pg-upmap-primary", "remove the pg-upmap-primary entry of a PG", |round, call| {
         needs(round, REEF, "pg-upmap-primary")?;
         let pg = group(&round.view, call)?;
         let next = round.next_osdmap().next;
@@ -38,7 +38,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         next.old_pg_upmap_primary.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_primary mapping")))
     }),
-    write("osd rm-pg-upmap-primary-all", "end osd pg-upmap-primary for all placement groups", |round, _| {
+    write("osd rm-pg-upmap-primary-all", "remove the pg-upmap-primary entries of all PGs", |round, _| {
         needs(round, REEF, "pg-upmap-primary")?;
         let map = round.next_osdmap();
         map.next.new_pg_upmap_primary.clear();

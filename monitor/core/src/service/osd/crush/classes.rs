@@ -16,17 +16,17 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd crush set-device-class", "say of which class devices are, such as ssd", set_class),
-    write("osd crush rm-device-class", "take devices out of their class", remove_class_of),
-    read("osd crush get-device-class", "print the class of devices", class_of),
-    read("osd crush class ls", "list the classes of devices", |read, call| {
+    write("osd crush set-device-class", "set the device class of OSDs, such as ssd", set_class),
+    write("osd crush rm-device-class", "clear the device class of OSDs", remove_class_of),
+    read("osd crush get-device-class", "print the device class of OSDs", class_of),
+    read("osd crush class ls", "list device classes", |read, call| {
         let names = read.maps.osd.map.crush.class_names.values().cloned().collect::<Vec<_>>();
         Ok(CommandReply::output(to_json(call.arguments.format(), &names.into())))
     }),
-    read("osd crush class ls-osd", "list the OSDs of a class", members),
-    write("osd crush class create", "make a class that no device is of yet", create),
-    write("osd crush class rm", "remove a class, and take its devices out of it", remove),
-    write("osd crush class rename", "give a class another name", rename),
+    read("osd crush class ls-osd", "list the OSDs of a device class", members),
+    write("osd crush class create", "create a device class", create),
+    write("osd crush class rm", "remove a device class, and clear it on its OSDs", remove),
+    write("osd crush class rename", "rename a device class", rename),
 ];
 
 fn class(call: &Call) -> &str {

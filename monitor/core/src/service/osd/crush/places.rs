@@ -14,24 +14,32 @@ use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd crush add", "give an OSD a place and a weight, as in: 3 1.8 host=a root=default", add),
+    write(
+        "osd crush add",
+        "add an OSD to the CRUSH map with a weight and a location: 3 1.8 host=a root=default",
+        add,
+    ),
     write(
         "osd crush set",
-        "change an OSD's place and weight; without an OSD, take a whole map (-i FILE)",
+        "set an OSD's CRUSH weight and location; without arguments, install a CRUSH map given with -i",
         set,
     ),
-    write("osd crush create-or-move", "give an OSD a place; it keeps the weight that it has", create_or_move),
-    write("osd crush add-bucket", "make a host, rack or the like", add_bucket),
-    write("osd crush move", "move a bucket, with what is in it", move_item),
-    write("osd crush link", "put a bucket under another one as well", link),
-    write("osd crush unlink", "take a bucket out of others, everywhere or under one", unlink),
-    write("osd crush rm", "remove an OSD or an empty bucket", remove),
-    write("osd crush remove", "the former name of osd crush rm", remove),
-    write("osd crush rename-bucket", "give a bucket another name", rename),
-    write("osd crush swap-bucket", "exchange what is in two buckets", swap),
-    write("osd crush reweight", "change an OSD's weight", reweight),
-    write("osd crush reweight-subtree", "give all OSDs under a bucket the same weight", reweight_subtree),
-    write("osd crush reweight-all", "compute the weights of all buckets anew", |round, _| {
+    write(
+        "osd crush create-or-move",
+        "add an OSD at a CRUSH location, or move it there and keep its weight",
+        create_or_move,
+    ),
+    write("osd crush add-bucket", "create a CRUSH bucket, such as a host or a rack", add_bucket),
+    write("osd crush move", "move a bucket or an OSD to a CRUSH location", move_item),
+    write("osd crush link", "link a bucket under an additional parent", link),
+    write("osd crush unlink", "unlink a bucket or an OSD from all parents, or from one ancestor", unlink),
+    write("osd crush rm", "remove an OSD or an empty bucket from the CRUSH map", remove),
+    write("osd crush remove", "deprecated alias of osd crush rm", remove),
+    write("osd crush rename-bucket", "rename a CRUSH bucket", rename),
+    write("osd crush swap-bucket", "swap the contents of two CRUSH buckets", swap),
+    write("osd crush reweight", "set the CRUSH weight of an OSD", reweight),
+    write("osd crush reweight-subtree", "set the CRUSH weight of every OSD under a bucket", reweight_subtree),
+    write("osd crush reweight-all", "recompute all bucket weights from the OSD weights", |round, _| {
         edit(round, CrushMap::reweight_all)?;
         Ok(changed(round, "reweighted crush hierarchy"))
     }),

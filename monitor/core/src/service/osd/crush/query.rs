@@ -15,12 +15,16 @@ use crate::service::osd::query::{begin_row, label, weight};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd crush dump", "print the whole CRUSH map", |read, call| {
+    long("osd crush dump", "print the CRUSH map", |read, call| {
         let (crush, release, call) = (read.maps.osd.map.crush.clone(), read.identity.release, call.clone());
         Ok(Job::reply(move || CommandReply::output(always_json(&call, &crush.dump(release)))))
     }),
-    long("osd crush tree", "print the hierarchy, with what each class has of it if asked for", tree),
-    read("osd crush ls", "list what is in a bucket", ls),
+    long(
+        "osd crush tree",
+        "print the CRUSH hierarchy, optionally with the shadow trees of device classes",
+        tree,
+    ),
+    read("osd crush ls", "list the children of a CRUSH bucket", ls),
 ];
 
 fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {

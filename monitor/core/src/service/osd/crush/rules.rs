@@ -14,19 +14,27 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd crush rule ls", "list rules", ls),
-    read("osd crush rule list", "the former name of osd crush rule ls", ls),
-    read("osd crush rule ls-by-class", "list the rules that use a class of devices", ls_by_class),
-    read("osd crush rule dump", "print one rule, or all", dump),
+    read("osd crush rule ls", "list CRUSH rules", ls),
+    read("osd crush rule list", "deprecated alias of osd crush rule ls", ls),
+    read("osd crush rule ls-by-class", "list the CRUSH rules that use a device class", ls_by_class),
+    read("osd crush rule dump", "print one CRUSH rule, or all", dump),
     write(
         "osd crush rule create-replicated",
-        "make a rule for whole copies: root, failure domain, class",
+        "create a CRUSH rule for replicated pools from a root, a failure domain and a device class",
         replicated,
     ),
-    write("osd crush rule create-simple", "the same without a class; mode firstn or indep", simple),
-    write("osd crush rule create-erasure", "make a rule for an erasure code", create_erasure),
-    write("osd crush rule rename", "give a rule another name", rename),
-    write("osd crush rule rm", "remove a rule that no pool has", remove),
+    write(
+        "osd crush rule create-simple",
+        "create a CRUSH rule from a root, a failure domain and a mode (firstn or indep)",
+        simple,
+    ),
+    write(
+        "osd crush rule create-erasure",
+        "create a CRUSH rule from an erasure-code profile",
+        create_erasure,
+    ),
+    write("osd crush rule rename", "rename a CRUSH rule", rename),
+    write("osd crush rule rm", "remove a CRUSH rule that no pool uses", remove),
 ];
 
 fn list(call: &Call, names: &[String]) -> CommandReply {

@@ -12,24 +12,24 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd crush tunables", "use what clients of a release can; data moves", set_profile),
-    write("osd crush set-tunable", "set straw_calc_version, 0 or 1", set_tunable),
-    read("osd crush get-tunable", "print straw_calc_version", get_tunable),
-    read("osd crush show-tunables", "print how CRUSH tries, and what that asks of clients", |read, call| {
-        let tunables = read.maps.osd.map.crush.dump_tunables(read.identity.release);
-        Ok(CommandReply::output(always_json(call, &tunables)))
-    }),
-    write(
-        "osd crush set-all-straw-buckets-to-straw2",
-        "let old buckets move less data when weights change",
-        |round, _| {
-            let mut crush = round.next_crush().clone();
-            crush.convert_straw_buckets();
-            check_clients(round, &crush)?;
-            set_crush(round, crush);
-            Ok(changed(round, ""))
+    write("osd crush tunables", "set the CRUSH tunables profile; this can move data", set_profile),
+    write("osd crush set-tunable", "set the CRUSH tunable straw_calc_version to 0 or 1", set_tunable),
+    read("osd crush get-tunable", "print the CRUSH tunable straw_calc_version", get_tunable),
+    read(
+        "osd crush show-tunables",
+        "print the CRUSH tunables and the client features that they require",
+        |read, call| {
+            let tunables = read.maps.osd.map.crush.dump_tunables(read.identity.release);
+            Ok(CommandReply::output(always_json(call, &tunables)))
         },
     ),
+    write("osd crush set-all-straw-buckets-to-straw2", "convert all straw buckets to straw2", |round, _| {
+        let mut crush = round.next_crush().clone();
+        crush.convert_straw_buckets();
+        check_clients(round, &crush)?;
+        set_crush(round, crush);
+        Ok(changed(round, ""))
+    }),
 ];
 
 fn set_profile(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

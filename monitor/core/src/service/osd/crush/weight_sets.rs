@@ -14,31 +14,31 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd crush weight-set ls", "list the pools that have weights of their own", list),
+    read("osd crush weight-set ls", "list weight-sets", list),
     read("osd crush weight-set dump", "print all weight-sets", |read, call| {
         let sets = read.maps.osd.map.crush.dump_choose_args();
         Ok(CommandReply::output(to_json(call.arguments.format(), &sets)))
     }),
-    write("osd crush weight-set create", "give a pool weights of its own, the same or by position", create),
+    write("osd crush weight-set create", "create a flat or positional weight-set for a pool", create),
     write(
         "osd crush weight-set create-compat",
-        "make weights for all pools that have none of their own",
+        "create the compat weight-set, for all pools without their own",
         |round, _| {
             check_straw2(round)?;
             add(round, DEFAULT_CHOOSE_ARGS, 1, "compat weight-set already created".into())
         },
     ),
-    write("osd crush weight-set rm", "take a pool's own weights away", |round, call| {
+    write("osd crush weight-set rm", "remove the weight-set of a pool", |round, call| {
         let pool = pool(round, call)?.0;
         remove(round, pool)
     }),
-    write("osd crush weight-set rm-compat", "remove the weights for all pools", |round, _| {
+    write("osd crush weight-set rm-compat", "remove the compat weight-set", |round, _| {
         remove(round, DEFAULT_CHOOSE_ARGS)
     }),
-    write("osd crush weight-set reweight", "set an item's weight for a pool", reweight),
+    write("osd crush weight-set reweight", "set an item's weight in the weight-set of a pool", reweight),
     write(
         "osd crush weight-set reweight-compat",
-        "set an item's weight for all pools without their own",
+        "set an item's weight in the compat weight-set",
         |round, call| {
             if !round.next_crush().choose_args.contains_key(&DEFAULT_CHOOSE_ARGS) {
                 return Err(Failure::refused(Errno::ENOENT, "no backward-compatible weight-set"));

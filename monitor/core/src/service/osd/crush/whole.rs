@@ -15,8 +15,8 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd getcrushmap", "print the CRUSH map in Ceph's own form, for crushtool", get).xml(Xml::Plain),
-    write("osd setcrushmap", "take a CRUSH map that crushtool has compiled, given with -i", set),
+    read("osd getcrushmap", "write the binary CRUSH map, for crushtool", get).xml(Xml::Plain),
+    write("osd setcrushmap", "install a compiled CRUSH map given with -i", set),
 ];
 
 /// Rules of Ceph itself try hundreds of times, with the oldest tunables thousands.

@@ -14,11 +14,16 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pool application enable", "say which application uses a pool", enable),
-    write("osd pool application disable", "say that an application no longer uses a pool", disable),
-    write("osd pool application set", "keep a note of an application at its pool", set),
-    write("osd pool application rm", "remove such a note", remove),
-    read("osd pool application get", "print which applications use which pools", get).xml(Xml::Plain),
+    write(
+        "osd pool application enable",
+        "tag a pool with an application, such as rbd, cephfs or rgw",
+        enable,
+    ),
+    write("osd pool application disable", "remove an application tag from a pool", disable),
+    write("osd pool application set", "set an application metadata key on a pool", set),
+    write("osd pool application rm", "remove an application metadata key from a pool", remove),
+    read("osd pool application get", "print the applications of pools and their metadata", get)
+        .xml(Xml::Plain),
 ];
 
 /// How many applications a pool has at most, how many notes each, and how long names and notes are.

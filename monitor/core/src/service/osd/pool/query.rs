@@ -16,7 +16,7 @@ use crate::service::command::{Command, long, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd pool ls", "list pools, with all that is set for them if asked for", ls),
+    long("osd pool ls", "list pools; 'detail' adds their settings", ls),
     read("osd pool get", "print a variable of a pool, or all", get),
 ];
 

@@ -14,9 +14,9 @@ use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pool rm", "remove a pool with all of its data: name it twice", remove),
-    write("osd pool delete", "the former name of osd pool rm", remove),
-    write("osd pool rename", "give a pool another name", rename),
+    write("osd pool rm", "delete a pool and all its data; the name must be given twice", remove),
+    write("osd pool delete", "deprecated alias of osd pool rm", remove),
+    write("osd pool rename", "rename a pool", rename),
 ];
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

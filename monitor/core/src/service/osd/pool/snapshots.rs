@@ -14,13 +14,9 @@ use crate::service::osd::snaps::purged_run;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pool mksnap", "make a snapshot of a pool", make),
-    write("osd pool rmsnap", "remove a snapshot of a pool", remove),
-    write(
-        "osd pool force-remove-snap",
-        "have OSDs look again for remains of removed snapshots",
-        force_remove,
-    ),
+    write("osd pool mksnap", "create a pool snapshot", make),
+    write("osd pool rmsnap", "remove a pool snapshot", remove),
+    write("osd pool force-remove-snap", "make OSDs trim leaked clones of removed snapshots", force_remove),
 ];
 
 fn text<'a>(call: &'a Call, name: &str) -> &'a str {

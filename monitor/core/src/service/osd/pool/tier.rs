@@ -13,14 +13,22 @@ use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd tier add", "put a pool in front of another one, as its cache", add),
-    write("osd tier add-cache", "the same, as a writeback cache of some size", add_cache),
-    write("osd tier rm", "take a cache away from its pool", remove),
-    write("osd tier remove", "the former name of osd tier rm", remove),
-    write("osd tier cache-mode", "say what a cache does: writeback, proxy, readproxy, none", set_mode),
-    write("osd tier set-overlay", "send clients of a pool to its cache", set_overlay),
-    write("osd tier rm-overlay", "send clients to the pool itself again", remove_overlay),
-    write("osd tier remove-overlay", "the former name of osd tier rm-overlay", remove_overlay),
+    write("osd tier add", "add a pool as a cache tier of a base pool", add),
+    write("osd tier add-cache", "add a pool as a writeback cache tier with a target size", add_cache),
+    write("osd tier rm", "remove a cache tier from its base pool", remove),
+    write("osd tier remove", "deprecated alias of osd tier rm", remove),
+    write(
+        "osd tier cache-mode",
+        "set the mode of a cache tier: writeback, proxy, readproxy or none",
+        set_mode,
+    ),
+    write("osd tier set-overlay", "redirect the clients of a base pool to its cache tier", set_overlay),
+    write(
+        "osd tier rm-overlay",
+        "stop redirecting the clients of a base pool to its cache tier",
+        remove_overlay,
+    ),
+    write("osd tier remove-overlay", "deprecated alias of osd tier rm-overlay", remove_overlay),
 ];
 
 fn text<'a>(call: &'a Call, name: &str) -> &'a str {

@@ -15,12 +15,12 @@ use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd dump", "print the whole OSD map", dump).xml(Xml::Root("osdmap")),
-    long("osd info", "print what the map says of one OSD, or of all", info),
-    read("osd ls", "list the numbers of all OSDs", ls),
-    read("osd getmaxosd", "print how many numbers there are for OSDs", max_osd),
-    read("osd getmap", "print the OSD map in Ceph's own form, for osdmaptool", get_map).xml(Xml::Plain),
-    read("osd lspools", "list pools by number", pools),
+    long("osd dump", "print the OSD map, optionally of an earlier epoch", dump).xml(Xml::Root("osdmap")),
+    long("osd info", "print the OSD map entry of one OSD, or of all", info),
+    read("osd ls", "list OSD ids", ls),
+    read("osd getmaxosd", "print max_osd, the number of OSD ids in the map", max_osd),
+    read("osd getmap", "write the binary OSD map, for osdmaptool", get_map).xml(Xml::Plain),
+    read("osd lspools", "list pools with their ids", pools),
 ];
 
 fn dump(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {

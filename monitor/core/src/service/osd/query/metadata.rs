@@ -16,12 +16,12 @@ use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, View};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd metadata", "print what one OSD, or each, says of its host and disk", metadata),
-    read("osd count-metadata", "count OSDs by one property of their metadata", count)
+    read("osd metadata", "print the metadata of one OSD or all: host, devices, version", metadata),
+    read("osd count-metadata", "count OSDs by a metadata field", count)
         .xml(Xml::Argument("property", "osd count-metadata")),
     read("osd versions", "count OSDs by version", versions).xml(Xml::Root("ceph_version")),
-    read("osd numa-status", "print which processors OSDs are bound to", numa),
-    read("osd find", "print where an OSD is", find),
+    read("osd numa-status", "print the NUMA nodes of each OSD's network, storage and CPU affinity", numa),
+    read("osd find", "print the address, host and CRUSH location of an OSD", find),
 ];
 
 fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -19,9 +19,9 @@ use crate::service::osd::commands::osd as osd_argument;
 use crate::service::request::{Call, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd stat", "count OSDs, and those that are up and in", stat).xml(Xml::Root("osdmap")),
-    read("osd utilization", "print how evenly placement groups are spread over OSDs", utilization),
-    read("osd last-stat-seq", "print the number of the last report of an OSD", last_report),
+    read("osd stat", "print how many OSDs exist, are up and are in", stat).xml(Xml::Root("osdmap")),
+    read("osd utilization", "print how evenly PGs are distributed over OSDs", utilization),
+    read("osd last-stat-seq", "print the sequence number of an OSD's latest stats report", last_report),
 ];
 
 struct Counts {

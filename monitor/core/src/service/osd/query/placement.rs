@@ -12,8 +12,8 @@ use crate::service::command::{Command, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd map", "print which placement group and OSDs hold an object", object_at),
-    read("pg map", "print which OSDs hold a placement group", group_at),
+    read("osd map", "print the PG and the OSDs that an object maps to", object_at),
+    read("pg map", "print the up set and the acting set of a PG", group_at),
 ];
 
 fn list(osds: &[i32]) -> String {

@@ -18,8 +18,8 @@ use crate::service::command::{Command, long, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd tree", "print OSDs in their hierarchy, or those in some state", tree),
-    long("osd tree-from", "the same, under one bucket", tree_from),
+    long("osd tree", "print OSDs in the CRUSH hierarchy, optionally filtered by state", tree),
+    long("osd tree-from", "print OSDs in the CRUSH hierarchy under one bucket", tree_from),
     read("osd ls-tree", "list the OSDs under a bucket", ls_tree),
 ];
 

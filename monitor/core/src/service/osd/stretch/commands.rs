@@ -17,35 +17,43 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, monmap};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("mon enable_stretch_mode", "spread all pools over two sites, with a monitor that decides", enable),
-    write("mon disable_stretch_mode", "end stretch mode", disable),
-    write("mon set_new_tiebreaker", "let another monitor decide between the sites", set_tiebreaker),
-    write("osd force_healthy_stretch_mode", "ask for both sites again, clean or not", |round, call| {
-        confirm(
-            call,
-            "This command will require peering across multiple CRUSH buckets (probably two data centers or availability \
+    write("mon enable_stretch_mode", "enable stretch mode over two sites, with a tiebreaker monitor", enable),
+    write("mon disable_stretch_mode", "disable stretch mode", disable),
+    write("mon set_new_tiebreaker", "set the tiebreaker monitor of stretch mode", set_tiebreaker),
+    write(
+        "osd force_healthy_stretch_mode",
+        "force healthy stretch mode, even if PGs have not recovered",
+        |round, call| {
+            confirm(
+                call,
+                "This command will require peering across multiple CRUSH buckets (probably two data centers or availability \
              zones?) and may result in PGs going inactive until backfilling is complete. Pass --yes-i-really-mean-it to \
              proceed.",
-        )?;
-        let is_due = round.next_osdmap().stretch().degraded > 0;
-        if is_due {
-            heal(round);
-        }
-        Ok(triggered(is_due, "Triggering healthy stretch mode"))
-    }),
-    write("osd force_recovery_stretch_mode", "let a lost site catch up now", |round, call| {
-        confirm(
-            call,
-            "This command will increase pool sizes to try and spread them across multiple CRUSH buckets (probably two data \
+            )?;
+            let is_due = round.next_osdmap().stretch().degraded > 0;
+            if is_due {
+                heal(round);
+            }
+            Ok(triggered(is_due, "Triggering healthy stretch mode"))
+        },
+    ),
+    write(
+        "osd force_recovery_stretch_mode",
+        "force recovery stretch mode, so that a returned site catches up",
+        |round, call| {
+            confirm(
+                call,
+                "This command will increase pool sizes to try and spread them across multiple CRUSH buckets (probably two data \
              centers or availability zones?) and should have happened automaticallyPass --yes-i-really-mean-it to proceed.",
-        )?;
-        let mode = round.next_osdmap().stretch();
-        let is_due = mode.degraded > 0 && mode.recovering == 0;
-        if is_due {
-            recover(round);
-        }
-        Ok(triggered(is_due, "Triggering recovery stretch mode"))
-    }),
+            )?;
+            let mode = round.next_osdmap().stretch();
+            let is_due = mode.degraded > 0 && mode.recovering == 0;
+            if is_due {
+                recover(round);
+            }
+            Ok(triggered(is_due, "Triggering recovery stretch mode"))
+        },
+    ),
 ];
 
 fn refused(errno: Errno, text: impl Into<String>) -> Failure {

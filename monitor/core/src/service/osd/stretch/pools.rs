@@ -13,9 +13,13 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd pool stretch show", "print over which buckets a pool is spread", show),
-    write("osd pool stretch set", "have the groups of a pool need OSDs of several buckets", set),
-    write("osd pool stretch unset", "end osd pool stretch set", unset),
+    read("osd pool stretch show", "print the stretch settings of a pool", show),
+    write(
+        "osd pool stretch set",
+        "require OSDs from several CRUSH buckets for the PGs of a pool to peer",
+        set,
+    ),
+    write("osd pool stretch unset", "clear the stretch settings of a pool", unset),
 ];
 
 fn invalid(text: impl Into<String>) -> Failure {
