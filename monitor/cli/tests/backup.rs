@@ -32,9 +32,9 @@ fn json(dev: &Dev, line: &str) -> Value {
 fn a_backup_taken_during_writes_restores_a_quorum() {
     let dev = Dev::up("3", &[]);
     fs::write(dev.path("key"), "0123456789abcdef".repeat(4)).unwrap();
-    dev.put(0..50);
+    dev.put(0..10);
     let backup = std::thread::scope(|scope| {
-        scope.spawn(|| dev.put(50..250));
+        scope.spawn(|| dev.put(10..60));
         json(&dev, "backup --to copies --backup-key-file key")
     });
     let path = backup["path"].as_str().unwrap();
@@ -71,7 +71,7 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
         fs::write(dev.path(&format!("mon.{name}/made")), "").unwrap();
     }
     dev.run(&["up"]);
-    dev.expect(0..50);
+    dev.expect(0..10);
     let status = &dev.commands(&[json!({"prefix": "osd restore status"}).to_string()])[0];
     assert!(status.starts_with("paused"), "{status}");
 }

@@ -75,7 +75,9 @@ fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
     let (lost, mut world) = lost_and_restored();
     let (backup, newest) = (epoch(&world), epoch(&lost));
     assert_eq!(check(&mut world)["detail"][3]["message"], "osd.3 has not reported its epoch: start it");
-    (0..3).for_each(|osd| drop(report(&mut world, osd, backup)));
+    for osd in 0..3 {
+        report(&mut world, osd, backup);
+    }
     let session = report(&mut world, 3, newest);
     report(&mut world, 3, backup);
     assert_eq!(world.run(&json!({"prefix": "osd set", "key": "nodown"})).code, EBUSY);
@@ -88,7 +90,7 @@ fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
     let summary = format!("OSD map is paused at epoch {backup} after a restore; OSDs have epoch {newest}");
     assert_eq!(check(&mut world)["summary"]["message"], summary);
 
-    world.services.client_closed(session);
+    world.with(|services, cx| services.client_closed(cx, session));
     let session = report(&mut world, 3, newest);
     world.effects.clear();
     for epoch in backup..=newest {
@@ -113,7 +115,9 @@ fn a_full_map_bridges_epochs_that_the_osds_have_trimmed() {
     assert_eq!(import(&mut world, &stored(&lost, newest), false), 0);
     assert_eq!(world.services.osdmap(), lost.services.osdmap());
     assert_eq!(world.store.read_u64("osdmap", "first_committed"), Ok(Some((newest - 1).into())));
-    (0..4).for_each(|osd| drop(report(&mut world, osd, newest)));
+    for osd in 0..4 {
+        report(&mut world, osd, newest);
+    }
     do_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
     assert_eq!(epoch(&world), newest + 1);
 }
@@ -140,7 +144,9 @@ fn damaged_and_foreign_maps_are_rejected() {
 fn resuming_without_an_osd_needs_its_id_and_keeps_it_down() {
     let mut world = restore(with_data());
     let backup = epoch(&world);
-    (0..3).for_each(|osd| drop(report(&mut world, osd, backup)));
+    for osd in 0..3 {
+        report(&mut world, osd, backup);
+    }
     let mut resume = |ids: &[i32], sure: bool| {
         world.run(&json!({"prefix": "osd restore resume", "ids": ids, "yes_i_really_mean_it": sure})).code
     };
