@@ -68,7 +68,7 @@ options! {
     MON_CLUSTER_LOG_TO_SYSLOG: String = ceph("mon_cluster_log_to_syslog", "Send the cluster log to syslog, per channel");
     MON_CLUSTER_LOG_TO_SYSLOG_FACILITY: String = ceph("mon_cluster_log_to_syslog_facility", "Syslog facility of the cluster log, per channel");
     MON_CLUSTER_LOG_TO_SYSLOG_LEVEL: String = ceph("mon_cluster_log_to_syslog_level",
-        "Lowest level of cluster log entries to send to syslog, per channel. Unset: mon_cluster_log_level, or info before reef").written("");
+        "Lowest level of cluster log entries to send to syslog, per channel. Unset: mon_cluster_log_level, or info before quincy").written("");
     MON_SYSLOG_SOCKET: String = own("mon_syslog_socket", "/dev/log", "Datagram socket of syslog").of(Path).local();
     MON_JOURNALD_SOCKET: String = own("mon_journald_socket", "/run/systemd/journal/socket", "Datagram socket of journald").of(Path).local();
     MON_LOG_MAX: i64 = ceph("mon_log_max", "Cluster log entries to keep in the store, per channel");
