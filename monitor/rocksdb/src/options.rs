@@ -41,7 +41,7 @@ impl TableFormat {
 /// * `level0_*`, `*_base`: each compaction of new tables writes the whole first level again, so that must be small too.
 /// * `block_size_deviation`: a counter shares no block with a map of megabytes, which each read would have to unpack.
 /// * `info_log_level`: nothing is logged after the start. On a full disk RocksDB would log the failed compaction, and a build
-///   with assertions aborts at the second log line that it cannot write. The next flush reports such errors.
+///   with assertions can abort when it cannot write its own log. The next flush reports such errors.
 /// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's own log.
 const OPTIONS: &str = r#"[Version]
   rocksdb_version=6.8.1
