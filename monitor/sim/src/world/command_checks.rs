@@ -222,7 +222,7 @@ impl<P: Process> World<P> {
         let set = || json!({"prefix": "config-key set", "key": "exam/full", "val": "a"});
         let peons: Vec<usize> = (0..self.nodes.len()).filter(|node| *node != leader).collect();
         for node in peons.iter().copied().chain([leader]) {
-            self.pass(std::time::Duration::from_millis(10));
+            self.pass(Duration::from_millis(10));
             self.nodes[node].full = true;
             self.measure_disk(node);
         }
