@@ -41,7 +41,7 @@ async fn run(
     mut messages: mpsc::UnboundedReceiver<Box<Envelope>>,
 ) -> Result<(), Failure> {
     let complain = |reason, problem: &dyn std::fmt::Display| {
-        let host = addrs.0.first().map_or([0; 4].into(), super::complaints::host);
+        let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::complaints::host);
         shared.complaints.tell(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
         Failure::from(problem.to_string())
     };

@@ -133,8 +133,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
     }
     let missing = |fact: &SupportFact| fact.kind.is_identity() && fact.state == SupportState::Missing;
     if status.bootstrapped && view.seen.support.iter().any(missing) {
-        let text =
-            "the Secret with the key of mon. is gone: restore it before pods restart, see docs/guides/runbook.md";
+        let text = "the Secret with the key of mon. is gone: restore it before pods restart, see docs/guides/runbook.md";
         return condition(kind, ConditionStatus::False, "KeyLost", text);
     }
     let refused = refusal::summary(view);

@@ -60,7 +60,7 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
         value.erase(Osd::NAME, MANIFEST);
         value.put_u64(Osd::NAME, FIRST_COMMITTED, version.0);
     }
-    value.put_version(Osd::NAME, version, if is_full { inc.to_bytes().into() } else { call.input.clone() });
+    value.put_version(Osd::NAME, version, if is_full { inc.to_bytes() } else { call.input.clone() });
     value.put(Osd::NAME, format!("full_{version}"), full);
     value.put_u64(Osd::NAME, FULL_LATEST, version.0);
     value.put_u64(Osd::NAME, LAST_COMMITTED, version.0);
