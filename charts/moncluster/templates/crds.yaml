@@ -44,6 +44,10 @@ spec:
     - jsonPath: .status.version.current
       name: Version
       type: string
+    - jsonPath: .status.release.current
+      name: Release
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -93,6 +97,12 @@ spec:
                 default: {}
                 description: Keys.
                 properties:
+                  adminKeyGeneration:
+                    description: Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
+                    format: uint32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   keyringSecretRef:
                     description: A Secret whose entry `keyring` holds the key of `mon.`; without it, one is made once.
                     nullable: true
@@ -350,6 +360,12 @@ spec:
                     - IPv4
                     - IPv6
                     type: string
+                  msgr1:
+                    description: |-
+                      Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. It is not encrypted. Without this
+                      field a new cluster serves msgr1, and an existing one keeps its addresses. A change restarts the monitors.
+                    nullable: true
+                    type: boolean
                   msgr2Port:
                     default: 3300
                     description: Port of the msgr2 protocol.
@@ -1165,6 +1181,16 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              release:
+                description: A Ceph release that monitors can present.
+                enum:
+                - pacific
+                - quincy
+                - reef
+                - squid
+                - tentacle
+                nullable: true
+                type: string
               replicas:
                 default: 3
                 description: How many monitors the operator runs.
@@ -1348,6 +1374,10 @@ spec:
               rule: '!has(self.image) || !has(self.image.tag) || !has(self.image.digest)'
             - message: 'admin.port and network.msgr2Port are on the same address: choose different ports'
               rule: self.admin.port != self.network.msgr2Port
+            - message: 'network.msgr1 needs port 6789 for itself, ms_bind_msgr1, and crc in ms_mon_service_mode: change those, or set network.msgr1: false'
+              rule: '!has(self.network.msgr1) || !self.network.msgr1 || (self.network.msgr2Port != 6789 && self.admin.port != 6789 && (!(''ms_bind_msgr1'' in self.config) || self.config[''ms_bind_msgr1''] == ''true'') && (!(''ms_mon_service_mode'' in self.config) || self.config[''ms_mon_service_mode''].contains(''crc'')))'
+            - message: 'release and config.mon_release exclude each other: remove config.mon_release'
+              rule: '!has(self.release) || !(''mon_release'' in self.config)'
             - message: 'healing.probeInterval is too short or too long: choose 1s to 1m'
               rule: duration(self.healing.probeInterval) >= duration('1s') && duration(self.healing.probeInterval) <= duration('1m')
             - message: 'healing.replaceAfter.nodeUnreachable: choose 1m to 24h, or 0s for never'
@@ -1370,6 +1400,21 @@ spec:
             description: What the operator observed, did and is doing.
             nullable: true
             properties:
+              auth:
+                description: Rotation of keys.
+                properties:
+                  adminKeyGeneration:
+                    default: 0
+                    description: The last `spec.auth.adminKeyGeneration` that was carried out.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                  replacingAdminKey:
+                    description: During a rotation, the fingerprint of the key that is being replaced.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                type: object
               bootstrapped:
                 default: false
                 description: Whether the first monitor has formed a quorum.
@@ -1445,6 +1490,9 @@ spec:
                     description: '`mon_host` of a ceph.conf.'
                     maxLength: 2048
                     type: string
+                  msgr1:
+                    description: Whether all members serve msgr1, so that clients are given port 6789.
+                    type: boolean
                   serviceName:
                     default: ''
                     description: The Service that leads to members in quorum.
@@ -1621,6 +1669,9 @@ spec:
                       format: date-time
                       nullable: true
                       type: string
+                    msgr1:
+                      description: Whether it also has a msgr1 address, at port 6789.
+                      type: boolean
                     name:
                       description: Its name.
                       maxLength: 63
@@ -1994,6 +2045,35 @@ spec:
                       type: object
                     maxItems: 32
                     type: array
+                type: object
+              release:
+                description: The Ceph release.
+                properties:
+                  current:
+                    description: A Ceph release that monitors can present.
+                    enum:
+                    - pacific
+                    - quincy
+                    - reef
+                    - squid
+                    - tentacle
+                    nullable: true
+                    type: string
+                  refused:
+                    description: Why `spec.release` is not accepted.
+                    maxLength: 512
+                    nullable: true
+                    type: string
+                  target:
+                    description: A Ceph release that monitors can present.
+                    enum:
+                    - pacific
+                    - quincy
+                    - reef
+                    - squid
+                    - tentacle
+                    nullable: true
+                    type: string
                 type: object
               replicas:
                 default: 0

@@ -3,6 +3,7 @@
 //! `crds/` is generated from here by `cargo xtask crds`. What the schema refuses and what
 //! [`ValidatedCluster`] refuses is the same; the second exists because an object may be older than the schema.
 
+mod address;
 mod disruption_budget;
 pub mod label;
 mod moment;
@@ -19,6 +20,7 @@ mod spec;
 mod status;
 mod validated;
 
+pub use address::{addrvec, msgr1_address};
 pub use disruption_budget::{disruption_budget, majority};
 pub use moment::{BadMoment, Moment};
 pub use name::{BadMemberName, MemberName, ObjectNames};
@@ -27,16 +29,16 @@ pub use recovery::{MonRecovery, MonRecoverySpec, MonRecoveryStatus, RecoveryPhas
 pub use request::{BadRequest, Request, Verb};
 pub use span::{BadSpan, Span};
 pub use spec::{
-    AdminSpec, AntiAffinity, AuthSpec, ClaimResources, ClaimTemplate, DeletionPolicy, DisruptionSpec,
-    DrainPolicy, ExposeSpec, ExposeType, HealingMode, HealingSpec, ImageSpec, IpFamily, LogLevel, MonCluster,
-    MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate, Portability, PullPolicy, ReplaceAfter,
-    Retention, SecretRef, StorageRequests, StorageSpec, TrafficPolicy, UpdateSpec, UpdateStrategy,
-    VolumeFate,
+    AdminSpec, AntiAffinity, AuthSpec, CephRelease, ClaimResources, ClaimTemplate, DeletionPolicy,
+    DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType, HealingMode, HealingSpec, ImageSpec, IpFamily,
+    LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate,
+    Portability, PullPolicy, ReplaceAfter, Retention, SecretRef, StorageRequests, StorageSpec, TrafficPolicy,
+    UpdateSpec, UpdateStrategy, VolumeFate,
 };
 pub use status::{
-    Candidate, CauseOfOutage, Condition, ConditionStatus, Endpoints, Finished, HealingStatus, Hold,
-    HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
-    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, Replaced, RequestResult,
-    RequestStatus, RolledVersion, Rollout, Step,
+    AuthStatus, Candidate, CauseOfOutage, Condition, ConditionStatus, Endpoints, Finished, HealingStatus,
+    Hold, HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
+    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus, Replaced,
+    RequestResult, RequestStatus, RolledVersion, Rollout, Step,
 };
 pub use validated::{Invalid, ValidatedCluster};

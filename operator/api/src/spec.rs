@@ -10,6 +10,7 @@ mod image;
 mod network;
 mod placement;
 mod pod;
+mod release;
 mod storage;
 mod update;
 
@@ -24,10 +25,11 @@ pub use self::disruption::{DisruptionSpec, DrainPolicy, PdbMode};
 pub use self::healing::{HealingMode, HealingSpec, ReplaceAfter};
 pub use self::image::{ImageSpec, PullPolicy};
 pub use self::network::{
-    AdminSpec, AuthSpec, ExposeSpec, ExposeType, IpFamily, NetworkSpec, SecretRef, TrafficPolicy,
+    AdminSpec, AuthSpec, ExposeSpec, ExposeType, IpFamily, MSGR1_PORT, NetworkSpec, SecretRef, TrafficPolicy,
 };
 pub use self::placement::{AntiAffinity, PlacementSpec};
 pub use self::pod::{LogLevel, PodTemplate};
+pub use self::release::CephRelease;
 pub use self::storage::{
     ClaimResources, ClaimTemplate, Portability, Retention, StorageRequests, StorageSpec, VolumeFate,
 };
@@ -75,6 +77,7 @@ use crate::status::MonClusterStatus;
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version.current"),
+    printcolumn(name = "Release", type_ = "string", json_path = ".status.release.current", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(
         name = "Monmap",
@@ -113,6 +116,10 @@ use crate::status::MonClusterStatus;
         .message("image.tag and image.digest exclude each other: give one of them"),
     validation = Rule::new("self.admin.port != self.network.msgr2Port")
         .message("admin.port and network.msgr2Port are on the same address: choose different ports"),
+    validation = Rule::new("!has(self.network.msgr1) || !self.network.msgr1 || (self.network.msgr2Port != 6789 && self.admin.port != 6789 && (!('ms_bind_msgr1' in self.config) || self.config['ms_bind_msgr1'] == 'true') && (!('ms_mon_service_mode' in self.config) || self.config['ms_mon_service_mode'].contains('crc')))")
+        .message("network.msgr1 needs port 6789 for itself, ms_bind_msgr1, and crc in ms_mon_service_mode: change those, or set network.msgr1: false"),
+    validation = Rule::new("!has(self.release) || !('mon_release' in self.config)")
+        .message("release and config.mon_release exclude each other: remove config.mon_release"),
     validation = Rule::new("duration(self.healing.probeInterval) >= duration('1s') && duration(self.healing.probeInterval) <= duration('1m')")
         .message("healing.probeInterval is too short or too long: choose 1s to 1m"),
     validation = Rule::new("self.healing.replaceAfter.nodeUnreachable == '0s' || (duration(self.healing.replaceAfter.nodeUnreachable) >= duration('1m') && duration(self.healing.replaceAfter.nodeUnreachable) <= duration('24h'))")
@@ -152,6 +159,10 @@ pub struct MonClusterSpec {
     /// The monitors' image; without it, the image that the operator was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageSpec>,
+    /// The Ceph release of the cluster. Raising it restarts the monitors and cannot be undone. Without it, a cluster keeps
+    /// its release, and a new one gets the newest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<CephRelease>,
     /// The monitors' volumes.
     #[serde(default)]
     pub storage: StorageSpec,
@@ -210,6 +221,15 @@ pub enum DeletionPolicy {
     Delete,
 }
 
+impl MonClusterSpec {
+    /// Whether the ports and `config` let monitors serve msgr1. The schema has the same rule.
+    pub fn allows_msgr1(&self) -> bool {
+        ![self.network.msgr2_port, self.admin.port].contains(&MSGR1_PORT)
+            && self.config.get("ms_bind_msgr1").is_none_or(|value| value == "true")
+            && self.config.get("ms_mon_service_mode").is_none_or(|modes| modes.contains("crc"))
+    }
+}
+
 impl Default for MonClusterSpec {
     fn default() -> Self {
         Self {
@@ -218,6 +238,7 @@ impl Default for MonClusterSpec {
             allow_even_replicas: false,
             allow_single: false,
             image: None,
+            release: None,
             storage: StorageSpec::default(),
             placement: PlacementSpec::default(),
             network: NetworkSpec::default(),

@@ -15,7 +15,7 @@ pub use self::operation::{Finished, Operation, OperationKind, OperationResult, S
 pub use self::quorum::{QuorumState, QuorumStatus};
 pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};
 
-use crate::{MemberName, Moment};
+use crate::{CephRelease, MemberName, Moment};
 
 /// What the operator observed, did and is doing.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -44,6 +44,12 @@ pub struct MonClusterStatus {
     pub next_member_index: u32,
     /// Versions of the monitors.
     pub version: RolledVersion,
+    /// The Ceph release.
+    #[serde(skip_serializing_if = "is_default")]
+    pub release: ReleaseStatus,
+    /// Rotation of keys.
+    #[serde(skip_serializing_if = "is_default")]
+    pub auth: AuthStatus,
     /// The quorum.
     pub quorum: QuorumStatus,
     /// Every member, and every member to be.
@@ -103,6 +109,38 @@ pub struct RolledVersion {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub target: Option<String>,
+}
+
+/// The Ceph release.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ReleaseStatus {
+    /// The cluster's release: `min_mon_release` of the monmap.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub current: Option<CephRelease>,
+    /// The release that monitors are started with: `spec.release`, once that is accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target: Option<CephRelease>,
+    /// Why `spec.release` is not accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub refused: Option<String>,
+}
+
+/// Rotation of keys.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct AuthStatus {
+    /// The last `spec.auth.adminKeyGeneration` that was carried out.
+    pub admin_key_generation: u32,
+    /// During a rotation, the fingerprint of the key that is being replaced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub replacing_admin_key: Option<String>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Limits on replacements.
@@ -194,6 +232,9 @@ pub struct Endpoints {
     /// `mon_host` of a ceph.conf.
     #[schemars(length(max = 2048))]
     pub mon_host: String,
+    /// Whether all members serve msgr1, so that clients are given port 6789.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub msgr1: bool,
     /// The Service that leads to members in quorum.
     #[schemars(length(max = 63))]
     pub service_name: String,

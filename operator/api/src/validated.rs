@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::{
-    AntiAffinity, DeletionPolicy, DisruptionSpec, ExposeType, HealingSpec, MemberSpec, MonCluster,
-    MonClusterSpec, MonClusterStatus, NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
+    AntiAffinity, CephRelease, DeletionPolicy, DisruptionSpec, ExposeType, HealingSpec, MemberSpec,
+    MonCluster, MonClusterSpec, MonClusterStatus, NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
 };
 
 /// A MonCluster whose spec holds together.
@@ -15,6 +15,8 @@ pub struct ValidatedCluster {
     generation: i64,
     spec: MonClusterSpec,
     storage_bytes: u64,
+    /// See [`Self::target_release`].
+    target_release: Option<CephRelease>,
     /// See [`Self::alternative`].
     alternative: Option<Box<Self>>,
     is_fallback: bool,
@@ -58,6 +60,14 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
         require(
             spec.admin.port != spec.network.msgr2_port,
             "admin.port: choose another than network.msgr2Port",
+        );
+        require(
+            spec.network.msgr1 != Some(true) || spec.allows_msgr1(),
+            "network.msgr1: it needs port 6789 for itself, ms_bind_msgr1, and crc in ms_mon_service_mode",
+        );
+        require(
+            spec.release.is_none() || !spec.config.contains_key("mon_release"),
+            "config.mon_release: remove it, as release is set",
         );
         require(
             (1..=4).contains(&spec.disruption.max_unavailable),
@@ -104,6 +114,7 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
                 generation: cluster.metadata.generation.unwrap_or(0),
                 spec: spec.clone(),
                 storage_bytes: size.unwrap_or(0),
+                target_release: None,
                 alternative: None,
                 is_fallback: false,
             }),
@@ -116,7 +127,8 @@ impl ValidatedCluster {
     /// The cluster that objects are built from: the spec, or `status.rollout.lastGood` while a hold says so.
     #[must_use]
     pub fn effective(&self, status: &MonClusterStatus) -> Self {
-        let requested = Self { alternative: None, ..self.requested().clone() };
+        let requested =
+            Self { alternative: None, target_release: status.release.target, ..self.requested().clone() };
         let rollout = &status.rollout;
         let Some(last_good) =
             rollout.last_good.as_deref().filter(|it| **it != MemberSpec::of(&requested.spec))
@@ -202,6 +214,19 @@ impl ValidatedCluster {
     /// What gives members addresses that are reached from outside, if anything.
     pub fn expose(&self) -> Option<ExposeType> {
         self.spec.network.expose.as_ref().map(|expose| expose.kind)
+    }
+
+    /// Whether members should have msgr1 addresses. Unless the spec says so, a new cluster gets them and an existing one
+    /// keeps what it has.
+    pub fn wants_msgr1(&self, status: &MonClusterStatus) -> bool {
+        let is_new = !status.bootstrapped && status.members.iter().all(|member| member.address.is_none());
+        let by_default = is_new || status.members.iter().any(|member| member.msgr1);
+        self.spec.allows_msgr1() && self.spec.network.msgr1.unwrap_or(by_default)
+    }
+
+    /// The release that monitors are started with. It comes from the status, because `spec.release` may be refused.
+    pub const fn target_release(&self) -> Option<CephRelease> {
+        self.target_release
     }
 
     /// What becomes of volumes.

@@ -20,13 +20,13 @@ pub use member::{claim, service, shrinking, stateful_set};
 pub use pod::node_selector;
 pub use revision::revision;
 pub use secret::{
-    CertificateSecret, client_keyring, keyring_of, mon_keyring, read_certificates, tls, tls_names, token,
-    token_of,
+    CertificateSecret, client_key_of, client_keyring, keyring_of, mon_keyring, read_certificates, tls,
+    tls_names, token, token_of,
 };
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use moncluster_api::{MemberName, MonCluster, ValidatedCluster};
+use moncluster_api::{MemberName, MonCluster, MonClusterStatus, ValidatedCluster};
 use serde_json::Value;
 
 use crate::defaults::Defaults;
@@ -43,6 +43,8 @@ pub struct Scene<'a> {
     pub fsid: Option<&'a str>,
     /// Addresses of the voters, `IP:PORT`, by name.
     pub voters: &'a BTreeMap<MemberName, String>,
+    /// The monitors that have a msgr1 address.
+    pub msgr1: &'a BTreeSet<MemberName>,
     /// Whether pods have an IPv6 address first, whatever their Services have.
     pub pods_on_ipv6: bool,
 }
@@ -57,7 +59,15 @@ impl Scene<'_> {
             .map_or_else(|| self.defaults.image.clone(), |image| image.reference())
     }
 
-    /// `mon_host`, as Ceph's programs read it.
+    /// Whether the msgr1 port is open: from before a member has that address until after it has lost it.
+    fn opens_msgr1(&self, member: Option<&MemberName>) -> bool {
+        let has_it = member.map_or(!self.msgr1.is_empty(), |member| self.msgr1.contains(member));
+        let new = MonClusterStatus::default();
+        let is_wanted = self.cluster.wants_msgr1(self.object.status.as_ref().unwrap_or(&new));
+        (has_it || is_wanted) && self.cluster.spec().admin.port != moncluster_api::MSGR1_PORT
+    }
+
+    /// `mon_host` for monitors, which speak only msgr2 to each other.
     pub fn mon_host(&self) -> String {
         let hosts: Vec<_> = self.voters.values().map(|address| format!("[v2:{address}]")).collect();
         hosts.join(",")
@@ -131,6 +141,7 @@ mod tests {
             defaults: &Defaults { image: "mon:1".into(), ..Defaults::default() },
             fsid: None,
             voters: &voters,
+            msgr1: &BTreeSet::new(),
             pods_on_ipv6: false,
         });
     }
@@ -232,8 +243,37 @@ mod tests {
             for service in [service(scene, &"a".parse().unwrap(), None, None, false), client_service(scene)] {
                 let speaks = |port: &Value| port["appProtocol"].clone();
                 let ports: Vec<_> = service["spec"]["ports"].as_array().unwrap().iter().map(speaks).collect();
-                assert_eq!(ports, ["tcp", "https"]);
+                assert_eq!(ports, ["tcp", "tcp", "https"]);
             }
+        });
+    }
+
+    /// An upgrade of the operator must not restart monitors or open a port.
+    #[test]
+    fn an_existing_cluster_stays_without_msgr1() {
+        in_scene(|scene| {
+            let mut object = scene.object.clone();
+            object.status = Some(MonClusterStatus { bootstrapped: true, ..MonClusterStatus::default() });
+            let old = Scene { object: &object, fsid: Some("fsid"), ..*scene };
+            let member = "a".parse().unwrap();
+            let objects = |scene: &Scene<'_>| {
+                let role = moncluster_plan::Role::Voter;
+                [
+                    service(scene, &member, None, Some(moncluster_api::ExposeType::LoadBalancer), false),
+                    client_service(scene),
+                    network_policy(scene, BTreeSet::new()),
+                    member_config(scene, &member, role, "fsid", "10.0.0.1:3300", None),
+                    client_config(scene).unwrap(),
+                ]
+                .map(|object| object.to_string().contains("6789"))
+            };
+            assert_eq!(objects(&old), [false; 5]);
+            let mut object = object.clone();
+            object.status.as_mut().unwrap().endpoints.msgr1 = true;
+            let msgr1 = scene.voters.keys().cloned().collect();
+            let new = Scene { object: &object, msgr1: &msgr1, ..old };
+            assert_eq!(objects(&new), [true; 5]);
+            assert_ne!(revision(&old, &member, "fsid", "x"), revision(&new, &member, "fsid", "x"));
         });
     }
 

@@ -9,18 +9,21 @@ use kube::api::{
     Api, DeleteParams, EvictParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };
 use kube::{Resource, ResourceExt};
-use moncluster_api::{MemberName, MonCluster, label};
-use moncluster_plan::{Action, MonitorCall, Role, SupportKind, Target};
+use moncluster_api::{MemberName, MonCluster, addrvec, label};
+use moncluster_plan::{Action, Role, SupportKind, Target};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use tokio::time::Instant;
+use zeroize::Zeroizing;
 
 use crate::build::{self, Scene};
 use crate::error::{Error, api_error, is_status};
-use crate::monitors::Request;
+use crate::keyring;
+use crate::monitors::{Answer, Request};
 use crate::object_cache::ObjectCache;
+use crate::observe::AdminKey;
 use crate::tls::Certificates;
 use crate::worker::Worker;
 
@@ -97,7 +100,13 @@ impl Worker {
                 let cache = self.tools.watches.pods.clone();
                 self.take_away(&cache, &self.names().pod(member), target).await
             }
-            Action::Monitor(call) => self.call_monitor(scene, call).await,
+            Action::Monitor(call) => self.call(scene, &call.via, &Request::change(call)).await.map(drop),
+            Action::SetMsgr1 { via, member, address, enabled } => {
+                let command =
+                    json!({"prefix": "mon set-addrs", "name": member, "addrs": addrvec(address, *enabled)});
+                self.call(scene, via, &Request::command(&command, "")).await.map(drop)
+            }
+            Action::RotateAdminKey { via } => self.rotate_admin_key(scene, via).await,
         }
     }
 
@@ -162,6 +171,7 @@ impl Worker {
                 let (_, key) = self.keyring(scene).await?;
                 let key = key.ok_or_else(|| Error::Unknown("the key of client.admin".into()))?;
                 let present = self.live_secret(&scene.cluster.names().client_keyring()).await?;
+                let key = self.admin_key(present.as_ref(), key);
                 self.put_secret(&build::client_keyring(scene, &key), present).await
             }
         }
@@ -310,18 +320,35 @@ impl Worker {
         self.look_again(cache, &name).await
     }
 
-    async fn call_monitor(&mut self, scene: &Scene<'_>, call: &MonitorCall) -> Result<(), Error> {
+    async fn call(
+        &mut self,
+        scene: &Scene<'_>,
+        via: &MemberName,
+        request: &Request,
+    ) -> Result<Answer, Error> {
         let access = self.access().await?.ok_or_else(|| Error::Unknown("the monitors' token".into()))?;
         let endpoint = self
-            .endpoint(scene.cluster, &access, &call.via)
-            .ok_or_else(|| Error::Unknown(format!("the address of mon.{}", call.via)))?;
-        let request = Request::change(call);
-        let answer = self.tools.monitors.ask(&endpoint, &request).await;
-        let answer = answer.map_err(|error| Error::Silent(call.via.clone(), error))?;
+            .endpoint(scene.cluster, &access, via)
+            .ok_or_else(|| Error::Unknown(format!("the address of mon.{via}")))?;
+        let answer = self.tools.monitors.ask(&endpoint, request).await;
+        let answer = answer.map_err(|error| Error::Silent(via.clone(), error))?;
         match answer.status {
-            200..300 => Ok(()),
-            _ => Err(Error::Refused(call.via.clone(), answer.problem())),
+            200..300 => Ok(answer),
+            _ => Err(Error::Refused(via.clone(), answer.problem())),
         }
+    }
+
+    /// Imports the entity's own keyring with another key: only Ceph 20 has `auth rotate`.
+    async fn rotate_admin_key(&mut self, scene: &Scene<'_>, via: &MemberName) -> Result<(), Error> {
+        let get = Request::command(&json!({"prefix": "auth get", "entity": "client.admin"}), "");
+        let answer = self.call(scene, via, &get).await?;
+        let text = answer.body["output"].as_str().unwrap_or_default();
+        let old = keyring::administrators_key(text);
+        let old = old.ok_or_else(|| Error::Unknown("the key of client.admin".into()))?;
+        let new =
+            Zeroizing::new(text.replace(old.as_str(), &keyring::new_key_like(&old, self.tools.clock.now())));
+        self.memory.admin_key = AdminKey::default();
+        self.call(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new)).await.map(drop)
     }
 
     async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {

@@ -1,23 +1,42 @@
-//! Keys and keyrings in Ceph's form, made once in the life of a cluster.
+//! Keys and keyrings in Ceph's form.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use rand::Rng;
+use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 /// A new key of type AES-128 in base64. Every release of Ceph can log in with it.
-///
-/// Ceph's CryptoKey is type (u16), creation time (two u32), length (u16) and the secret, all little-endian.
 pub fn new_key(now: Timestamp) -> Zeroizing<String> {
-    let mut bytes = Zeroizing::new(Vec::with_capacity(28));
-    bytes.extend(1u16.to_le_bytes());
+    generate(AES, now)
+}
+
+/// A new key of the same type as another.
+pub fn new_key_like(key: &str, now: Timestamp) -> Zeroizing<String> {
+    let bytes = Zeroizing::new(STANDARD.decode(key).unwrap_or_default());
+    generate(if bytes.starts_with(&AES256K.0.to_le_bytes()) { AES256K } else { AES }, now)
+}
+
+/// Identifies a key without revealing it.
+pub fn fingerprint(key: &str) -> String {
+    Sha256::digest(key).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Key types: Ceph's number, and the length of the secret.
+const AES: (u16, u16) = (1, 16);
+const AES256K: (u16, u16) = (2, 32);
+
+/// Ceph's CryptoKey is type (u16), creation time (two u32), length (u16) and the secret, all little-endian.
+fn generate((kind, length): (u16, u16), now: Timestamp) -> Zeroizing<String> {
+    let mut bytes = Zeroizing::new(Vec::with_capacity(44));
+    bytes.extend(kind.to_le_bytes());
     bytes.extend(u32::try_from(now.as_second()).unwrap_or(0).to_le_bytes());
     bytes.extend(0u32.to_le_bytes());
-    bytes.extend(16u16.to_le_bytes());
-    let mut secret = Zeroizing::new([0u8; 16]);
+    bytes.extend(length.to_le_bytes());
+    let mut secret = Zeroizing::new([0u8; 32]);
     rand::rng().fill_bytes(secret.as_mut());
-    bytes.extend(secret.iter());
+    bytes.extend(secret.iter().take(length.into()));
     Zeroizing::new(STANDARD.encode(&*bytes))
 }
 
@@ -61,6 +80,9 @@ mod tests {
         assert_eq!(bytes[..12], [1, 0, 4, 3, 2, 1, 0, 0, 0, 0, 16, 0]);
         assert_eq!(bytes.len(), 28);
         assert_ne!(one, other);
+        assert_eq!(new_key_like(&one, now).len(), one.len());
+        let strong = STANDARD.decode(new_key_like(&generate(AES256K, now), now).as_bytes()).unwrap();
+        assert_eq!((strong[0], strong[10], strong.len()), (2, 32, 44));
     }
 
     #[test]

@@ -4,7 +4,7 @@ mod https;
 mod status;
 
 pub use https::Https;
-pub use status::{members, members_of_map, parse_status};
+pub use status::{members, members_of_map, parse_status, release_of_map};
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
-use moncluster_api::MemberName;
+use moncluster_api::{MemberName, addrvec};
 use moncluster_plan::{MonitorCall, Verb};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
@@ -93,6 +93,18 @@ impl Request {
         Self { method: Method::GET, path: path.into(), body: None, within: STATUS_WITHIN }
     }
 
+    /// A monitor command that changes something, with what `ceph -i` would send.
+    pub fn command(command: &Value, input: &str) -> Self {
+        let body = Some(json!({"command": command, "input": input}));
+        Self { method: Method::POST, path: "/v1/command".into(), body, within: CHANGE_WITHIN }
+    }
+
+    /// A monitor command that only reads. See [`Answer::output`].
+    pub fn query(mut command: Value) -> Self {
+        command["format"] = "json".into();
+        Self { within: STATUS_WITHIN, ..Self::command(&command, "") }
+    }
+
     /// The request for a change of the monmap.
     pub fn change(call: &MonitorCall) -> Self {
         let MonitorCall { via: _, verb, expected_epoch, operation_id } = call;
@@ -111,12 +123,12 @@ impl Request {
             within: CHANGE_WITHIN,
         };
         match verb {
-            Verb::AddLearner { name, address } => {
-                post("/v1/learners".into(), json!({"name": name, "addr": format!("[v2:{address}]")}))
+            Verb::AddLearner { name, address, msgr1 } => {
+                post("/v1/learners".into(), json!({"name": name, "addr": addrvec(address, *msgr1)}))
             }
             Verb::RemoveLearner { name } => delete("learners", name),
-            Verb::Add { name, address } => {
-                post("/v1/members".into(), json!({"name": name, "addr": format!("[v2:{address}]")}))
+            Verb::Add { name, address, msgr1 } => {
+                post("/v1/members".into(), json!({"name": name, "addr": addrvec(address, *msgr1)}))
             }
             Verb::Remove { name } => delete("members", name),
             Verb::Replace { voter, learner } => {
@@ -133,6 +145,16 @@ impl Request {
 }
 
 impl Answer {
+    /// The JSON output of a command that succeeded.
+    pub fn output(&self) -> Option<Value> {
+        serde_json::from_str(self.body.get("output")?.as_str()?).ok()
+    }
+
+    /// Whether the monitor has no such route. A command's ENOENT has a `code`.
+    pub fn is_unknown_route(&self) -> bool {
+        self.status == 404 && self.body.get("code").is_none()
+    }
+
     /// The text of a problem document.
     pub fn problem(&self) -> String {
         let detail = self.body.get("detail").and_then(Value::as_str).unwrap_or("no reason given");
@@ -166,7 +188,7 @@ mod tests {
             removed,
             ("DELETE".into(), "/v1/members/b?expected_epoch=7&operation_id=op-1".into(), None)
         );
-        let added = request(Verb::AddLearner { name: b, address: "10.0.0.1:3300".into() });
+        let added = request(Verb::AddLearner { name: b, address: "10.0.0.1:3300".into(), msgr1: false });
         assert_eq!(added.2.unwrap()["addr"], "[v2:10.0.0.1:3300]");
     }
 }

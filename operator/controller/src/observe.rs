@@ -1,5 +1,6 @@
 //! One observation: from Kubernetes, from each monitor, and from the quorum.
 
+mod ceph;
 pub(crate) mod node;
 mod objects;
 mod podless;
@@ -8,6 +9,7 @@ mod recoveries;
 mod room;
 mod support;
 
+pub(crate) use self::ceph::AdminKey;
 pub(crate) use self::podless::Podless;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +48,7 @@ impl Worker {
             alternative_nodes = self.nodes(alternative, &pods).await?;
             self.look_for_volumes(alternative, &claims, &mut alternative_nodes).await?;
         }
-        let settings = (cluster.generation(), cluster.is_fallback());
+        let settings = (cluster.generation(), cluster.is_fallback(), cluster.target_release());
         if self.memory.settings.replace(settings).is_some_and(|before| before != settings) {
             // Both were derived from other settings.
             self.memory.revisions.clear();
@@ -55,7 +57,9 @@ impl Worker {
         }
         let asked = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
         self.probe(cluster, asked.collect()).await?;
+        let ceph = self.ceph_facts(cluster, &status).await?;
         let voters = self.voters(&status);
+        let msgr1 = self.msgr1_members(&status);
         let defaults = self.tools.defaults.clone();
         let scene = Scene {
             cluster,
@@ -63,6 +67,7 @@ impl Worker {
             defaults: &defaults,
             fsid: status.fsid.as_deref(),
             voters: &voters,
+            msgr1: &msgr1,
             pods_on_ipv6: self.are_pods_on_ipv6(),
         };
         let support = self.support(&scene).await?;
@@ -83,7 +88,7 @@ impl Worker {
         let mut sets = BTreeMap::new();
         for (name, mut fact) in stateful_sets {
             if let Some(address) = address_of(&name) {
-                let of = (cluster.generation(), image.clone(), fsid.clone(), address);
+                let of = (cluster.generation(), image.clone(), fsid.clone(), address, msgr1.contains(&name));
                 let known = self.memory.revisions.get(&name).filter(|(known, _)| *known == of);
                 fact.revision_wanted = match known {
                     Some((_, revision)) => revision.clone(),
@@ -136,6 +141,7 @@ impl Worker {
                 .map(|(name, (probe, _))| (name.clone(), probe.clone()))
                 .collect(),
             committed: self.memory.committed.clone(),
+            ceph,
             services,
             claims,
             stateful_sets: sets,

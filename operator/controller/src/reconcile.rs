@@ -124,6 +124,7 @@ impl Worker {
         let mut done = Ok(());
         if let Some(action) = &decision.action {
             let voters = self.voters(&decision.status);
+            let msgr1 = self.msgr1_members(&decision.status);
             let defaults = self.tools.defaults.clone();
             let scene = Scene {
                 cluster: &cluster,
@@ -131,6 +132,7 @@ impl Worker {
                 defaults: &defaults,
                 fsid: decision.status.fsid.as_deref(),
                 voters: &voters,
+                msgr1: &msgr1,
                 pods_on_ipv6: self.are_pods_on_ipv6(),
             };
             done = self.execute(&scene, action).await;

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
 use kube::{Client, Resource};
-use moncluster_api::{MemberName, MonCluster, MonClusterStatus, ObjectNames};
+use moncluster_api::{CephRelease, MemberName, MonCluster, MonClusterStatus, ObjectNames};
 use moncluster_plan::{Committed, Probe};
 use tokio::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use crate::error::{Error, api_error};
 use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
-use crate::observe::Podless;
+use crate::observe::{AdminKey, Podless};
 use crate::refusals::Refusals;
 use crate::watches::Watches;
 use crate::write::Applied;
@@ -59,8 +59,10 @@ pub(crate) struct Memory {
     pub(crate) claims_taken: BTreeSet<MemberName>,
     /// Revisions of members' pods, with the input that they were computed from.
     pub(crate) revisions: BTreeMap<MemberName, (RevisionOf, String)>,
-    /// The generation of the spec in the last round, and whether the last good settings were in effect instead.
-    pub(crate) settings: Option<(i64, bool)>,
+    /// The generation of the spec in the last round, whether the last good settings were in effect instead, and the
+    /// release of the pods.
+    pub(crate) settings: Option<(i64, bool, Option<CephRelease>)>,
+    pub(crate) admin_key: AdminKey,
     /// Published events, with their time.
     pub(crate) told: BTreeMap<String, Instant>,
     /// Storage classes with the time of reading; none if a class does not exist.
@@ -73,8 +75,8 @@ pub(crate) struct Memory {
     pub(crate) podless: BTreeMap<MemberName, Podless>,
 }
 
-/// Generation of the spec, image, fsid and address: everything that a revision depends on.
-pub(crate) type RevisionOf = (i64, String, String, String);
+/// Generation of the spec, image, fsid, address and msgr1: everything that a revision depends on.
+pub(crate) type RevisionOf = (i64, String, String, String, bool);
 
 /// How long a Secret is kept after reading.
 const SECRET_KEPT: Duration = Duration::from_secs(30);
@@ -140,6 +142,14 @@ impl Worker {
                 .filter_map(|member| Some((member.name.clone(), member.address.clone()?)))
                 .collect(),
         }
+    }
+
+    /// The monitors with a msgr1 address: as the monmap says, or the status for those that it does not list.
+    pub(crate) fn msgr1_members(&self, status: &MonClusterStatus) -> BTreeSet<MemberName> {
+        let listed = self.memory.committed.iter().flat_map(|map| map.voters.iter().chain(&map.learners));
+        let mut all: BTreeMap<_, _> = status.members.iter().map(|it| (&it.name, it.msgr1)).collect();
+        all.extend(listed.map(|it| (&it.name, it.msgr1)));
+        all.into_iter().filter(|(_, msgr1)| *msgr1).map(|(name, _)| name.clone()).collect()
     }
 
     /// The present MonCluster; none if it is gone.

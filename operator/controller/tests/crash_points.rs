@@ -22,6 +22,8 @@ mod interrupted;
 mod lab;
 #[path = "crash/neighbours.rs"]
 mod neighbours;
+#[path = "crash/protocols.rs"]
+mod protocols;
 #[path = "crash/role.rs"]
 mod role;
 #[path = "crash/scenario.rs"]
@@ -45,6 +47,7 @@ use hibernation::HIBERNATION;
 use interrupted::INTERRUPTED;
 use lab::{Run, start};
 use neighbours::NEIGHBOURS;
+use protocols::PROTOCOLS;
 use scenario::{SCENARIOS, Scenario};
 use typos::{CHANGES, HARMLESS, ROLLED_BACK};
 
@@ -68,6 +71,7 @@ fn scenario(name: &str) {
         .chain(CHANGES)
         .chain(EXTERNAL)
         .chain(HIBERNATION)
+        .chain(PROTOCOLS)
         .find(|it| it.name == name)
         .unwrap();
     // `CRASH_RUN='calls:17'` or `CRASH_RUN='seed:3'` repeats one run.
@@ -247,6 +251,11 @@ fn a_revert_does_not_wait_for_the_stall_timeout() {
 #[test]
 fn clusters_hibernate_and_wake() {
     bears(HIBERNATION);
+}
+
+#[test]
+fn msgr1_release_and_keys_change() {
+    bears(PROTOCOLS);
 }
 
 #[test]

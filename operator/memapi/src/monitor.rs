@@ -38,6 +38,7 @@ impl World {
             Fate::Done | Fate::AnswerLost | Fate::DiesAfter => {}
         }
         let shown = format!("{method} monitor {path}");
+        let method = if text(body, "/command/format") == "json" { "GET" } else { method };
         let carry_out = |state: &mut State| {
             if method != "GET" {
                 state.calls.push(format!("{shown} {body}"));
@@ -78,6 +79,9 @@ fn answer(
     if state.quorum.view.is_none() || state.quorum.muted.contains_key(&name) {
         return Ok(problem(504, "no answer in time; the monitor may have no quorum"));
     }
+    if parts == ["v1", "command"] {
+        return Ok(command(&mut state.quorum, body));
+    }
     if method == "GET" {
         return Ok(match parts.as_slice() {
             ["v1", "monmap"] => (200, monmap(&state.quorum)),
@@ -86,7 +90,7 @@ fn answer(
             }
             ["v1", "learners"] => {
                 let shown = state.quorum.learners.iter().map(|(name, address)| {
-                    json!({"name": name, "public_addrs": {"addrvec": [{"type": "v2", "addr": address, "nonce": 0}]}})
+                    json!({"name": name, "public_addrs": addrvec(&state.quorum, name, address)})
                 });
                 (200, shown.collect())
             }
@@ -100,6 +104,26 @@ fn answer(
         crate::object::set(&mut arguments, &[key], value);
     }
     Ok(change(&mut state.quorum, method, &parts, &arguments))
+}
+
+/// `POST /v1/command`. The key of client.admin is not that of the keyring, as if it had been rotated.
+fn command(quorum: &mut Quorum, body: &Value) -> MonitorAnswer {
+    let key = quorum.admin_key.as_deref().unwrap_or("AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==");
+    let output = match text(body, "/command/prefix") {
+        "auth get-key" => json!({ "key": key }).to_string(),
+        "auth get" => format!("[client.admin]\n\tkey = {key}\n"),
+        "auth import" => {
+            quorum.admin_key = text(body, "/input").split_whitespace().nth(3).map(String::from);
+            String::new()
+        }
+        "mon set-addrs" => {
+            quorum.note_msgr1(text(body, "/command/name"), text(body, "/command/addrs"));
+            quorum.epoch += 1;
+            String::new()
+        }
+        _ => return problem(400, "unknown command"),
+    };
+    (200, json!({"message": "", "output": output}))
 }
 
 /// A change, guarded and remembered as the monitor does it.
@@ -153,6 +177,7 @@ fn add(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
     }
     quorum.learners.remove(name);
     quorum.voters.push((name.into(), address));
+    quorum.note_msgr1(name, text(arguments, "/addr"));
     quorum.ever_voted.insert(name.into());
     quorum.epoch += 1;
     done("added")
@@ -216,6 +241,7 @@ fn add_learner(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
         return problem(409, "that address is another's");
     }
     quorum.learners.insert(name.into(), address);
+    quorum.note_msgr1(name, text(arguments, "/addr"));
     done("added")
 }
 
@@ -237,11 +263,19 @@ fn monmap(quorum: &Quorum) -> Value {
             json!({
                 "rank": rank, "name": name, "addr": format!("{ip}:{port}/0"),
                 "public_addr": format!("{ip}:{port}/0"),
-                "public_addrs": {"addrvec": [{"type": "v2", "addr": address, "nonce": 0}]},
+                "public_addrs": addrvec(quorum, name, address),
             })
         })
         .collect();
-    json!({"epoch": quorum.epoch, "fsid": quorum.fsid, "mons": mons})
+    json!({"epoch": quorum.epoch, "fsid": quorum.fsid, "min_mon_release": 20, "mons": mons})
+}
+
+fn addrvec(quorum: &Quorum, name: &str, address: &str) -> Value {
+    let mut all = vec![json!({"type": "v2", "addr": address, "nonce": 0})];
+    if quorum.msgr1.contains(name) {
+        all.push(json!({"type": "v1", "addr": address.replace(":3300", ":6789"), "nonce": 0}));
+    }
+    json!({ "addrvec": all })
 }
 
 fn status(quorum: &Quorum, pod: &str, name: &str) -> Value {

@@ -18,6 +18,10 @@ pub(crate) struct Quorum {
     /// Names and addresses by rank.
     pub(crate) voters: Vec<(String, String)>,
     pub(crate) learners: BTreeMap<String, String>,
+    /// Monitors with a v1 address.
+    pub(crate) msgr1: BTreeSet<String>,
+    /// The key of client.admin.
+    pub(crate) admin_key: Option<String>,
     pub(crate) ever_voted: BTreeSet<String>,
     /// Results of operations by their ids.
     pub(crate) done: BTreeMap<String, (String, String)>,
@@ -167,12 +171,21 @@ impl Quorum {
         Started::Runs(violations)
     }
 
+    /// Records whether the addresses of a monitor include a v1 address.
+    pub(crate) fn note_msgr1(&mut self, name: &str, addrs: &str) {
+        match addrs.contains("v1:") {
+            true => self.msgr1.insert(name.into()),
+            false => self.msgr1.remove(name),
+        };
+    }
+
     fn bootstrap(&mut self, name: &str, fsid: &str, address: &str) -> Vec<String> {
         if !self.voters.is_empty() {
             return vec![format!("mon.{name} began a second cluster beside the first one")];
         }
         self.fsid = fsid.into();
         self.epoch = 1;
+        self.note_msgr1(name, address);
         self.voters.push((name.into(), socket(address)));
         self.ever_voted.insert(name.into());
         Vec::new()
@@ -338,7 +351,7 @@ impl Quorum {
 /// `IP` or `IP:PORT` or `v2:IP:PORT/0` as `IP:PORT`.
 pub(crate) fn socket(address: &str) -> String {
     let address = address.trim_matches(['[', ']']).trim_start_matches("v2:");
-    let address = address.split('/').next().unwrap_or_default();
+    let address = address.split(['/', ',']).next().unwrap_or_default();
     if address.contains(':') { address.into() } else { format!("{address}:3300") }
 }
 

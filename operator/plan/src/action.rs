@@ -135,6 +135,20 @@ pub enum Action {
     },
     /// Ask the leader for a change of the monmap.
     Monitor(MonitorCall),
+    /// Add a member's msgr1 address to the monmap, or remove it. Its msgr2 address stays.
+    SetMsgr1 {
+        /// The monitor to ask.
+        via: MemberName,
+        member: MemberName,
+        /// Its msgr2 address, `IP:PORT`.
+        address: String,
+        enabled: bool,
+    },
+    /// Give `client.admin` a new key of the same type.
+    RotateAdminKey {
+        /// The monitor to ask.
+        via: MemberName,
+    },
 }
 
 /// Identifies an object: it is read again before it is touched, and must still be this one.
@@ -165,11 +179,14 @@ pub struct MonitorCall {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub enum Verb {
-    /// `POST /v1/learners`, with `addr` as `[v2:IP:PORT]`.
+    /// `POST /v1/learners`.
     AddLearner {
         name: MemberName,
         /// Where, `IP:PORT`.
         address: String,
+        /// Whether it also gets a msgr1 address.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        msgr1: bool,
     },
     /// `DELETE /v1/learners/{name}`.
     RemoveLearner { name: MemberName },
@@ -178,6 +195,9 @@ pub enum Verb {
         name: MemberName,
         /// Where, `IP:PORT`.
         address: String,
+        /// Whether it also gets a msgr1 address.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        msgr1: bool,
     },
     /// `DELETE /v1/members/{name}`.
     Remove { name: MemberName },

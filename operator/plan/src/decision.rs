@@ -61,6 +61,8 @@ pub enum EventKind {
 pub enum Reason {
     /// An address had to be restored.
     AddressChanged,
+    /// The key of `client.admin` is being replaced, or was replaced.
+    AdminKeyRotation,
     /// A lost cluster was taken over.
     Adopted,
     /// The first monitor is being made.
@@ -82,6 +84,8 @@ pub enum Reason {
     /// A member came back.
     MemberBackInQuorum,
     MemberOutOfQuorum,
+    /// A member gets or loses its msgr1 address.
+    Msgr1Changed,
     /// Somebody else uses the name that a member's claim must have.
     NameTaken,
     /// A replacement is due and there is no node for it.
@@ -106,6 +110,10 @@ pub enum Reason {
     RecoveryStarted,
     /// They do.
     RecoverySucceeded,
+    /// The cluster is at another Ceph release.
+    ReleaseChanged,
+    /// The cluster cannot go to `spec.release`.
+    ReleaseRefused,
     /// A replacement was given up.
     ReplaceAborted,
     /// A replacement was started.
@@ -168,6 +176,7 @@ impl Reason {
             | Self::QuorumLost
             | Self::RecoveryAborted
             | Self::RecoveryStarted
+            | Self::ReleaseRefused
             | Self::ReplaceAborted
             | Self::RequestRefused
             | Self::RestartAborted
@@ -177,18 +186,21 @@ impl Reason {
             | Self::SplitBrainSuspected
             | Self::StaleMemberFenced
             | Self::UnknownMember => EventKind::Warning,
-            Self::Adopted
+            Self::AdminKeyRotation
+            | Self::Adopted
             | Self::BootstrapStarted
             | Self::BootstrapSucceeded
             | Self::HibernationStarted
             | Self::HibernationEnded
             | Self::LeaderChanged
             | Self::MemberBackInQuorum
+            | Self::Msgr1Changed
             | Self::ObjectApplied
             | Self::ObjectDeleted
             | Self::PlannedAction
             | Self::QuorumRestored
             | Self::RecoverySucceeded
+            | Self::ReleaseChanged
             | Self::ReplaceStarted
             | Self::ReplaceSucceeded
             | Self::RestartStarted
@@ -264,6 +276,10 @@ pub enum Row {
     Migrate,
     /// A pod differs from the spec.
     Restart,
+    /// A member has a msgr1 address and should not, or the other way round.
+    Msgr1,
+    /// The spec asks for a new key of `client.admin`.
+    RotateKey,
     /// A volume is smaller than the spec says.
     Resize,
     /// Objects belong to no member.

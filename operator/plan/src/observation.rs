@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use moncluster_api::{MemberName, Moment, MonClusterStatus, MonRecoveryStatus};
 use serde::{Deserialize, Serialize};
 
-pub use self::monitors::{Answer, Committed, MapMember, MonState, Probe, Voter};
+pub use self::monitors::{Answer, CephFacts, Committed, MapMember, MonState, OsdRelease, Probe, Voter};
 pub use self::objects::{
     ClaimFact, ClaimPhase, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
     StatefulSetFact, SupportFact, SupportState,
@@ -44,6 +44,9 @@ pub struct Observation {
     /// The newest monmap that was read through the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed: Option<Committed>,
+    /// What was read with monitor commands.
+    #[serde(default)]
+    pub ceph: CephFacts,
     /// Members' Services.
     #[serde(default)]
     pub services: BTreeMap<MemberName, ServiceFact>,

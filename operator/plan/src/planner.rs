@@ -226,6 +226,10 @@ impl Planner<'_> {
         self.status.member(member)?.address.clone()
     }
 
+    pub(crate) fn has_msgr1(&self, member: &MemberName) -> bool {
+        self.status.member(member).is_some_and(|member| member.msgr1)
+    }
+
     pub(crate) fn forget(&mut self, member: &MemberName) {
         self.status.members.retain(|known| known.name != *member);
     }

@@ -3,14 +3,16 @@
 pub(crate) mod action_event;
 pub(crate) mod conditions;
 mod member;
+mod pending;
 pub(crate) mod refusal;
+mod release;
 mod rollout;
 pub(crate) mod storage;
 pub(crate) mod suppress_noise;
 
 use moncluster_api::{
-    Candidate, Endpoints, MemberName, MemberStatus, MonClusterStatus, ObjectNames, QuorumState, Recovery,
-    RolledVersion, majority,
+    AuthStatus, Candidate, Endpoints, MemberName, MemberStatus, MonClusterStatus, ObjectNames, QuorumState,
+    Recovery, RolledVersion, addrvec, majority,
 };
 
 use crate::decision::{Event, Reason};
@@ -32,6 +34,12 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     status.ready_replicas = view.in_quorum.iter().filter(|name| is_ours(view, name)).count() as u32;
     status.updated_replicas = voters.filter(|name| is_updated(view, name)).count() as u32;
     rollout::update(view, &mut status);
+    release::update(view, &mut status);
+    // The key of a new or adopted cluster counts as current, and a request can be taken back.
+    let generation = view.cluster.spec().auth.admin_key_generation.unwrap_or(0);
+    if !status.bootstrapped || generation <= status.auth.admin_key_generation {
+        status.auth = AuthStatus { admin_key_generation: generation, replacing_admin_key: None };
+    }
     status.healing.no_spare_node = (!placement::has_spare(view)).then(|| placement::advice(view));
     status.version = RolledVersion {
         current: view.answers().map(|(_, answer)| answer.version.clone()).filter(|v| !v.is_empty()).min(),
@@ -49,7 +57,8 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         }
         return (status, Vec::new());
     }
-    let events = told(view, &status);
+    let mut events = told(view, &status);
+    events.extend(release::events(&view.seen.status.release, &status.release));
     (status, events)
 }
 
@@ -119,14 +128,23 @@ fn quorum(view: &View<'_>, status: &mut MonClusterStatus) {
 
 fn endpoints(view: &View<'_>, status: &MonClusterStatus) -> Endpoints {
     let names: ObjectNames<'_> = view.cluster.names();
+    let members = || view.voters.iter().filter_map(|name| status.member(name));
+    // A member serves msgr1 once it was restarted with the address. Later rollouts do not interrupt that.
+    let serves = |it: &MemberStatus| it.msgr1 && (status.endpoints.msgr1 || is_updated(view, &it.name));
+    let msgr1 =
+        view.cluster.wants_msgr1(&view.seen.status) && members().next().is_some() && members().all(serves);
     let address = |name: &MemberName| {
-        let address = match view.is_external(name) {
-            true => &view.seen.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?.address,
-            false => status.member(name)?.address.as_ref()?,
+        let (address, has_msgr1) = match view.is_external(name) {
+            true => {
+                let voter = view.seen.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?;
+                (&voter.address, voter.msgr1)
+            }
+            false => (status.member(name)?.address.as_ref()?, true),
         };
-        Some(format!("[v2:{address}]"))
+        Some(addrvec(address, msgr1 && has_msgr1))
     };
     Endpoints {
+        msgr1,
         mon_host: view.voters.iter().filter_map(address).collect::<Vec<_>>().join(","),
         service_name: names.client_service(),
         config_map_name: names.client_config(),

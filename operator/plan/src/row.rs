@@ -14,6 +14,7 @@ mod fence;
 mod free_node;
 mod grow;
 mod hibernate;
+mod msgr1;
 mod paused;
 mod prepare;
 mod quorum_lost;
@@ -25,6 +26,7 @@ mod request;
 mod resize;
 mod restart;
 mod rollback;
+mod rotate_key;
 mod shrink;
 mod split_brain;
 mod spread;
@@ -43,7 +45,7 @@ type Try = fn(&mut Planner<'_>) -> Option<Choice>;
 pub(crate) const FIRST: [Try; 3] = [deletion::decide, fence::decide, split_brain::decide];
 
 /// The others.
-pub(crate) const REST: [Try; 26] = [
+pub(crate) const REST: [Try; 28] = [
     prepare::decide,
     hibernate::decide,
     bootstrap_under_way,
@@ -68,8 +70,10 @@ pub(crate) const REST: [Try; 26] = [
     expose::decide,
     migrate::decide,
     restart::decide,
+    msgr1::decide,
     resize::decide,
     sweep::decide,
+    rotate_key::decide,
 ];
 
 /// Before there is a quorum to lose, the operation that makes the first one goes before the rows that ask for one.
@@ -108,6 +112,8 @@ pub(crate) const fn leaves_room(row: Row) -> bool {
         | Row::Drain
         | Row::Expose
         | Row::Restart
+        | Row::Msgr1
+        | Row::RotateKey
         | Row::Resize
         | Row::Sweep
         | Row::Idle => true,

@@ -121,7 +121,7 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
         }
         32 => {
             if let Some(map) = &mut seen.committed {
-                map.learners.push(Voter { name, address: "10.0.0.77:3300".into() });
+                map.learners.push(Voter { name, address: "10.0.0.77:3300".into(), msgr1: false });
             }
         }
         33 => {
@@ -273,7 +273,9 @@ fn told(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
     let (member, deeds): (_, &[Reason]) = match action {
         Action::AddFinalizer | Action::ApplySupport { .. } => (None, &[Reason::ObjectApplied]),
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
+        Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
         _ if decision.row == Row::Operation => return Ok(()),
+        Action::SetMsgr1 { member, .. } => (Some(member), &[Reason::Msgr1Changed]),
         Action::ApplyService { member, .. } => {
             (Some(member), &[Reason::ObjectApplied, Reason::StaleMemberFenced])
         }
@@ -383,7 +385,17 @@ fn mutation(
             prop_assert_eq!(&target.uid, &seen.claims[member].uid)
         }
         Action::DeleteSupport { .. } | Action::RemoveFinalizer => prop_assert!(deleting),
-        Action::AddFinalizer | Action::ApplySupport { .. } | Action::ApplyService { .. } => {}
+        Action::SetMsgr1 { member, address, .. } => {
+            let is_listed = |voter: &Voter| voter.name == *member && voter.address == *address;
+            prop_assert!(
+                map.is_some_and(|map| map.voters.iter().any(is_listed)),
+                "the msgr2 address changes"
+            );
+        }
+        Action::AddFinalizer
+        | Action::ApplySupport { .. }
+        | Action::ApplyService { .. }
+        | Action::RotateAdminKey { .. } => {}
     }
     Ok(())
 }

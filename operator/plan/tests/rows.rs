@@ -243,7 +243,7 @@ fn expect(decision: &Decision) -> Expect {
     }
 }
 
-const ALL: [Row; 31] = [
+const ALL: [Row; 33] = [
     Row::Deletion,
     Row::NotInCharge,
     Row::Fence,
@@ -272,6 +272,8 @@ const ALL: [Row; 31] = [
     Row::Rollback,
     Row::Repair,
     Row::Migrate,
+    Row::Msgr1,
+    Row::RotateKey,
     Row::Resize,
     Row::Sweep,
     Row::Idle,

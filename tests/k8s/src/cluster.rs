@@ -251,6 +251,13 @@ impl Cluster {
         text
     }
 
+    /// `kubectl moncluster` in the cluster's namespace. kubectl accepts no flag before a plugin's name.
+    pub(crate) fn plugin(&self) -> Command {
+        let mut command = self.kube.kubectl();
+        command.args(["moncluster", "-n", &self.namespace]);
+        command
+    }
+
     /// kubectl in the cluster's namespace.
     pub(crate) fn kubectl(&self) -> Command {
         let mut command = self.kube.kubectl();

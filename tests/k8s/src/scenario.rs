@@ -17,6 +17,7 @@ mod partition;
 mod pod;
 mod scale;
 mod shortage;
+mod upgrade;
 
 pub(crate) use pod::delete_and_wait;
 
@@ -104,6 +105,10 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("neighbours::nothing_is_pruned", neighbours::nothing_is_pruned),
     on_nodes("neighbours::services_come_back_elsewhere", neighbours::services_come_back_elsewhere),
     Scenario { needs_stock: true, ..on_nodes("outside::load_balancers", outside::load_balancers) },
+    Scenario {
+        needs_stock: true,
+        ..on_nodes("upgrade::msgr1_release_and_key", upgrade::msgr1_release_and_key)
+    },
     on_nodes("mistakes::service_deleted", mistakes::service_deleted),
     on_nodes("mistakes::claims_deleted", mistakes::claims_deleted),
     on_nodes("mistakes::label_removed", mistakes::label_removed),

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::bounded;
 
+/// The port of the msgr1 protocol, where kernel clients look for it.
+pub const MSGR1_PORT: u16 = 6789;
+
 /// The monitors' addresses. Each member's is that of a Service of its own and never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -14,6 +17,10 @@ pub struct NetworkSpec {
     /// Port of the msgr2 protocol.
     #[schemars(range(min = 1024, max = 65535))]
     pub msgr2_port: u16,
+    /// Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. It is not encrypted. Without this
+    /// field a new cluster serves msgr1, and an existing one keeps its addresses. A change restarts the monitors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub msgr1: Option<bool>,
     /// IP family of the members' Services.
     pub ip_family: IpFamily,
     /// Addresses that clients outside of the Kubernetes cluster reach, too. Members are replaced one by one when this is
@@ -87,6 +94,9 @@ pub struct AuthSpec {
     /// A Secret whose entry `keyring` holds the key of `mon.`; without it, one is made once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keyring_secret_ref: Option<SecretRef>,
+    /// Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admin_key_generation: Option<u32>,
 }
 
 /// A Secret of the same namespace.
@@ -100,7 +110,7 @@ pub struct SecretRef {
 
 impl Default for NetworkSpec {
     fn default() -> Self {
-        Self { msgr2_port: 3300, ip_family: IpFamily::Auto, expose: None }
+        Self { msgr2_port: 3300, msgr1: None, ip_family: IpFamily::Auto, expose: None }
     }
 }
 

@@ -29,6 +29,9 @@ pub struct MemberStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub address: Option<String>,
+    /// Whether it also has a msgr1 address, at port 6789.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub msgr1: bool,
     /// What gave it an address that is reached from outside; absent for one of the Kubernetes cluster's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expose: Option<ExposeType>,
@@ -99,6 +102,7 @@ impl MemberStatus {
             in_quorum: false,
             in_quorum_since: None,
             address: None,
+            msgr1: false,
             expose: None,
             pod_name: None,
             pod_uid: None,

@@ -1,5 +1,6 @@
 //! The addresses of the monitors, for clients of the cluster.
 
+use moncluster_api::{addrvec, msgr1_address};
 use serde_json::{Value, json};
 
 use super::{Scene, labels, member};
@@ -14,7 +15,7 @@ pub fn client_service(scene: &Scene<'_>) -> Value {
             "type": "ClusterIP",
             "clusterIP": "None",
             "selector": labels::match_labels(scene, None),
-            "ports": member::ports(scene),
+            "ports": member::ports(scene, None),
         },
     })
 }
@@ -23,21 +24,30 @@ pub fn client_service(scene: &Scene<'_>) -> Value {
 /// `data`, `maxMonId`, `mapping` and `csi-cluster-config-json`, ceph-csi for `config.json`.
 pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
     let fsid = scene.fsid.filter(|_| !scene.voters.is_empty())?;
-    let mon_host = scene.mon_host();
-    let endpoints: Vec<_> = scene.voters.iter().map(|(name, address)| format!("{name}={address}")).collect();
+    let msgr1 = scene.object.status.as_ref().is_some_and(|status| status.endpoints.msgr1);
+    let hosts =
+        scene.voters.iter().map(|(name, address)| addrvec(address, msgr1 && scene.msgr1.contains(name)));
+    let mon_host = hosts.collect::<Vec<_>>().join(",");
+    // Kernel clients speak one protocol to all addresses, so an external monitor without msgr1 is left out.
+    let (endpoints, monitors): (Vec<_>, Vec<_>) = scene
+        .voters
+        .iter()
+        .filter(|(name, _)| !msgr1 || scene.msgr1.contains(name))
+        .map(|(name, address)| (name, if msgr1 { msgr1_address(address) } else { address.clone() }))
+        .map(|(name, address)| (format!("{name}={address}"), address))
+        .unzip();
     let last = scene.voters.keys().filter_map(moncluster_api::MemberName::index).max().unwrap_or(0);
     let csi = json!([{
         "clusterID": scene.cluster.namespace(),
-        "monitors": scene.voters.values().collect::<Vec<_>>(),
+        "monitors": monitors,
         "namespace": scene.cluster.namespace(),
     }]);
     // What ceph-csi reads. Its ids have 36 characters at most, and two clusters of one namespace need two.
-    let csi_of_its_own = json!([{
-        "clusterID": fsid,
-        "monitors": scene.voters.values().collect::<Vec<_>>(),
-        // Kernel clients take the port for one of the older protocol otherwise.
-        "cephFS": {"kernelMountOptions": "ms_mode=prefer-crc"},
-    }]);
+    let mut csi_of_its_own = json!([{"clusterID": fsid, "monitors": monitors}]);
+    if !msgr1 {
+        // Kernel clients would speak msgr1 to the msgr2 port.
+        csi_of_its_own[0]["cephFS"] = json!({"kernelMountOptions": "ms_mode=prefer-crc"});
+    }
     Some(json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",

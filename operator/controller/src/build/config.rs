@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use moncluster_api::{LogLevel, MemberName};
+use moncluster_api::{LogLevel, MemberName, addrvec};
 use moncluster_plan::Role;
 use serde_json::{Value, json};
 
@@ -39,7 +39,13 @@ pub(super) fn options(scene: &Scene<'_>) -> String {
         LogLevel::Trace => "trace",
     };
     let mut text = format!("mon log level = {level}\n");
-    for (name, value) in &scene.cluster.spec().config {
+    let release = scene.cluster.target_release();
+    if let Some(release) = release {
+        text.push_str(&format!("mon release = {release}\n"));
+    }
+    // The last good settings may be from before `spec.release` was set.
+    let config = scene.cluster.spec().config.iter();
+    for (name, value) in config.filter(|(name, _)| release.is_none() || *name != "mon_release") {
         // A line end would begin another option.
         let value = value.replace(['\n', '\r'], " ");
         text.push_str(&format!("{} = {value}\n", name.replace('_', " ")));
@@ -101,7 +107,7 @@ fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, addr
     let config = json!({
         "name": member,
         "fsid": fsid,
-        "public_addrv": format!("[v2:{address}]"),
+        "public_addrv": addrvec(address, scene.msgr1.contains(member)),
         // The address belongs to the Service, and no process can listen on it.
         "public_bind_addr": format!("v2:{}:{}", any(is_v6), scene.cluster.network().msgr2_port),
         "keyring": format!("{SECRETS}/keyring"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use moncluster_api::{MemberName, PdbMode, label};
+use moncluster_api::{MSGR1_PORT, MemberName, PdbMode, label};
 use serde_json::{Value, json};
 
 use super::{Scene, labels};
@@ -55,12 +55,16 @@ pub fn disruption_budget(
     }))
 }
 
-/// The network policy: Ceph's port for everybody who has a key, the HTTP endpoint for operator, members and
+/// The network policy: Ceph's ports for everybody who has a key, the HTTP endpoint for operator, members and
 /// Prometheus. Kubelets are always let through. `admin_ports` are those on which pods still listen.
 pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
     admin_ports.insert(scene.cluster.spec().admin.port);
     let admin_ports: Vec<_> =
         admin_ports.iter().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
+    let ceph_ports =
+        [Some(scene.cluster.network().msgr2_port), scene.opens_msgr1(None).then_some(MSGR1_PORT)];
+    let ceph_ports: Vec<_> =
+        ceph_ports.iter().flatten().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
     let from_pods = |key: &str, value: &str| json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {key: value}}});
     json!({
         "apiVersion": "networking.k8s.io/v1",
@@ -70,7 +74,7 @@ pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Valu
             "podSelector": {"matchLabels": labels::match_labels(scene, None)},
             "policyTypes": ["Ingress"],
             "ingress": [
-                {"ports": [{"port": scene.cluster.network().msgr2_port, "protocol": "TCP"}]},
+                {"ports": ceph_ports},
                 {
                     "ports": admin_ports,
                     "from": [

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::{ExposeType, IpFamily, MemberName, TrafficPolicy, label};
+use moncluster_api::{ExposeType, IpFamily, MSGR1_PORT, MemberName, TrafficPolicy, label};
 use moncluster_plan::Role;
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ pub fn service(
         "type": "ClusterIP",
         "publishNotReadyAddresses": true,
         "selector": selector,
-        "ports": ports(scene),
+        "ports": ports(scene, Some(member)),
     });
     match network.ip_family {
         IpFamily::Auto => {}
@@ -43,17 +43,17 @@ pub fn service(
                 spec["clusterIP"] = ip.into();
             }
         }
-        Some(ExposeType::LoadBalancer) => balance(scene, ip, &mut head, &mut spec),
+        Some(ExposeType::LoadBalancer) => balance(scene, member, ip, &mut head, &mut spec),
     }
     json!({"apiVersion": "v1", "kind": "Service", "metadata": head, "spec": spec})
 }
 
 /// Makes a Service one with a load balancer, whose IP is the member's inside of the Kubernetes cluster as well: nodes know it
 /// and need not go through the load balancer.
-fn balance(scene: &Scene<'_>, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
+fn balance(scene: &Scene<'_>, member: &MemberName, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
     spec["type"] = "LoadBalancer".into();
     // The HTTP endpoint is for the operator and for Prometheus, who ask pods.
-    spec["ports"] = json!([msgr2(scene)]);
+    spec["ports"] = ceph_ports(scene, Some(member)).into();
     if let Some(ip) = ip {
         spec["loadBalancerIP"] = ip.into();
     }
@@ -76,12 +76,21 @@ fn balance(scene: &Scene<'_>, ip: Option<&str>, head: &mut Value, spec: &mut Val
 
 /// Ports of a Service that leads to monitors. Meshes go by `appProtocol`, and without it by the name, which is older than that
 /// the endpoint speaks TLS.
-pub(super) fn ports(scene: &Scene<'_>) -> Value {
-    json!([msgr2(scene), port("http", scene.cluster.spec().admin.port, "https")])
+pub(super) fn ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
+    let mut ports = ceph_ports(scene, member);
+    ports.push(port("http", scene.cluster.spec().admin.port, "https"));
+    ports.into()
 }
 
-fn msgr2(scene: &Scene<'_>) -> Value {
-    port("msgr2", scene.cluster.network().msgr2_port, "tcp")
+fn ceph_ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Vec<Value> {
+    let mut ports = vec![port("msgr2", scene.cluster.network().msgr2_port, "tcp")];
+    if scene.opens_msgr1(member) {
+        // By number: a named port in the pod would cost another restart.
+        let mut msgr1 = port("msgr1", MSGR1_PORT, "tcp");
+        msgr1["targetPort"] = MSGR1_PORT.into();
+        ports.push(msgr1);
+    }
+    ports
 }
 
 fn port(name: &str, port: u16, speaks: &str) -> Value {

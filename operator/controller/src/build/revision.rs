@@ -15,5 +15,8 @@ pub fn revision(scene: &Scene<'_>, member: &MemberName, fsid: &str, address: &st
     hash.update(config::options(scene));
     hash.update(fsid);
     hash.update(address);
+    if scene.msgr1.contains(member) {
+        hash.update("msgr1");
+    }
     hash.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }

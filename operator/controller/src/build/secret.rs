@@ -105,6 +105,11 @@ pub fn keyring_of(secret: &Secret) -> Option<Zeroizing<String>> {
     entry(secret, "keyring").filter(|text| text.contains("[mon.]"))
 }
 
+/// The key in the Secret for clients.
+pub fn client_key_of(secret: &Secret) -> Option<Zeroizing<String>> {
+    entry(secret, "adminKey")
+}
+
 /// The token that a Secret holds.
 pub fn token_of(secret: &Secret) -> Option<Zeroizing<String>> {
     entry(secret, "token").filter(|token| token.len() >= 16)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::MemberName;
+use moncluster_api::{CephRelease, MemberName};
 use moncluster_plan::{Answer, MapMember, MonState, Voter};
 use serde::Deserialize;
 use serde_json::Value;
@@ -102,6 +102,11 @@ pub fn members_of_map(body: &Value) -> Option<(u32, String, Vec<Voter>)> {
     Some((epoch, fsid, members(body.get("mons")?)?))
 }
 
+/// The cluster's release in the same document.
+pub fn release_of_map(body: &Value) -> Option<CephRelease> {
+    CephRelease::from_number(body.get("min_mon_release")?.as_u64()?.try_into().ok()?)
+}
+
 /// Those that `GET /v1/learners` lists.
 pub fn members(list: &Value) -> Option<Vec<Voter>> {
     list.as_array()?.iter().map(member).collect()
@@ -113,7 +118,8 @@ fn member(mon: &Value) -> Option<Voter> {
     let is_v2 = |addr: &&Value| addr.get("type").and_then(Value::as_str) == Some("v2");
     let v2 = addrs.and_then(|addrs| addrs.iter().find(is_v2)).and_then(|addr| addr.get("addr"));
     let address = v2.or_else(|| mon.get("addr"))?.as_str()?;
-    Some(Voter { name, address: address.split('/').next().unwrap_or_default().to_owned() })
+    let msgr1 = addrs.is_some_and(|addrs| addrs.iter().any(|addr| addr["type"] == "v1"));
+    Some(Voter { name, address: address.split('/').next().unwrap_or_default().to_owned(), msgr1 })
 }
 
 #[cfg(test)]
@@ -131,7 +137,7 @@ mod tests {
         let map = json!({"epoch": 3, "fsid": "f", "mons": [{"rank": 0, "name": "a", "public_addrs": addrs}]});
         let (epoch, fsid, voters) = members_of_map(&map).unwrap();
         assert_eq!((epoch, fsid.as_str()), (3, "f"));
-        assert_eq!(voters[0].address, "10.0.0.1:3300");
+        assert_eq!((voters[0].address.as_str(), voters[0].msgr1), ("10.0.0.1:3300", true));
         assert!(members_of_map(&json!({"epoch": 3})).is_none());
         assert_eq!(members(&json!([])), Some(Vec::new()));
     }

@@ -122,6 +122,9 @@ impl Worker {
                 },
                 expose: balancer.as_ref().map(|_| ExposeType::LoadBalancer),
                 only_named: balancer.is_some_and(|balancer| balancer.ip.is_none() && balancer.is_named),
+                msgr1: spec
+                    .and_then(|spec| spec.ports.as_ref())
+                    .is_some_and(|ports| ports.iter().any(|port| port.name.as_deref() == Some("msgr1"))),
                 fenced: spec
                     .and_then(|spec| spec.selector.as_ref())
                     .is_some_and(|selector| selector.contains_key("moncluster.io/fenced")),

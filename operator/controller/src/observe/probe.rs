@@ -87,6 +87,7 @@ impl Worker {
             self.tools.monitors.ask(&endpoint, &learners_request)
         );
         let (Ok(map), Ok(learners)) = (map, learners) else { return };
+        let release = monitors::release_of_map(&map.body);
         let read = monitors::members_of_map(&map.body).zip(monitors::members(&learners.body));
         let Some(((epoch, fsid, voters), learners)) =
             read.filter(|_| map.status == 200 && learners.status == 200)
@@ -100,7 +101,7 @@ impl Worker {
             known.fsid == fsid && known.epoch > epoch && now.since(known.at) < ANSWERS_LATE_MAX
         };
         if !self.memory.committed.as_ref().is_some_and(is_older) {
-            self.memory.committed = Some(Committed { at: now, via, epoch, fsid, voters, learners });
+            self.memory.committed = Some(Committed { at: now, via, epoch, fsid, voters, learners, release });
         }
     }
 

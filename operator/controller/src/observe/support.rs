@@ -6,6 +6,7 @@ use kube::Resource;
 use moncluster_plan::{Action, SupportFact, SupportKind, SupportState};
 use serde::Serialize;
 use serde_json::Value;
+use zeroize::Zeroizing;
 
 use crate::build::{self, Scene};
 use crate::error::Error;
@@ -77,6 +78,7 @@ impl Worker {
                 (None, _) => SupportState::Waiting,
                 (Some(_), None) => SupportState::Missing,
                 (Some(_), Some(present)) => {
+                    let key = self.admin_key(Some(&present), key);
                     self.compared(&build::client_keyring(scene, &key), Some(&present))
                 }
             };
@@ -88,11 +90,18 @@ impl Worker {
         Ok(facts)
     }
 
+    /// The key for the clients' Secret: the cluster's. Until that is read the Secret keeps its own, as the initial key may
+    /// have been rotated.
+    pub(crate) fn admin_key(&self, secret: Option<&Secret>, initial: Zeroizing<String>) -> Zeroizing<String> {
+        let known = self.memory.admin_key.key.clone();
+        known.or_else(|| build::client_key_of(secret?)).unwrap_or(initial)
+    }
+
     /// How the keyring is, and the administrator's key in it.
     pub(crate) async fn keyring(
         &mut self,
         scene: &Scene<'_>,
-    ) -> Result<(SupportState, Option<zeroize::Zeroizing<String>>), Error> {
+    ) -> Result<(SupportState, Option<Zeroizing<String>>), Error> {
         let given = scene.cluster.spec().auth.keyring_secret_ref.as_ref().map(|secret| secret.name.clone());
         let name = given.clone().unwrap_or_else(|| scene.cluster.names().mon_keyring());
         let secret = self.secret(&name).await?;

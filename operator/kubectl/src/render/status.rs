@@ -23,6 +23,12 @@ pub(crate) fn status(screen: &Screen) -> String {
     if let Some(fsid) = &status.fsid {
         line("fsid", fsid.clone());
     }
+    if let Some(current) = status.release.current {
+        let target = status.release.target.filter(|target| *target > current);
+        let upgrade = target.map_or_else(String::new, |target| format!(", upgrading to {target}"));
+        let refused = status.release.refused.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+        line("Release", format!("{current}{upgrade}{refused}"));
+    }
     let leader =
         quorum.leader.as_ref().map_or_else(|| "no leader".into(), |leader| format!("mon.{leader} leads"));
     let seen = quorum.observed_time.map_or_else(String::new, |at| match screen.now.since(at).as_secs() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::{MemberName, Moment};
+use moncluster_api::{CephRelease, MemberName, Moment};
 use serde::{Deserialize, Serialize};
 
 /// The last attempt to ask a monitor for its status (`GET /v1/status`).
@@ -119,6 +119,31 @@ pub struct Committed {
     /// The learners.
     #[serde(default)]
     pub learners: Vec<Voter>,
+    /// `min_mon_release`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<CephRelease>,
+}
+
+/// What was read with monitor commands.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct CephFacts {
+    /// Whether the monitors' image is too old for `POST /v1/command`.
+    pub no_commands: bool,
+    /// The fingerprint of the key of `client.admin`. While a rotation is requested, it is from this observation.
+    pub admin_key: Option<String>,
+    /// Read only while `spec.release` waits to be accepted.
+    pub osds: Option<OsdRelease>,
+}
+
+/// What the OSD map says about upgrades.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct OsdRelease {
+    pub count: usize,
+    /// `require_osd_release`; absent if it is older than pacific.
+    #[serde(default)]
+    pub required: Option<CephRelease>,
 }
 
 /// A monitor and where it is.
@@ -128,4 +153,7 @@ pub struct Voter {
     pub name: MemberName,
     /// Its msgr2 address, `IP:PORT`.
     pub address: String,
+    /// Whether it also has a msgr1 address.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub msgr1: bool,
 }

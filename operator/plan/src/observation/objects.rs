@@ -64,6 +64,9 @@ pub struct ServiceFact {
     /// Whether its load balancer has a name instead of an IP.
     #[serde(default)]
     pub only_named: bool,
+    /// Whether it has the msgr1 port.
+    #[serde(default)]
+    pub msgr1: bool,
     /// Whether it leads nowhere, because the member is fenced.
     #[serde(default)]
     pub fenced: bool,

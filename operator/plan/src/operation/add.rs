@@ -33,7 +33,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let Some(address) = p.address(&name) else {
         return p.wait(Step::Commit, "waiting for the Service's address");
     };
-    match p.call(operation, Verb::Add { name: name.clone(), address }) {
+    match p.call(operation, Verb::Add { name: name.clone(), address, msgr1: p.has_msgr1(&name) }) {
         Some(action) => p.step(Step::Commit, format!("giving mon.{name} a vote"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }

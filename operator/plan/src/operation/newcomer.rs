@@ -30,7 +30,7 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
         return Break(p.wait(Step::Provision, "waiting for the committed monmap"));
     };
     if !map.learners.iter().any(|learner| learner.name == *name) {
-        let verb = Verb::AddLearner { name: name.clone(), address };
+        let verb = Verb::AddLearner { name: name.clone(), address, msgr1: p.has_msgr1(name) };
         return Break(match p.call(operation, verb) {
             Some(action) => p.step(Step::Provision, format!("announcing mon.{name} as a learner"), action),
             None => p.wait(Step::Provision, "waiting for the committed monmap"),

@@ -14,7 +14,11 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         Action::RemoveFinalizer => (Reason::ObjectDeleted, None, "the finalizer is taken off".to_owned()),
         Action::ApplySupport { kind } => (Reason::ObjectApplied, None, format!("{kind:?} is applied")),
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
+        Action::RotateAdminKey { .. } => {
+            (Reason::AdminKeyRotation, None, "the key of client.admin is replaced".to_owned())
+        }
         Action::ApplyService { .. }
+        | Action::SetMsgr1 { .. }
         | Action::DeleteService { .. }
         | Action::CreateClaim { .. }
         | Action::ProtectClaim { .. }
@@ -75,6 +79,10 @@ fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)>
             let text = "its pod does not run and is not as the spec says: it is made anew";
             (Reason::RestartStarted, member, text.into())
         }
+        Action::SetMsgr1 { member, enabled, .. } => {
+            let verb = if *enabled { "added to" } else { "removed from" };
+            (Reason::Msgr1Changed, member, format!("its msgr1 address is {verb} the monmap"))
+        }
         Action::Monitor(call) => match &call.verb {
             Verb::RemoveLearner { name } => (
                 Reason::ObjectDeleted,
@@ -89,6 +97,7 @@ fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)>
             | Verb::StepDown => return None,
         },
         Action::ShrinkMonmap { .. }
+        | Action::RotateAdminKey { .. }
         | Action::AddFinalizer
         | Action::RemoveFinalizer
         | Action::ApplySupport { .. }

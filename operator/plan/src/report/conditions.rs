@@ -11,7 +11,7 @@ use crate::decision::Reason;
 use crate::observation::{SupportFact, SupportState};
 use crate::placement;
 use crate::planner::Blocked;
-use crate::report::{is_ours, refusal, storage};
+use crate::report::{is_ours, pending::pending, refusal, storage};
 use crate::view::View;
 
 /// A condition without its times.
@@ -224,7 +224,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
             let (reason, text) = refused.unwrap_or_default();
             condition(kind, ConditionStatus::False, reason, text)
         }
-        QuorumState::Full => match storage::not_expandable(view) {
+        QuorumState::Full => match pending(view, status).or_else(|| storage::not_expandable(view)) {
             Some((reason, text)) => condition(kind, ConditionStatus::False, reason, text),
             None => {
                 condition(kind, ConditionStatus::True, "AllInQuorum", format!("{} in quorum", quorum.summary))

@@ -15,7 +15,9 @@ pub(super) fn update(view: &View<'_>, member: &mut MemberStatus) {
     let service = seen.services.get(&name);
     if member.address.is_none() {
         member.expose = service.and_then(|service| service.expose);
+        member.msgr1 = view.cluster.wants_msgr1(&seen.status);
     }
+    member.msgr1 = in_map.map_or(member.msgr1, |voter| voter.msgr1);
     let ip = service.and_then(|service| service.ip.as_ref());
     let given = ip.map(|ip| endpoint(ip, view.cluster.network().msgr2_port));
     member.address = match in_map {

@@ -71,6 +71,7 @@ fn entry(p: &Planner<'_>, name: &MemberName, claim: &ClaimFact) -> MemberStatus 
         None => service.and_then(|service| service.expose),
     };
     member.address = claim.address.clone().or(given);
+    member.msgr1 = service.is_some_and(|service| service.msgr1);
     member.rank = Some(name.index().unwrap_or(0));
     member.pvc_name = Some(p.view.cluster.names().claim(name));
     member.pvc_uid = Some(claim.uid.clone());

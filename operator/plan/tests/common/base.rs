@@ -6,8 +6,8 @@ use moncluster_api::{
     MemberName, MemberStatus, MonCluster, MonClusterSpec, MonClusterStatus, ValidatedCluster,
 };
 use moncluster_plan::{
-    Answer, Caches, ClaimFact, ClaimPhase, ClusterFacts, Committed, ContainerState, Fresh, MapMember,
-    MonState, NodeFact, Observation, PodFact, PodPhase, Probe, Role, ServiceFact, StatefulSetFact,
+    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, Committed, ContainerState, Fresh,
+    MapMember, MonState, NodeFact, Observation, PodFact, PodPhase, Probe, Role, ServiceFact, StatefulSetFact,
     SupportFact, SupportKind, SupportState, Voter, plan,
 };
 
@@ -39,6 +39,7 @@ pub(crate) fn empty() -> Observation {
             .to_vec(),
         probes: BTreeMap::new(),
         committed: None,
+        ceph: CephFacts::default(),
         services: BTreeMap::new(),
         claims: BTreeMap::new(),
         stateful_sets: BTreeMap::new(),
@@ -135,7 +136,11 @@ pub(crate) fn steady(size: usize) -> Observation {
         member.node_name = Some(node);
         seen.status.members.push(member);
     }
-    let voters = names.iter().enumerate().map(|(i, name)| Voter { name: name.clone(), address: address(i) });
+    let voters = names.iter().enumerate().map(|(i, name)| Voter {
+        name: name.clone(),
+        address: address(i),
+        msgr1: false,
+    });
     seen.committed = Some(Committed {
         at: seen.now,
         via: names[0].clone(),
@@ -143,6 +148,7 @@ pub(crate) fn steady(size: usize) -> Observation {
         fsid: FSID.into(),
         voters: voters.collect(),
         learners: Vec::new(),
+        release: None,
     });
     seen.status.fsid = Some(FSID.into());
     seen.status.bootstrapped = true;

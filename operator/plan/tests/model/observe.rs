@@ -56,6 +56,7 @@ pub(crate) fn observe(world: &World) -> Observation {
         },
         status: world.status.clone(),
         support: Vec::new(),
+        ceph: moncluster_plan::CephFacts::default(),
         probes: world.services.keys().map(|name| (name.clone(), probe(world, name))).collect(),
         committed: world.map.as_ref().filter(|_| world.has_quorum()).map(|map| committed(world, map)),
         services: world
@@ -132,7 +133,10 @@ fn pod_fact(world: &World, name: &MemberName) -> PodFact {
 
 fn committed(world: &World, map: &Map) -> Committed {
     let all = |members: &BTreeMap<MemberName, String>| {
-        members.iter().map(|(name, at)| Voter { name: name.clone(), address: at.clone() }).collect()
+        members
+            .iter()
+            .map(|(name, at)| Voter { name: name.clone(), address: at.clone(), msgr1: false })
+            .collect()
     };
     Committed {
         at: world.now,
@@ -141,6 +145,7 @@ fn committed(world: &World, map: &Map) -> Committed {
         fsid: world.status.fsid.clone().unwrap_or_default(),
         voters: all(&map.voters),
         learners: all(&map.learners),
+        release: None,
     }
 }
 

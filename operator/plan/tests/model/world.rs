@@ -454,13 +454,13 @@ impl World {
         let runs: BTreeSet<_> = self.pods.keys().filter(|name| self.runs(name)).cloned().collect();
         let Some(map) = self.map.as_mut().filter(|map| map.epoch == epoch) else { return };
         match verb {
-            Verb::AddLearner { name, address } => {
+            Verb::AddLearner { name, address, .. } => {
                 map.learners.insert(name.clone(), address.clone());
             }
             Verb::RemoveLearner { name } => {
                 map.learners.remove(name);
             }
-            Verb::Add { name, address } => {
+            Verb::Add { name, address, .. } => {
                 map.learners.remove(name);
                 map.voters.insert(name.clone(), address.clone());
                 map.epoch += 1;

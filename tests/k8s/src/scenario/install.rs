@@ -34,6 +34,7 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     ensure!(status.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{status}");
     let health = stock_ceph(world, &cluster, &["health"])?;
     ensure!(!health.contains("HEALTH_ERR"), "ceph health says: {health}");
+    super::upgrade::serves_msgr1(world, &cluster)?;
     // The name of all members, ceph-mons, leads to pods, and monitors have the addresses of their Services.
     let pod = cluster.pod(&cluster.peon()?.pod)?.unwrap_or_default();
     let called = format!("{}:3300", pod["status"]["podIP"].as_str().unwrap_or_default());

@@ -1,0 +1,67 @@
+//! What is read with monitor commands: the key of `client.admin`, and the OSDs' release before an upgrade.
+
+use moncluster_api::{CephRelease, MonClusterStatus, ValidatedCluster};
+use moncluster_plan::{CephFacts, OsdRelease};
+use serde_json::{Value, json};
+use tokio::time::{Duration, Instant};
+use zeroize::Zeroizing;
+
+use crate::error::Error;
+use crate::keyring;
+use crate::monitors::Request;
+use crate::worker::Worker;
+
+/// How soon the Secret follows `ceph auth rotate`. Each read is a line in the audit log.
+const KEY_POLL: Duration = Duration::from_secs(30);
+
+/// The last read of the key of `client.admin`.
+#[derive(Default)]
+pub(crate) struct AdminKey {
+    pub(crate) key: Option<Zeroizing<String>>,
+    read_at: Option<Instant>,
+    no_commands: bool,
+}
+
+impl Worker {
+    pub(super) async fn ceph_facts(
+        &mut self,
+        cluster: &ValidatedCluster,
+        status: &MonClusterStatus,
+    ) -> Result<CephFacts, Error> {
+        let mut facts = CephFacts { no_commands: self.memory.admin_key.no_commands, ..CephFacts::default() };
+        let access = self.access().await?;
+        let now = self.now();
+        let map = self.memory.committed.as_ref();
+        let map =
+            map.filter(|map| now.since(map.at).as_secs() <= 1 && status.fsid.as_ref() == Some(&map.fsid));
+        let Some(endpoint) =
+            map.zip(access).and_then(|(map, access)| self.endpoint(cluster, &access, &map.via))
+        else {
+            return Ok(facts);
+        };
+        let monitors = self.tools.monitors.clone();
+        let ask = async |command: Value| monitors.ask(&endpoint, &Request::query(command)).await.ok();
+        let is_rotating =
+            cluster.spec().auth.admin_key_generation.unwrap_or(0) > status.auth.admin_key_generation;
+        let known = &mut self.memory.admin_key;
+        if is_rotating || known.read_at.is_none_or(|at| at.elapsed() >= KEY_POLL) {
+            let answer = ask(json!({"prefix": "auth get-key", "entity": "client.admin"})).await;
+            if let Some(answer) = answer.filter(|answer| answer.status < 500) {
+                let key = answer.output().and_then(|output| Some(output["key"].as_str()?.to_owned().into()));
+                *known =
+                    AdminKey { key, read_at: Some(Instant::now()), no_commands: answer.is_unknown_route() };
+                facts.no_commands = known.no_commands;
+                facts.admin_key = known.key.as_ref().map(|key| keyring::fingerprint(key));
+            }
+        }
+        let wanted = cluster.spec().release;
+        if wanted > status.release.current && wanted != status.release.target {
+            let map = ask(json!({"prefix": "osd dump"})).await.and_then(|answer| answer.output());
+            facts.osds = map.and_then(|map| {
+                let required = map["require_osd_release"].as_str().and_then(CephRelease::from_name);
+                Some(OsdRelease { count: map["osds"].as_array()?.len(), required })
+            });
+        }
+        Ok(facts)
+    }
+}
