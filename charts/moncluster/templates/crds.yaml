@@ -79,7 +79,7 @@ spec:
                 properties:
                   port:
                     default: 7480
-                    description: Its port.
+                    description: Port of the HTTP endpoint.
                     format: uint16
                     maximum: 65535.0
                     minimum: 1024.0
@@ -95,7 +95,7 @@ spec:
                 type: boolean
               auth:
                 default: {}
-                description: Keys.
+                description: cephx keys and their rotation.
                 properties:
                   adminKeyGeneration:
                     description: Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
@@ -104,11 +104,11 @@ spec:
                     nullable: true
                     type: integer
                   keyringSecretRef:
-                    description: A Secret whose entry `keyring` holds the key of `mon.`; without it, one is made once.
+                    description: A Secret whose entry `keyring` holds the key of `mon.`; without it, the operator generates a key once.
                     nullable: true
                     properties:
                       name:
-                        description: Its name.
+                        description: Name of the Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -121,7 +121,7 @@ spec:
                   maxLength: 1024
                   type: string
                 default: {}
-                description: Options of the monitor, by name, as docs/reference/configuration.md lists them.
+                description: Monitor options by name, as listed in docs/reference/options.md.
                 maxProperties: 64
                 type: object
               deletionPolicy:
@@ -136,7 +136,7 @@ spec:
                   pdb: Auto
                   maxUnavailable: 1
                   drain: Wait
-                description: Drains and evictions.
+                description: The PodDisruptionBudget, and behaviour during node drains.
                 properties:
                   drain:
                     default: Wait
@@ -154,7 +154,7 @@ spec:
                     type: integer
                   pdb:
                     default: Auto
-                    description: Whether there is a PodDisruptionBudget.
+                    description: Whether the operator creates a PodDisruptionBudget.
                     enum:
                     - Auto
                     - Disabled
@@ -193,7 +193,7 @@ spec:
                     type: integer
                   mode:
                     default: Automatic
-                    description: Who heals.
+                    description: Whether the operator heals automatically, or only reports.
                     enum:
                     - Automatic
                     - ObserveOnly
@@ -201,7 +201,7 @@ spec:
                     type: string
                   probeInterval:
                     default: 5s
-                    description: How often every member is asked for its status.
+                    description: Interval at which the operator probes each member.
                     maxLength: 18
                     minLength: 2
                     pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
@@ -217,35 +217,35 @@ spec:
                     properties:
                       drained:
                         default: 20m
-                        description: 'Its node is cordoned. 0s: never.'
+                        description: 'Timeout for a member whose node is cordoned. 0s: never.'
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                         type: string
                       nodeDeleted:
                         default: 0s
-                        description: 'Its node is deleted or has the taint `node.kubernetes.io/out-of-service`. 0s: at once.'
+                        description: 'Timeout for a member whose node is deleted or has the taint `node.kubernetes.io/out-of-service`. 0s: at once.'
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                         type: string
                       nodeUnreachable:
                         default: 5m
-                        description: 'Its node is not ready, or it runs and nobody reaches it. 0s: never.'
+                        description: 'Timeout for a member whose node is not ready, or that its peers cannot reach. 0s: never.'
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                         type: string
                       podFailing:
                         default: 10m
-                        description: 'Its pod fails or does not start. 0s: never.'
+                        description: 'Timeout for a member whose pod fails or does not start. 0s: never.'
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                         type: string
                       volumeLost:
                         default: 0s
-                        description: 'Its volume is lost, or its store cannot be trusted. 0s: at once.'
+                        description: 'Timeout for a member whose PVC is lost or whose store is corrupt. 0s: at once.'
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
@@ -260,26 +260,26 @@ spec:
                 nullable: true
                 properties:
                   digest:
-                    description: Digest, instead of a tag.
+                    description: Image digest, instead of a tag.
                     maxLength: 135
                     nullable: true
                     pattern: ^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$
                     type: string
                   pullPolicy:
                     default: IfNotPresent
-                    description: When to pull.
+                    description: Image pull policy.
                     enum:
                     - IfNotPresent
                     - Always
                     - Never
                     type: string
                   pullSecrets:
-                    description: Secrets for the registry.
+                    description: Image pull Secrets.
                     items:
                       description: A Secret of the same namespace.
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the Secret.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -294,7 +294,7 @@ spec:
                     minLength: 1
                     type: string
                   tag:
-                    description: Tag.
+                    description: Image tag.
                     maxLength: 128
                     minLength: 1
                     nullable: true
@@ -304,7 +304,7 @@ spec:
                 type: object
               logLevel:
                 default: Info
-                description: How much monitors log.
+                description: Log level of the monitors.
                 enum:
                 - Error
                 - Warn
@@ -333,7 +333,7 @@ spec:
                         type: object
                       externalTrafficPolicy:
                         default: Cluster
-                        description: Which nodes pass traffic on.
+                        description: '`externalTrafficPolicy` of the members'' Services.'
                         enum:
                         - Cluster
                         - Local
@@ -345,7 +345,7 @@ spec:
                         nullable: true
                         type: string
                       type:
-                        description: What gives each member its address.
+                        description: Type of the members' Services.
                         enum:
                         - LoadBalancer
                         type: string
@@ -376,7 +376,7 @@ spec:
                 type: object
               paused:
                 default: false
-                description: Observe and report, change nothing.
+                description: 'Pause reconciliation: the operator reports status and changes nothing.'
                 type: boolean
               placement:
                 default:
@@ -386,7 +386,7 @@ spec:
                 description: Where monitors may run.
                 properties:
                   affinity:
-                    description: Further affinity, beside the one that `antiAffinity` makes.
+                    description: Affinity rules in addition to the one from `antiAffinity`.
                     nullable: true
                     properties:
                       nodeAffinity:
@@ -903,7 +903,7 @@ spec:
                     maxProperties: 32
                     type: object
                   priorityClassName:
-                    description: Priority class.
+                    description: PriorityClass of the monitors' pods.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -934,12 +934,12 @@ spec:
                     type: array
                   topologyKey:
                     default: kubernetes.io/hostname
-                    description: The label of nodes that tells failure domains apart.
+                    description: Node label whose values are the failure domains.
                     maxLength: 253
                     minLength: 1
                     type: string
                   topologySpreadConstraints:
-                    description: Further spread.
+                    description: Topology spread constraints of the monitors' pods.
                     items:
                       description: TopologySpreadConstraint specifies how to spread matching pods among the given topology.
                       properties:
@@ -1026,14 +1026,14 @@ spec:
                 default:
                   labels: {}
                   annotations: {}
-                description: What is added to the monitors' pods.
+                description: Additions to the monitors' pods.
                 properties:
                   annotations:
                     additionalProperties:
                       maxLength: 4096
                       type: string
                     default: {}
-                    description: Annotations.
+                    description: Pod annotations.
                     maxProperties: 32
                     type: object
                   labels:
@@ -1041,11 +1041,11 @@ spec:
                       maxLength: 253
                       type: string
                     default: {}
-                    description: Labels; the operator's own go before them.
+                    description: Pod labels; the operator's own labels take precedence.
                     maxProperties: 32
                     type: object
                   securityContext:
-                    description: User, groups and the like, instead of the operator's choice; `{}` leaves them to the namespace.
+                    description: Pod security context, instead of the operator's default; `{}` leaves it to the namespace's policy.
                     nullable: true
                     properties:
                       appArmorProfile:
@@ -1261,18 +1261,18 @@ spec:
                     default:
                       whenScaledDown: Delete
                       failedMember: 24h
-                    description: What becomes of volumes whose member is gone.
+                    description: Retention of the PVCs of removed members.
                     properties:
                       failedMember:
                         default: 24h
-                        description: How long the volume of a member that was replaced is kept.
+                        description: How long the PVC of a replaced member is kept.
                         maxLength: 18
                         minLength: 2
                         pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                         type: string
                       whenScaledDown:
                         default: Delete
-                        description: After scaling down.
+                        description: What happens to a member's PVC after a scale-down.
                         enum:
                         - Delete
                         - Retain
@@ -1285,12 +1285,12 @@ spec:
                       resources:
                         requests:
                           storage: 10Gi
-                    description: What the claims of new members look like.
+                    description: Template for the members' PVCs.
                     properties:
                       accessModes:
                         default:
                         - ReadWriteOnce
-                        description: Access modes.
+                        description: Access modes of the PVCs.
                         items:
                           maxLength: 32
                           type: string
@@ -1301,7 +1301,7 @@ spec:
                         default:
                           requests:
                             storage: 10Gi
-                        description: Size.
+                        description: Requested size of the PVCs, as `requests.storage`.
                         properties:
                           requests:
                             default:
@@ -1330,25 +1330,25 @@ spec:
                   strategy: QuorumAware
                   minInQuorum: 10s
                   stallTimeout: 10m
-                description: How changes reach running monitors.
+                description: Rolling restarts after a change of the spec.
                 properties:
                   minInQuorum:
                     default: 10s
-                    description: How long a member must have been in quorum before the next one is touched.
+                    description: How long a restarted member must be in quorum before the next one restarts.
                     maxLength: 18
                     minLength: 2
                     pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                     type: string
                   stallTimeout:
                     default: 10m
-                    description: After how long without success a restart is given up.
+                    description: Timeout after which a restart is rolled back.
                     maxLength: 18
                     minLength: 2
                     pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
                     type: string
                   strategy:
                     default: QuorumAware
-                    description: Who restarts pods.
+                    description: Whether the operator restarts outdated pods, or waits for their deletion.
                     enum:
                     - QuorumAware
                     - OnDelete

@@ -175,32 +175,32 @@ pub struct MonClusterSpec {
     /// The monitors' HTTP endpoint.
     #[serde(default)]
     pub admin: AdminSpec,
-    /// Keys.
+    /// cephx keys and their rotation.
     #[serde(default)]
     pub auth: AuthSpec,
     /// What the operator does about members that are out of quorum, and when.
     #[serde(default)]
     pub healing: HealingSpec,
-    /// Drains and evictions.
+    /// The PodDisruptionBudget, and behaviour during node drains.
     #[serde(default)]
     pub disruption: DisruptionSpec,
-    /// How changes reach running monitors.
+    /// Rolling restarts after a change of the spec.
     #[serde(default)]
     pub update: UpdateSpec,
-    /// Options of the monitor, by name, as docs/reference/configuration.md lists them.
+    /// Monitor options by name, as listed in docs/reference/options.md.
     #[serde(default)]
     #[schemars(schema_with = "bounded::config")]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of a monitor; without it, requests of 100m and 256Mi. `{}` is for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
-    /// What is added to the monitors' pods.
+    /// Additions to the monitors' pods.
     #[serde(default)]
     pub pod_template: PodTemplate,
-    /// How much monitors log.
+    /// Log level of the monitors.
     #[serde(default)]
     pub log_level: LogLevel,
-    /// Observe and report, change nothing.
+    /// Pause reconciliation: the operator reports status and changes nothing.
     #[serde(default)]
     pub paused: bool,
     /// Stop all monitors and keep their volumes, addresses and keys. Ceph is unavailable until this is unset.

@@ -3,11 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Drains and evictions.
+/// The PodDisruptionBudget, and behaviour during node drains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DisruptionSpec {
-    /// Whether there is a PodDisruptionBudget.
+    /// Whether the operator creates a PodDisruptionBudget.
     pub pdb: PdbMode,
     /// How many members may be evicted at a time; a majority stays in any case.
     #[schemars(range(min = 1, max = 4))]
@@ -16,7 +16,7 @@ pub struct DisruptionSpec {
     pub drain: DrainPolicy,
 }
 
-/// Whether there is a PodDisruptionBudget.
+/// Whether the operator creates a PodDisruptionBudget.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PdbMode {
     /// There is.

@@ -9,9 +9,9 @@ use crate::Span;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HealingSpec {
-    /// Who heals.
+    /// Whether the operator heals automatically, or only reports.
     pub mode: HealingMode,
-    /// How often every member is asked for its status.
+    /// Interval at which the operator probes each member.
     pub probe_interval: Span,
     /// How long a member may be out of quorum before another takes its place.
     pub replace_after: ReplaceAfter,
@@ -20,7 +20,7 @@ pub struct HealingSpec {
     pub max_replacements_per_hour: u32,
 }
 
-/// Who heals.
+/// Whether the operator heals automatically, or only reports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum HealingMode {
     /// The operator.
@@ -36,15 +36,15 @@ pub enum HealingMode {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReplaceAfter {
-    /// Its node is not ready, or it runs and nobody reaches it. 0s: never.
+    /// Timeout for a member whose node is not ready, or that its peers cannot reach. 0s: never.
     pub node_unreachable: Span,
-    /// Its pod fails or does not start. 0s: never.
+    /// Timeout for a member whose pod fails or does not start. 0s: never.
     pub pod_failing: Span,
-    /// Its node is cordoned. 0s: never.
+    /// Timeout for a member whose node is cordoned. 0s: never.
     pub drained: Span,
-    /// Its node is deleted or has the taint `node.kubernetes.io/out-of-service`. 0s: at once.
+    /// Timeout for a member whose node is deleted or has the taint `node.kubernetes.io/out-of-service`. 0s: at once.
     pub node_deleted: Span,
-    /// Its volume is lost, or its store cannot be trusted. 0s: at once.
+    /// Timeout for a member whose PVC is lost or whose store is corrupt. 0s: at once.
     pub volume_lost: Span,
 }
 

@@ -12,18 +12,18 @@ pub struct ImageSpec {
     /// Registry and name, without tag and digest.
     #[schemars(length(min = 1, max = 255))]
     pub repository: String,
-    /// Tag.
+    /// Image tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub tag: Option<String>,
-    /// Digest, instead of a tag.
+    /// Image digest, instead of a tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 135), regex(pattern = "^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$"))]
     pub digest: Option<String>,
-    /// When to pull.
+    /// Image pull policy.
     #[serde(default)]
     pub pull_policy: PullPolicy,
-    /// Secrets for the registry.
+    /// Image pull Secrets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub pull_secrets: Vec<SecretRef>,

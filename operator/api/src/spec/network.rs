@@ -33,7 +33,7 @@ pub struct NetworkSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ExposeSpec {
-    /// What gives each member its address.
+    /// Type of the members' Services.
     #[serde(rename = "type")]
     pub kind: ExposeType,
     /// Annotations of the members' Services, for what gives the addresses: an internal network, a pool of addresses.
@@ -44,7 +44,7 @@ pub struct ExposeSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub load_balancer_class: Option<String>,
-    /// Which nodes pass traffic on.
+    /// `externalTrafficPolicy` of the members' Services.
     #[serde(default)]
     pub external_traffic_policy: TrafficPolicy,
 }
@@ -82,16 +82,16 @@ pub enum IpFamily {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AdminSpec {
-    /// Its port.
+    /// Port of the HTTP endpoint.
     #[schemars(range(min = 1024, max = 65535))]
     pub port: u16,
 }
 
-/// Keys.
+/// cephx keys and their rotation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuthSpec {
-    /// A Secret whose entry `keyring` holds the key of `mon.`; without it, one is made once.
+    /// A Secret whose entry `keyring` holds the key of `mon.`; without it, the operator generates a key once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keyring_secret_ref: Option<SecretRef>,
     /// Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
@@ -103,7 +103,7 @@ pub struct AuthSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretRef {
-    /// Its name.
+    /// Name of the Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
 }

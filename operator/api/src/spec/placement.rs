@@ -12,7 +12,7 @@ use super::bounded;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PlacementSpec {
-    /// The label of nodes that tells failure domains apart.
+    /// Node label whose values are the failure domains.
     #[schemars(length(min = 1, max = 253))]
     pub topology_key: String,
     /// Whether two monitors may share a failure domain.
@@ -24,14 +24,14 @@ pub struct PlacementSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// Further affinity, beside the one that `antiAffinity` makes.
+    /// Affinity rules in addition to the one from `antiAffinity`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
-    /// Further spread.
+    /// Topology spread constraints of the monitors' pods.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
-    /// Priority class.
+    /// PriorityClass of the monitors' pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub priority_class_name: Option<String>,

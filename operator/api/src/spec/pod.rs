@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 
 use super::bounded;
 
-/// What is added to the monitors' pods.
+/// Additions to the monitors' pods.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PodTemplate {
-    /// Labels; the operator's own go before them.
+    /// Pod labels; the operator's own labels take precedence.
     #[schemars(schema_with = "bounded::labels")]
     pub labels: BTreeMap<String, String>,
-    /// Annotations.
+    /// Pod annotations.
     #[schemars(schema_with = "bounded::annotations")]
     pub annotations: BTreeMap<String, String>,
-    /// User, groups and the like, instead of the operator's choice; `{}` leaves them to the namespace.
+    /// Pod security context, instead of the operator's default; `{}` leaves it to the namespace's policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub security_context: Option<PodSecurityContext>,
     /// Service account, for policies that go by it; monitors never use its token. Without it, the namespace's default.
@@ -27,7 +27,7 @@ pub struct PodTemplate {
     pub service_account_name: Option<String>,
 }
 
-/// How much monitors log.
+/// Log level of the monitors.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum LogLevel {
     /// What went wrong.

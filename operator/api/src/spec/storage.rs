@@ -9,11 +9,11 @@ use crate::Span;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StorageSpec {
-    /// What the claims of new members look like.
+    /// Template for the members' PVCs.
     pub volume_claim_template: ClaimTemplate,
     /// Whether a volume can follow its pod to another node.
     pub portability: Portability,
-    /// What becomes of volumes whose member is gone.
+    /// Retention of the PVCs of removed members.
     pub retention: Retention,
 }
 
@@ -25,10 +25,10 @@ pub struct ClaimTemplate {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
-    /// Access modes.
+    /// Access modes of the PVCs.
     #[schemars(length(min = 1, max = 4), inner(length(max = 32)))]
     pub access_modes: Vec<String>,
-    /// Size.
+    /// Requested size of the PVCs, as `requests.storage`.
     pub resources: ClaimResources,
 }
 
@@ -64,13 +64,13 @@ pub enum Portability {
     NodeLocal,
 }
 
-/// What becomes of volumes whose member is gone.
+/// Retention of the PVCs of removed members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Retention {
-    /// After scaling down.
+    /// What happens to a member's PVC after a scale-down.
     pub when_scaled_down: VolumeFate,
-    /// How long the volume of a member that was replaced is kept.
+    /// How long the PVC of a replaced member is kept.
     pub failed_member: Span,
 }
 

@@ -9,11 +9,11 @@ use crate::Span;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UpdateSpec {
-    /// Who restarts pods.
+    /// Whether the operator restarts outdated pods, or waits for their deletion.
     pub strategy: UpdateStrategy,
-    /// How long a member must have been in quorum before the next one is touched.
+    /// How long a restarted member must be in quorum before the next one restarts.
     pub min_in_quorum: Span,
-    /// After how long without success a restart is given up.
+    /// Timeout after which a restart is rolled back.
     pub stall_timeout: Span,
 }
 
