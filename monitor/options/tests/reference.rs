@@ -10,7 +10,7 @@ const INTRODUCTION: &str = "\
 # Options
 <!-- Generated from monitor/options/src/opt: MON_UPDATE_DOCS=1 cargo test -p mon-options --test reference -->
 
-All options of the monitor. [Configuration](../configuration.md) explains the sources and their precedence.
+All options of the monitor. [Configuration](configuration.md) explains the sources and their precedence.
 
 * Options marked * exist only in moncluster. All others are Ceph's and have Ceph's meaning.
 * The flag of `mon run` is the name with dashes, with or without the prefix `mon_`: `--mon-lease` or `--lease`.
