@@ -284,6 +284,8 @@ impl<P: Process> World<P> {
     }
 
     /// A peon restarts in bad weather. The quorum takes it in by at most two elections, and then stays.
+    ///
+    /// Slow disks can cost a third: peons call their own election while the leader's proposal waits for its sync.
     fn rejoin_in(&mut self, drill: Drill, weather: Weather, standing: &Standing, peon: usize) {
         const LIMIT: Duration = Duration::from_secs(60);
         if self.is_to_sync(peon) {
@@ -300,8 +302,9 @@ impl<P: Process> World<P> {
         self.plan.weather = Weather::FAIR;
         let _in_flight = self.wait_for(PAUSE, Self::lacks_quorum);
         // By connection scores, candidates that call each other have no bound yet.
+        let elections = if drill == Drill::SlowDisks { 3 } else { 2 };
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
-            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 4);
+            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * elections);
         if !is_quick || self.standing() != formed {
             self.fails(drill, format!("{standing:?} became {formed:?}, then {:?}", self.standing()));
         }

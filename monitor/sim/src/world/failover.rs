@@ -87,7 +87,10 @@ impl<P: Process> World<P> {
         let has_standby = maps.fsmap().is_some_and(|map| !map.standbys.is_empty());
         let mds = self.serving().into_iter().skip(1).take(1).filter(|_| has_standby);
         for gid in manager.map(GlobalId).into_iter().chain(mds).collect::<Vec<_>>() {
-            if !matches!(Firewall::of(gid), Firewall::None | Firewall::CutDrops) || !self.kill_daemon(gid) {
+            // The proof starts with a session that closes: a daemon that is still cut off has none.
+            let can_be_proven = matches!(Firewall::of(gid), Firewall::None | Firewall::CutDrops)
+                && self.daemons.has_session(gid) == Some(true);
+            if !can_be_proven || !self.kill_daemon(gid) {
                 continue;
             }
             let stays =

@@ -23,7 +23,16 @@ pub(crate) fn stock_returns_after_a_change(world: &World) -> Result<()> {
     cluster.wait_for_quorum(&["b", "c", "d"])?;
     through(&cluster, "c", &["config-key", "set", "through", "c"])?.ok()?;
     for name in ["b", "d"] {
-        ensure!(!cluster.log(name).contains("stale connection"), "mon.{name} rejected ceph-mon as stale");
+        let log = cluster.log(name);
+        let rejection = log.lines().find(|line| is_stale_against_moncluster(line));
+        ensure!(rejection.is_none(), "mon.{name} rejected ceph-mon as stale: {rejection:?}");
     }
     check_logs(&cluster)
+}
+
+/// Whether a log line rejects an attempt for a `global_seq` of the previous process, which counted from the wall clock's
+/// milliseconds. When two connections race, one of ceph-mon's own attempts can be stale against its next one, as in Ceph.
+fn is_stale_against_moncluster(line: &str) -> bool {
+    let Some((_, numbers)) = line.split_once("stale connection attempt ") else { return false };
+    numbers.split(' ').nth(1).and_then(|seen| seen.parse::<u64>().ok()).is_none_or(|seen| seen > 1_000_000)
 }

@@ -121,7 +121,7 @@ pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     down_out::map_changed(here);
     here.live.osd.last_epoch_clean.map_changed(map);
     here.live.osd.beacons.retain(|id, _| map.is_up(*id));
-    here.live.osd.reports.retain(|id, _| map.is_up(*id));
+    here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.apply_to(osd)));
 }
 
 /// What the leader does by itself: OSDs that are silent go down, those that stay down go out, clients are let in again.

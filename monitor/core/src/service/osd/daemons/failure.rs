@@ -20,9 +20,21 @@ use crate::service::osd::epoch::pending::{announce, changed_for};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
-/// The peers that say that an OSD does not answer, and since when, by our monotonic clock.
-#[derive(Debug, Default)]
-pub(in crate::service::osd) struct Reports(BTreeMap<OsdId, Duration>);
+/// The failure reports against one OSD.
+#[derive(Debug)]
+pub(in crate::service::osd) struct Reports {
+    /// The epoch in which the reported OSD booted.
+    up_from: MapEpoch,
+    /// By reporter: since when the OSD has not answered, by the monotonic clock.
+    since: BTreeMap<OsdId, Duration>,
+}
+
+impl Reports {
+    /// Whether the OSD has stayed up since it was reported. A monitor that catches up can miss its restart.
+    pub(super) fn apply_to(&self, osd: &Osd) -> bool {
+        osd.is_up() && osd.info.up_from == self.up_from
+    }
+}
 
 pub(in crate::service::osd) fn report(
     round: &mut Round<'_>,
@@ -49,7 +61,7 @@ pub(in crate::service::osd) fn report(
     }
     if is_cancel {
         if let Some(reports) = round.live.osd.reports.get_mut(&target)
-            && reports.0.remove(&reporter).is_some()
+            && reports.since.remove(&reporter).is_some()
         {
             let text = format!("osd.{target} failure report canceled by osd.{reporter}");
             log::write_lazily(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
@@ -70,7 +82,10 @@ pub(in crate::service::osd) fn report(
     }
     let failed_for = Duration::from_secs(u64::try_from(message.failed_for_secs).unwrap_or_default());
     let since = round.now.mono.saturating_sub(failed_for);
-    round.live.osd.reports.entry(target).or_default().0.entry(reporter).or_insert(since);
+    let up_from = map.osd(target).map_or(message.epoch, |osd| osd.info.up_from);
+    let reports =
+        round.live.osd.reports.entry(target).or_insert_with(|| Reports { up_from, since: BTreeMap::new() });
+    reports.since.entry(reporter).or_insert(since);
     let text = format!("osd.{target} reported failed by osd.{reporter}");
     log::write_lazily(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
     match judge(round, target) {
@@ -93,8 +108,8 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
         around.into_iter().find(is_level).unwrap_or(reporter.0)
     };
-    let places: BTreeSet<i32> = reports.0.keys().filter(|id| map.exists(**id)).map(place).collect();
-    let Some(last) = reports.0.values().max() else { return false };
+    let places: BTreeSet<i32> = reports.since.keys().filter(|id| map.exists(**id)).map(place).collect();
+    let Some(last) = reports.since.values().max() else { return false };
     let missing = now.saturating_sub(*last);
     let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
@@ -102,12 +117,12 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
         };
         let theirs: f64 = reports
-            .0
+            .since
             .keys()
             .filter_map(|reporter| map.osd(*reporter))
             .map(|reporter| laggy_secs(round, reporter, since_down(reporter)))
             .sum();
-        grace += laggy_secs(round, osd, missing) + theirs / reports.0.len() as f64;
+        grace += laggy_secs(round, osd, missing) + theirs / reports.since.len() as f64;
     }
     let wanted = usize::try_from(round.option(opt::MON_OSD_MIN_DOWN_REPORTERS)).unwrap_or(usize::MAX);
     if missing.as_secs_f64() < grace || (places.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
@@ -161,8 +176,8 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
         round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(round.option(opt::OSD_HEARTBEAT_STALE)),
     );
     round.live.osd.reports.retain(|_, reports| {
-        reports.0.retain(|_, since| now.saturating_sub(*since) < kept);
-        !reports.0.is_empty()
+        reports.since.retain(|_, since| now.saturating_sub(*since) < kept);
+        !reports.since.is_empty()
     });
     let targets: Vec<OsdId> = round.live.osd.reports.keys().copied().collect();
     for target in targets {
