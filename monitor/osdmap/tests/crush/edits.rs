@@ -186,3 +186,27 @@ fn changes_of_18_give_the_same_bytes() {
 fn changes_of_20_give_the_same_bytes() {
     replay(Release::Tentacle);
 }
+
+/// The values are those of ceph-mon 16 and 20.
+#[test]
+fn a_new_osd_weighs_nothing_in_kept_weight_sets_and_a_straw_host_nothing_in_shadows() {
+    let mut map = CrushMap::of_new_cluster(1, [1, 100]).unwrap();
+    let add = |map: &mut CrushMap, osd: i32, sets| {
+        let location = [("root", "default".to_owned()), ("host", format!("h{osd}"))];
+        let location = Location(location.map(|(kind, name)| (kind.to_owned(), name)).into());
+        map.create_or_move_item(osd, 0x10000, &format!("osd.{osd}"), &location, sets).unwrap();
+        map.set_device_class(osd, "ssd").unwrap();
+    };
+    let weights = |map: &CrushMap, bucket: &str| {
+        let slot = (-1 - map.item_named(bucket).unwrap()) as u32;
+        map.choose_args[&DEFAULT_CHOOSE_ARGS][&slot].weight_set[0].clone()
+    };
+    add(&mut map, 0, WeightSets::Follow);
+    map.create_weight_set(DEFAULT_CHOOSE_ARGS, 1);
+    add(&mut map, 1, WeightSets::Keep);
+    assert_eq!(weights(&map, "default"), [0x10000, 0]);
+    map.set_tunables_profile("firefly");
+    add(&mut map, 2, WeightSets::Follow);
+    assert_eq!(weights(&map, "default"), [0x10000, 0, 0x10000]);
+    assert_eq!(weights(&map, "default~ssd"), [0x10000, 0, 0]);
+}

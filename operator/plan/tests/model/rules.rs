@@ -78,6 +78,8 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
         | Action::ProtectClaim { .. }
         | Action::ReaddressClaim { .. }
         | Action::ResizeClaim { .. }
+        | Action::SetMsgr1 { .. }
+        | Action::RotateAdminKey { .. }
         | Action::Monitor(_) => {}
     }
 }

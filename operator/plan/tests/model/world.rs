@@ -433,6 +433,8 @@ impl World {
             | Action::DeleteSupport { .. }
             | Action::ProtectClaim { .. }
             | Action::ShrinkMonmap { .. }
+            | Action::SetMsgr1 { .. }
+            | Action::RotateAdminKey { .. }
             | Action::ResizeClaim { .. } => {
                 unreachable!("the model has no such objects: {action:?}")
             }
