@@ -130,7 +130,7 @@ pub struct ProcessSettings {
     pub admin_socket: Option<PathBuf>,
     /// For the core and the connections; 0: as suits the machine.
     pub threads: u8,
-    /// See [`crate::engine::polling`].
+    /// See `engine::polling`.
     pub poll_time: Duration,
 }
 
