@@ -17,9 +17,12 @@ pub(crate) const EXPOSED: &[Scenario] = &[
         act: |world| now(|| world.put("monclusters", NAMESPACE, CLUSTER, exposed())),
         done: |world| {
             is_reached(world, "198.18.")?;
-            let ports = |service: &Value| service["spec"]["ports"].as_array().map_or(0, Vec::len);
-            let only_msgr2 = balancers(world).iter().all(|service| ports(service) == 1);
-            ensure(only_msgr2, || "more than Ceph's port is reached from outside".into())
+            let has_ceph_ports = |service: &Value| {
+                let ports = service["spec"]["ports"].as_array().into_iter().flatten();
+                ports.map(|port| port["port"].as_u64()).eq([Some(3300), Some(6789)])
+            };
+            let only_ceph = balancers(world).iter().all(has_ceph_ports);
+            ensure(only_ceph, || "the ports that are reached from outside are not Ceph's two".into())
         },
     },
     Scenario {
