@@ -4,12 +4,12 @@ FROM rust:1-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends librocksdb-dev libclang-dev g++
 WORKDIR /src
 COPY . .
-RUN cargo build --locked --release -p mon-daemon -p moncluster-operator -p kubectl-moncluster
+RUN cargo build --locked --profile dist -p mon-daemon -p moncluster-operator -p kubectl-moncluster
 RUN set -eu; mkdir -p /image/usr/bin /image/usr/lib /image/etc /image/tmp /image/run /image/var/lib/ceph; \
     ln -s usr/lib /image/lib; ln -s usr/lib64 /image/lib64; mkdir /image/usr/lib64; \
     for program in mon moncluster-operator kubectl-moncluster; do \
-      strip -o "/image/usr/bin/$program" "target/release/$program"; \
-      ldd "target/release/$program" | grep -o '/[^ ]*' | sort -u | while read -r library; do \
+      strip -o "/image/usr/bin/$program" "target/dist/$program"; \
+      ldd "target/dist/$program" | grep -o '/[^ ]*' | sort -u | while read -r library; do \
         mkdir -p "/image/usr$(dirname "${library#/usr}")"; cp -L "$library" "/image/usr${library#/usr}"; \
       done; \
     done; \

@@ -142,8 +142,8 @@ enum Command {
         /// With --from: use this `mon` binary instead of building one.
         #[arg(long, value_name = "FILE", requires = "from")]
         mon: Option<std::path::PathBuf>,
-        /// How they are built: release, image (quicker) or dev.
-        #[arg(long, default_value = "release")]
+        /// Cargo profile: dist, release, image (quicker) or dev.
+        #[arg(long, default_value = "dist")]
         profile: String,
         /// Where to put the archive; beside the programs by default.
         #[arg(long, short)]

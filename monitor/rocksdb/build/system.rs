@@ -6,7 +6,7 @@ use std::{env, fs};
 use crate::Result;
 
 /// Those of Debian 12 and 13. The monitor writes RocksDB's WAL itself and Ceph must open its stores, so a version is added here
-/// only after the crash tests and the interop tests have passed with it.
+/// only after `cargo test -p mon-rocksdb` has passed with it, including the cases with Ceph's tools.
 const TESTED: [&str; 2] = ["7.8", "9.10"];
 
 /// Distributions build RocksDB with some of these, and an archive does not say with which. The linker drops the others.
