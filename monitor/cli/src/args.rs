@@ -1,4 +1,4 @@
-//! The command lines: `mon COMMAND ...`, and that of `ceph-mon` for whoever calls us by that name.
+//! Command-line parsing: `mon COMMAND ...`, and the `ceph-mon` syntax when the binary is invoked under that name.
 
 pub(crate) mod ceph_mon;
 
@@ -17,7 +17,7 @@ use mon_daemon::startup::exit::Failed;
 use mon_options::{BadYaml, Group, Kind, Options, Row, Source, Update, Who, YamlConf, flag_name};
 use mon_types::release::Release;
 
-/// What the command line of `ceph-mon` asks for.
+/// A parsed `ceph-mon` command line.
 #[derive(Debug)]
 pub(crate) enum Job {
     Do { action: Action, options: Box<Options> },
@@ -25,20 +25,20 @@ pub(crate) enum Job {
     Version,
 }
 
-/// What to do with a monitor's data directory.
+/// An operation on a monitor's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Action {
     /// Run the monitor.
     Run { foreground: bool },
-    /// Make the data directory.
+    /// Create the data directory.
     Mkfs { monmap: Option<PathBuf> },
     /// Write the newest monmap of the store to a file.
     ExtractMonmap(PathBuf),
-    /// Make the monmap in a file the newest of the store.
+    /// Store the monmap from a file as the newest one.
     InjectMonmap(PathBuf),
     /// Create the data directory from a backup.
     Restore { backup: String, members: Vec<(String, AddrVec)> },
-    /// Leave only these members in the newest monmap of the store, some at new addresses.
+    /// Keep only these members in the store's newest monmap, optionally at new addresses.
     ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)> },
 }
 
@@ -47,22 +47,22 @@ pub(crate) enum Action {
 #[command(
     name = "mon",
     version,
-    about = "A Ceph monitor, and what it takes to try, watch and measure one",
+    about = "A Ceph monitor, with tools to test, inspect and benchmark it",
     propagate_version = true,
     max_term_width = 110,
     after_help = "Examples:\n  \
-        mon dev up --dir /tmp/cluster                   three monitors in one folder\n  \
-        mon status                                      what a monitor of this machine is doing\n  \
-        mon member list -o json                         who the monitors are, for programs\n  \
-        mon run --name a --config /etc/moncluster.yaml  one monitor, in the foreground\n\n\
-        Called as ceph-mon, or `mon ceph-mon ...`, it takes the command line of ceph-mon."
+        mon dev up --dir /tmp/cluster                   start three monitors in one directory\n  \
+        mon status                                      show the status of a local monitor\n  \
+        mon member list -o json                         list the monitors as JSON\n  \
+        mon run --name a --config /etc/moncluster.yaml  run one monitor in the foreground\n\n\
+        When invoked as ceph-mon or as `mon ceph-mon ...`, it accepts ceph-mon's command line."
 )]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// The commands.
+/// The subcommands of `mon`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a monitor
@@ -76,15 +76,15 @@ pub(crate) enum Command {
         #[arg(long)]
         background: bool,
     },
-    /// Make the data directory of a new monitor
+    /// Create the data directory of a new monitor
     #[command(after_help = "Examples:\n  \
         mon mkfs --name a --ceph-conf /etc/ceph/ceph.conf --keyring mon.keyring --monmap monmap\n  \
         mon mkfs --name a --config /etc/moncluster.yaml    if fsid and addresses are in the file")]
     Mkfs {
         #[command(flatten)]
         monitor: MonitorArgs,
-        /// File with the monmap (from `ceph mon getmap`, monmaptool or extract-monmap); without one it is
-        /// made from mon_host and mon_initial_members
+        /// Monmap file (from `ceph mon getmap`, monmaptool or extract-monmap); by default the monmap is built from
+        /// mon_host and mon_initial_members
         #[arg(long, value_name = "FILE")]
         monmap: Option<PathBuf>,
     },
@@ -98,22 +98,23 @@ pub(crate) enum Command {
         /// File to write
         file: PathBuf,
     },
-    /// Put a monmap into the store of a stopped monitor
+    /// Inject a monmap into the store of a stopped monitor
     #[command(after_help = "Examples:\n  \
         mon inject-monmap --name a --ceph-conf /etc/ceph/ceph.conf monmap\n  \
-        mon inject-monmap --name a --data /var/lib/ceph/mon/ceph-a monmap    to save a lost quorum")]
+        mon inject-monmap --name a --data /var/lib/ceph/mon/ceph-a monmap    to recover quorum")]
     InjectMonmap {
         #[command(flatten)]
         monitor: MonitorArgs,
         /// File to read
         file: PathBuf,
     },
-    /// Leave only the survivors in the monmap of a stopped monitor, when a majority is lost for good
+    /// Remove all but the surviving monitors from a stopped monitor's monmap, after a majority is permanently lost
     ///
-    /// The survivors that it names are then a quorum by themselves. What the others alone knew is lost, and they must
-    /// never run again: together they would be a quorum, too. Do it on every survivor, with the same names.
+    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. The
+    /// removed monitors must never run again, because they would form a second quorum. Run this on every survivor,
+    /// with the same names.
     #[command(after_help = "Examples:\n  \
-        mon shrink-monmap --name a --data /var/lib/ceph/mon/ceph-a --keep a    a goes on alone\n  \
+        mon shrink-monmap --name a --data /var/lib/ceph/mon/ceph-a --keep a    only a is left\n  \
         mon shrink-monmap --name a --ceph-conf /etc/ceph/ceph.conf --keep a,d    two of five are left\n  \
         mon shrink-monmap --name a --ceph-conf ceph.conf --keep a --moved a=10.1.0.1:3300    a moved")]
     ShrinkMonmap {
@@ -122,7 +123,7 @@ pub(crate) enum Command {
         /// Names of the survivors, without `mon.`, separated by commas
         #[arg(long, value_name = "NAMES", value_delimiter = ',', required = true)]
         keep: Vec<String>,
-        /// New msgr2 addresses of survivors, separated by commas, where all moved to another network
+        /// New msgr2 addresses of the survivors, separated by commas, if they all moved to another network
         #[arg(long, value_name = "NAME=IP:PORT", value_delimiter = ',', value_parser = moved)]
         moved: Vec<(String, SocketAddr)>,
     },
@@ -138,25 +139,25 @@ pub(crate) enum Command {
         monitor: MonitorArgs,
         /// Path or S3 URL of the backup
         backup: String,
-        /// A monitor of the restored cluster, once for each; without this flag those of the backup
+        /// A monitor of the restored cluster; repeat for each one. Defaults to the monitors in the backup
         #[arg(long, value_name = "NAME=ADDRESS", value_parser = member)]
         member: Vec<(String, AddrVec)>,
     },
-    /// List what would not work if a running Ceph cluster moved to these monitors
+    /// List what would not work if a running Ceph cluster moved to moncluster
     ///
-    /// Only reads. Exits with 1 if there is a problem, or if the cluster cannot be read.
+    /// Read-only. Exits with 1 if there is a problem, or if the cluster cannot be read.
     #[command(after_help = "Examples:\n  \
         mon check-takeover\n  \
         mon check-takeover --conf ceph.conf --name client.check --keyring check.keyring")]
     CheckTakeover(crate::takeover::TakeoverArgs),
     #[command(flatten)]
     Ctl(Ctl),
-    /// Measure a cluster, beside stock Ceph if wanted
+    /// Benchmark a cluster, optionally against ceph-mon or etcd
     #[command(after_help = "Examples:\n  \
         mon bench put --conf /tmp/cluster/ceph.conf --peer ceph\n  \
         mon bench failover --conf /tmp/cluster/ceph.conf")]
     Bench(BenchArgs),
-    /// Run a cluster of monitors in one folder of this host
+    /// Run a development cluster of monitors in one local directory
     #[command(after_help = "Examples:\n  \
         mon dev up --dir /tmp/cluster\n  \
         mon dev kill --dir /tmp/cluster --mon a\n  \
@@ -166,17 +167,17 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  \
         mon completions bash    save it as /etc/bash_completion.d/mon")]
     Completions {
-        /// Shell to complete commands in
+        /// Shell to generate completions for
         shell: clap_complete::Shell,
     },
-    /// Write the man pages to a folder
+    /// Write the man pages to a directory
     #[command(after_help = "Examples:\n  \
         mon man /usr/local/share/man/man1")]
     Man {
-        /// Folder for the pages; created if it is missing
+        /// Output directory; created if it does not exist
         folder: PathBuf,
     },
-    /// Take the command line of ceph-mon
+    /// Run with ceph-mon's command-line syntax
     #[command(
         name = "ceph-mon",
         disable_help_flag = true,
@@ -192,37 +193,37 @@ pub(crate) enum Command {
     },
 }
 
-/// Which monitor, and its options.
+/// The monitor's name and options.
 #[derive(Debug, Args)]
 pub(crate) struct MonitorArgs {
     /// Name of the monitor, without `mon.`
     #[arg(long, short = 'n', env = "MON_NAME", value_name = "NAME")]
     name: Option<String>,
-    /// YAML configuration
+    /// YAML configuration file
     #[arg(long, short = 'c', env = "MON_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Also read this ceph.conf; the YAML file goes over it
+    /// Also read this ceph.conf; the YAML file overrides it
     #[arg(long, env = "MON_CEPH_CONF", value_name = "FILE")]
     ceph_conf: Option<PathBuf>,
-    /// Name of the cluster in paths
+    /// Cluster name, as used in paths
     #[arg(long, env = "MON_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
     #[command(flatten)]
     options: OptionFlags,
 }
 
-/// A flag for every option of the table.
+/// One flag for each option in the option table.
 #[derive(Debug, Clone, Default)]
 struct OptionFlags(Vec<(String, String, Source)>);
 
-/// Where the values of options come from.
+/// The sources of option values.
 #[derive(Debug, Default)]
 pub(crate) struct Sources {
     pub(crate) id: String,
     pub(crate) cluster: String,
     /// Must be readable if given.
     pub(crate) ceph_conf: Option<PathBuf>,
-    /// Whether the command line is that of `ceph-mon`, which looks in the usual places when no file is given.
+    /// Whether the command line is `ceph-mon`'s, which searches the default locations when no file is given.
     pub(crate) as_ceph_mon: bool,
     pub(crate) yaml: Option<YamlConf>,
     /// Name, value and source of the options on the command line.
@@ -230,7 +231,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Reads the files and puts everything together.
+    /// Reads the configuration files and merges all sources.
     pub(crate) fn gather(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
         let mut options = Options::new(Who { id: self.id, cluster: self.cluster })
             .given_to_ceph_mon(self.as_ceph_mon)
@@ -254,7 +255,7 @@ impl Sources {
     }
 }
 
-/// The host name up to the first dot.
+/// Returns the host name up to the first dot.
 fn short_host_name() -> String {
     let system = rustix::system::uname();
     system.nodename().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
@@ -263,12 +264,12 @@ fn short_host_name() -> String {
 fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {
     let text = std::fs::read_to_string(path).map_err(|error| BadYaml {
         path: path.into(),
-        why: format!("cannot be read: {error}; name another file, or let this user read it"),
+        why: format!("cannot be read: {error}; check the path and the file's permissions"),
     })?;
     YamlConf::parse(path, &text)
 }
 
-/// Where Ceph programs look for their file.
+/// Searches Ceph's default locations for the configuration file.
 fn usual_ceph_conf(cluster: &str, variable: impl Fn(&str) -> Option<String>) -> Option<PathBuf> {
     let file = format!("{cluster}.conf");
     let home = variable("HOME").map(|home| Path::new(&home).join(".ceph"));
@@ -277,12 +278,12 @@ fn usual_ceph_conf(cluster: &str, variable: impl Fn(&str) -> Option<String>) -> 
 }
 
 impl MonitorArgs {
-    /// The options, with those of the configuration files.
+    /// Returns the options, merged with those from the configuration files.
     pub(crate) fn options(self) -> Result<Options, Failed> {
         let yaml = self.config.as_deref().map(read_yaml).transpose()?;
         let from_yaml = |key| yaml.as_ref().and_then(|yaml: &YamlConf| yaml.name_key(key)).map(str::to_owned);
         let Some(id) = self.name.or_else(|| from_yaml("name")) else {
-            let message = "which monitor? give its name with --name NAME, or as 'name' in the configuration";
+            let message = "missing monitor name: pass --name NAME, or set 'name' in the configuration";
             return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
         };
         let cluster = self.cluster.or_else(|| from_yaml("cluster")).unwrap_or_else(|| "ceph".into());
@@ -353,20 +354,20 @@ fn flag(row: &'static Row) -> Arg {
     }
 }
 
-/// `NAME=ADDRESS`, with the address as in `mon_host`.
+/// Parses `NAME=ADDRESS`, with the address as in `mon_host`.
 fn member(text: &str) -> Result<(String, AddrVec), String> {
     let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
-    let (name, address) = parts.ok_or("write NAME=ADDRESS, such as a=10.0.0.1 or a=v2:10.0.0.1:3300")?;
+    let (name, address) = parts.ok_or("expected NAME=ADDRESS, such as a=10.0.0.1 or a=v2:10.0.0.1:3300")?;
     Ok((
         name.into(),
         mon_daemon::config::address::parse_addrs(address, true).map_err(|error| error.to_string())?,
     ))
 }
 
-/// `NAME=IP:PORT`.
+/// Parses `NAME=IP:PORT`.
 fn moved(text: &str) -> Result<(String, SocketAddr), String> {
     let parts = text.split_once('=').and_then(|(name, socket)| Some((name.to_owned(), socket.parse().ok()?)));
-    parts.ok_or_else(|| "write NAME=IP:PORT, with an IPv6 address in brackets".to_owned())
+    parts.ok_or_else(|| "expected NAME=IP:PORT, with an IPv6 address in brackets".to_owned())
 }
 
 #[cfg(test)]
@@ -387,12 +388,12 @@ mod tests {
     }
 
     #[test]
-    fn the_definition_is_sound() {
+    fn clap_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn flags_go_over_yaml_and_ceph_conf() {
+    fn flags_override_yaml_and_ceph_conf() {
         let folder = tempfile::tempdir().unwrap();
         let (yaml, conf) = (folder.path().join("m.yaml"), folder.path().join("ceph.conf"));
         std::fs::write(&yaml, "name: x\nmon:\n  data: /from/yaml\n  lease: 2\n").unwrap();

@@ -1,7 +1,7 @@
-//! `mon bench`: the same client measures our monitors and stock ones.
+//! `mon bench`: benchmarks moncluster and ceph-mon with the same client.
 //!
-//! Everything goes over msgr2 as the `ceph` command would send it. With `--peer` a trio of stock
-//! monitors or of etcd is started in a temporary folder, measured the same way, and compared.
+//! All requests go over msgr2, as the `ceph` command would send them. With `--peer`, three ceph-mon or etcd members
+//! are started in a temporary directory, measured the same way, and compared.
 
 mod args;
 mod etcd;
@@ -28,81 +28,81 @@ use self::etcd::EtcdTrio;
 use crate::dev;
 use mon_daemon::startup::exit::Failed;
 
-/// Why there is no measurement.
+/// A benchmark failure.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BenchError {
-    /// The cluster's files.
+    /// The cluster's ceph.conf or keyring is unusable.
     #[error(transparent)]
     Target(#[from] TargetError),
-    /// The cluster.
+    /// The client cannot use the cluster.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// Stock Ceph.
+    /// The ceph-mon cluster failed.
     #[error(transparent)]
     Stock(#[from] StockError),
     #[error(transparent)]
     Etcd(#[from] etcd::EtcdError),
     #[error("only put and get can be compared with etcd; use --peer ceph")]
     NotForEtcd,
-    #[error("fake OSDs stay in the map, so this needs a new cluster: make one with 'mon dev up'")]
+    #[error("fake OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'")]
     NotDisposable,
-    #[error("'{0}' is not over after {1:?}; see the monitors' logs")]
+    #[error("'{0}' did not finish within {1:?}; see the monitors' logs")]
     Unfinished(&'static str, Duration),
-    #[error("cannot use the answer to '{command}': {why}")]
+    #[error("cannot parse the reply to '{command}': {why}")]
     Unreadable { command: &'static str, why: String },
-    /// A command that must work does not.
+    /// A required command failed.
     #[error("{command}: error {code}: {message}")]
     Refused {
-        /// Its prefix.
+        /// The command's prefix.
         command: &'static str,
         /// A negative errno.
         code: i32,
-        /// The monitor's words.
+        /// The monitor's error message.
         message: String,
     },
     /// No quorum of all members formed.
     #[error("not all monitors are in the quorum after {0:?}; start those that are missing")]
     NoQuorum(Duration),
-    /// The quorum has nobody to take away.
-    #[error("the quorum of {0} has no such monitor to take away; choose another with --kill, or start more")]
+    /// The quorum has no monitor of the requested role.
+    #[error("the quorum of {0} has no such monitor to kill; choose another with --kill, or start more")]
     NoVictim(usize),
     /// The process to signal is not on this machine.
     #[error("no process here listens on {0}; this must run on the monitors' machine, as their user")]
     NoProcess(SocketAddr),
-    /// It does not come back.
+    /// The monitor did not rejoin the quorum.
     #[error("mon.{0} is not back in the quorum after {1:?}; see its log")]
     NoReturn(String, Duration),
-    /// It was not started again.
+    /// The monitor could not be restarted.
     #[error(transparent)]
     NotStarted(#[from] Failed),
     /// The signal was not sent.
     #[error("cannot signal process {pid}: {error}")]
     Signal {
-        /// Which.
+        /// The process ID.
         pid: i32,
-        /// Why.
+        /// The error from `kill`.
         error: std::io::Error,
     },
 }
 
 /// A cluster under measurement.
 struct Subject {
-    /// How results call it.
+    /// The cluster's name in the results.
     name: String,
     target: Target,
     keeper: Keeper,
 }
 
-/// The program that starts a monitor again that was killed.
+/// Restarts a killed monitor.
 enum Keeper {
-    /// `mon dev`, if the file is of a cluster of its.
+    /// Restart with `mon dev`, if this ceph.conf belongs to a development cluster.
     Conf(PathBuf),
-    /// We do: stock monitors live as long as this.
+    /// Restart directly. The ceph-mon daemons run until this value is dropped.
     Stock(StockTrio),
 }
 
 impl Keeper {
-    /// Starts the monitor at an address; says whether it could.
+    /// Starts the monitor at an address. Returns whether that was possible.
     fn start(&mut self, at: SocketAddr) -> Result<bool, BenchError> {
         match self {
             Self::Conf(conf) => Ok(dev::start_member(conf, at)?),
@@ -114,10 +114,10 @@ impl Keeper {
     }
 }
 
-/// Measures and prints.
+/// Runs the benchmark and prints the results.
 ///
 /// # Errors
-/// Whatever kept it from measuring.
+/// Any failure that prevents the measurement.
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
     mon_daemon::startup::host::allow_many_connections();
     match args.what {
@@ -150,11 +150,11 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
         let mut etcd = with_etcd.then(|| EtcdTrio::start(&args.etcd)).transpose()?;
         let clients = load::prepare(&subject.target, &plan).await?;
         if let Some(etcd) = &mut etcd {
-            let (ours, theirs) =
+            let (measured, of_etcd) =
                 load::steps_in_turns(&clients, &etcd.connect(&plan).await?, &plan, &progress).await?;
-            results.extend([(subject.name, ours), ("etcd".into(), theirs)]);
+            results.extend([(subject.name, measured), ("etcd".into(), of_etcd)]);
         } else {
-            // Stock monitors take longer for an answer than a turn lasts.
+            // ceph-mon takes longer to reply than a turn lasts.
             results.push((subject.name, load::steps(&clients, &plan, &progress).await?));
         }
         load::clean_up(clients).await?;
@@ -247,10 +247,10 @@ impl ClusterArgs {
     }
 }
 
-/// How long all monitors may take to be in the quorum. Stock ones that are just started need up to 20 s.
+/// Timeout for all monitors to join the quorum. Freshly started ceph-mon daemons need up to 20 s.
 const QUORUM_WAIT: Duration = Duration::from_secs(60);
 
-/// Measurements begin with all monitors in the quorum: elections are only wanted where they are measured.
+/// Waits until all monitors are in the quorum, so that elections only happen where they are being measured.
 async fn wait_for_quorum(target: &Target) -> Result<(), BenchError> {
     let client = Client::open(Target { open_timeout: QUORUM_WAIT, ..target.clone() }).await?;
     let started = tokio::time::Instant::now();

@@ -1,4 +1,4 @@
-//! From the command line to what does the work.
+//! Dispatch of the parsed command line.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -28,7 +28,7 @@ use mon_daemon::startup::run;
 use mon_daemon::startup::user;
 use mon_options::Options;
 
-/// Reads the command line of this process and does what it says.
+/// Parses this process's command line and runs the command.
 pub(crate) fn main() -> Result<Exit, Failed> {
     let mut arguments = std::env::args();
     let program = arguments.next().unwrap_or_default();
@@ -50,7 +50,7 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         }
         Command::Ctl(ctl) => {
             match ctl::run(ctl, &mut std::io::stdout().lock()) {
-                // Whoever reads it has enough.
+                // The reader closed the pipe.
                 Err(CtlError::Output(error)) if error.kind() == ErrorKind::BrokenPipe => Ok(Exit::Success),
                 Err(error) => Err(Failed::new(Exit::Failure, error)),
                 Ok(()) => Ok(Exit::Success),
@@ -102,13 +102,13 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
 fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
     let foreground = !matches!(action, Action::Run { foreground: false });
     let settings = Settings::from_options(options, foreground)?;
-    // The process in the background has what the one that waits for it has told already.
+    // The parent of a detached process has already printed the same warnings.
     if !detach::is_detached() {
         for warning in &settings.warnings {
             eprintln!("mon: warning: {warning}");
         }
     }
-    // As stock does: what is made and written belongs to the user that the monitor will run as. Running does it itself.
+    // As in ceph-mon, new files belong to the user that the monitor will run as. `Run` switches users itself.
     if !matches!(action, Action::Run { .. }) {
         user::become_user(&settings.process, &[])?;
     }
@@ -117,9 +117,9 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         Action::Mkfs { monmap } => {
             let data = settings.data.display();
             match mkfs::mkfs(&settings, monmap.as_deref())? {
-                Made::New(fsid) => println!("made mon.{} of cluster {fsid} in {data}", settings.name),
+                Made::New(fsid) => println!("created mon.{} of cluster {fsid} in {data}", settings.name),
                 Made::Already(fsid) => {
-                    println!("{data} already holds a monitor of cluster {fsid}; left as it is")
+                    println!("{data} already holds a monitor of cluster {fsid}; left unchanged")
                 }
             }
         }
@@ -161,7 +161,7 @@ fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
     let bad = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
     let bytes = std::fs::read(path).map_err(|error| bad(error.to_string()))?;
     let mut monmap = MonMap::from_bytes(&bytes).map_err(|error| {
-        bad(format!("{error}; is it one, as `ceph mon getmap` and monmaptool write them?"))
+        bad(format!("{error}; expected a file from `ceph mon getmap` or monmaptool"))
     })?;
     monmap.enable_msgr2();
     let peeked = mon_rocksdb::peek(&settings.data)?;
@@ -171,7 +171,7 @@ fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
         return Err(Failed::new(
             Exit::WrongFsid,
             format!(
-                "the monmap is of cluster {}, the store of {fsid}; extract it from a monitor of the same cluster",
+                "the monmap belongs to cluster {}, but the store to {fsid}; extract it from a monitor of the same cluster",
                 monmap.fsid
             ),
         ));
@@ -188,9 +188,9 @@ fn shrink_monmap(
     let smaller = monmap_store::shrunk(&monmap, &settings.name, survivors, moved);
     match smaller.map_err(|why| Failed::new(Exit::Failure, why))? {
         Some(smaller) => inject(settings, smaller),
-        // As after a first attempt whose end nobody has seen.
+        // For example a retry after an attempt whose result was not seen.
         None => {
-            println!("the monmap is so already: left as it is, at epoch {}", monmap.epoch);
+            println!("the monmap is already shrunk: left unchanged at epoch {}", monmap.epoch);
             Ok(())
         }
     }

@@ -1,5 +1,5 @@
-//! `mon status|quorum|kv|member ...`: commands against a monitor's HTTP endpoint. Tables for people,
-//! `-o json` for programs, whose fields are those of the HTTP interface.
+//! `mon status|quorum|kv|member ...`: commands that use a monitor's HTTP endpoint. They print tables, or with `-o
+//! json` the fields of the HTTP API.
 
 mod backup;
 mod client;
@@ -14,42 +14,42 @@ use clap::{Args, Subcommand, ValueEnum};
 
 pub(crate) use client::{Client, CtlError};
 
-/// Where the endpoint is and how to show what it says.
+/// Endpoint selection and output format.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Endpoint {
-    /// URL of a monitor's HTTP endpoint; without it a monitor of this machine is found
+    /// URL of a monitor's HTTP endpoint; by default a local monitor is used
     #[arg(long, env = "MON_URL", value_name = "URL", global = true)]
     pub(crate) url: Option<String>,
-    /// Where the monitors of this machine say what their endpoints are (their option run_dir)
+    /// Directory in which local monitors publish their endpoint addresses (their run_dir option)
     #[arg(long, env = "MON_RUN_DIR", value_name = "DIR", default_value = "/var/run/ceph", global = true)]
     pub(crate) run_dir: std::path::PathBuf,
-    /// Which of them to ask, by name; otherwise any that runs
+    /// Name of the local monitor to query; by default any running one
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "url")]
     pub(crate) mon: Option<String>,
     /// File with the endpoint's bearer token
     #[arg(long, env = "MON_TOKEN_FILE", value_name = "FILE", global = true)]
     pub(crate) token_file: Option<std::path::PathBuf>,
-    /// PEM file with the certificate authority of the endpoint; without it those of the system
+    /// PEM file with the endpoint's CA certificate; by default the system's CAs are used
     #[arg(long, env = "MON_CA_FILE", value_name = "FILE", global = true)]
     pub(crate) ca_file: Option<std::path::PathBuf>,
-    /// Form of the output
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table, global = true)]
     pub(crate) output: Output,
 }
 
-/// Forms of output.
+/// Output formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Output {
-    /// Tables and lines for people
+    /// Human-readable tables and text
     Table,
-    /// JSON for programs
+    /// Machine-readable JSON
     Json,
 }
 
-/// What to ask.
+/// The commands that use the HTTP endpoint.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Ctl {
-    /// Show what a running monitor is doing
+    /// Show the status of a running monitor
     #[command(after_help = "Examples:\n  \
         mon status\n  \
         mon status --url https://10.0.0.1:3380 --token-file token --ca-file ca.pem -o json")]
@@ -57,7 +57,7 @@ pub(crate) enum Ctl {
         #[command(flatten)]
         endpoint: Endpoint,
     },
-    /// Show the quorum, or let its leader hand over
+    /// Show the quorum, or make the leader step down
     #[command(after_help = "Examples:\n  mon quorum -o json\n  mon quorum step-down")]
     Quorum {
         #[command(flatten)]
@@ -68,7 +68,7 @@ pub(crate) enum Ctl {
     /// Read, write and watch keys
     #[command(after_help = "Examples:\n  \
         mon kv put greeting hello\n  \
-        mon kv put lock mine --if-revision 0    only if nobody has it\n  \
+        mon kv put lock mine --if-revision 0    only if the key does not exist\n  \
         mon kv list rgw/ -o json\n  \
         mon kv watch rgw/")]
     Kv {
@@ -77,11 +77,11 @@ pub(crate) enum Ctl {
         #[command(subcommand)]
         action: KvAction,
     },
-    /// Show and change who the monitors are
+    /// List and change the monitor membership
     #[command(after_help = "Examples:\n  \
         mon member list\n  \
-        mon member add-learner d 10.0.0.4:3300    follows, without a vote\n  \
-        mon member replace b d                    b out and d in, in one epoch of the monmap")]
+        mon member add-learner d 10.0.0.4:3300    replicates, but does not vote\n  \
+        mon member replace b d                    replace b with d in one monmap epoch")]
     Member {
         #[command(flatten)]
         endpoint: Endpoint,
@@ -106,22 +106,22 @@ pub(crate) enum Ctl {
     RestoreMaps {
         #[command(flatten)]
         endpoint: Endpoint,
-        /// Directory that `ceph-objectstore-tool --op update-mon-db --mon-store-path` has filled
+        /// Directory written by `ceph-objectstore-tool --op update-mon-db --mon-store-path`
         store: std::path::PathBuf,
     },
 }
 
-/// What to do with the quorum.
+/// Subcommands of `mon quorum`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum QuorumAction {
-    /// Let the leader hand over to another monitor
+    /// Make the leader hand over to another monitor
     #[command(after_help = "Examples:\n  \
         mon quorum step-down\n  \
         mon quorum step-down --url http://10.0.0.1:3380 --token-file token")]
     StepDown,
 }
 
-/// What to do with keys.
+/// Subcommands of `mon kv`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum KvAction {
     /// Print a value
@@ -129,31 +129,31 @@ pub(crate) enum KvAction {
         mon kv get greeting\n  \
         mon kv get greeting -o json    with its revision")]
     Get {
-        /// The key
+        /// Key to read
         key: String,
     },
     /// Set a value
     #[command(after_help = "Examples:\n  \
         mon kv put greeting hello\n  \
         mon kv put greeting - < file\n  \
-        mon kv put lock mine --if-revision 0    only if nobody has it")]
+        mon kv put lock mine --if-revision 0    only if the key does not exist")]
     Put {
-        /// The key
+        /// Key to write
         key: String,
-        /// The value; `-` reads it from standard input
+        /// Value to write; `-` reads it from standard input
         value: String,
-        /// Only if the key has this revision; 0: only if it does not exist
+        /// Write only if the key has this revision; 0 means only if the key does not exist
         #[arg(long, value_name = "REVISION")]
         if_revision: Option<u64>,
     },
     /// Remove a key
     #[command(after_help = "Examples:\n  \
         mon kv delete greeting\n  \
-        mon kv delete lock --if-revision 7    only if it is still ours")]
+        mon kv delete lock --if-revision 7    only if the key is unchanged")]
     Delete {
-        /// The key
+        /// Key to remove
         key: String,
-        /// Only if the key has this revision
+        /// Remove only if the key has this revision
         #[arg(long, value_name = "REVISION")]
         if_revision: Option<u64>,
     },
@@ -162,25 +162,25 @@ pub(crate) enum KvAction {
         mon kv list\n  \
         mon kv list rgw/ -o json")]
     List {
-        /// Only keys that start with this
+        /// List only keys with this prefix
         #[arg(default_value = "")]
         prefix: String,
     },
     /// Print changes as they are committed, until interrupted
     #[command(after_help = "Examples:\n  \
         mon kv watch rgw/\n  \
-        mon kv watch rgw/ --after 120 -o json    go on where an earlier watch ended")]
+        mon kv watch rgw/ --after 120 -o json    resume an earlier watch")]
     Watch {
-        /// Only keys that start with this
+        /// Watch only keys with this prefix
         #[arg(default_value = "")]
         prefix: String,
-        /// Changes after this version, instead of from now on
+        /// Print changes after this version; by default only new changes
         #[arg(long, value_name = "VERSION")]
         after: Option<u64>,
     },
 }
 
-/// What to do with members.
+/// Subcommands of `mon member`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum MemberAction {
     /// List voters and learners
@@ -193,9 +193,9 @@ pub(crate) enum MemberAction {
         mon member add d 10.0.0.4:3300\n  \
         mon member add d 10.0.0.4 --expected-epoch 3 --operation-id add-d    safe to repeat")]
     Add {
-        /// Its name, without `mon.`
+        /// Monitor name, without `mon.`
         name: String,
-        /// Its address: IP, IP:PORT or `[v2:IP:PORT,v1:IP:PORT]`
+        /// Monitor address: IP, IP:PORT or `[v2:IP:PORT,v1:IP:PORT]`
         addr: String,
         #[command(flatten)]
         guards: Guards,
@@ -203,33 +203,33 @@ pub(crate) enum MemberAction {
     /// Remove a voter
     #[command(after_help = "Examples:\n  \
         mon member remove d\n  \
-        mon member remove d --expected-epoch 4    not if the map has changed since")]
+        mon member remove d --expected-epoch 4    fails if the monmap has changed")]
     Remove {
-        /// Its name, without `mon.`
+        /// Monitor name, without `mon.`
         name: String,
         #[command(flatten)]
         guards: Guards,
     },
-    /// Replace a voter by a learner, in one step
+    /// Replace a voter with a learner, atomically
     #[command(after_help = "Examples:\n  \
-        mon member replace b d    b out and d in, in one epoch of the monmap\n  \
+        mon member replace b d    replace b with d in one monmap epoch\n  \
         mon member replace b d --expected-epoch 5 --operation-id b-to-d")]
     Replace {
-        /// The voter that goes
+        /// Voter to remove
         voter: String,
-        /// The learner that takes its place
+        /// Learner to promote in its place
         learner: String,
         #[command(flatten)]
         guards: Guards,
     },
-    /// Add a learner: synced, following, never voting
+    /// Add a learner: a monitor that syncs and replicates, but does not vote
     #[command(after_help = "Examples:\n  \
         mon member add-learner d 10.0.0.4:3300\n  \
         mon member add-learner d [v2:10.0.0.4:3300,v1:10.0.0.4:6789]")]
     AddLearner {
-        /// Its name, without `mon.`
+        /// Learner name, without `mon.`
         name: String,
-        /// Its address
+        /// Learner address
         addr: String,
         #[command(flatten)]
         guards: Guards,
@@ -239,28 +239,29 @@ pub(crate) enum MemberAction {
         mon member remove-learner d\n  \
         mon member remove-learner d --expected-epoch 6")]
     RemoveLearner {
-        /// Its name, without `mon.`
+        /// Learner name, without `mon.`
         name: String,
         #[command(flatten)]
         guards: Guards,
     },
 }
 
-/// What makes a change safe to repeat.
+/// Preconditions that make a membership change safe to retry.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Guards {
-    /// Refuse if the monmap is not at this epoch
+    /// Fail unless the monmap is at this epoch
     #[arg(long, value_name = "EPOCH")]
     expected_epoch: Option<u64>,
-    /// An id of this one request: a retry under it is not done twice, another request under it is refused
+    /// Unique ID of this request: a retry with the same ID is applied only once, and a different request with it is
+    /// rejected
     #[arg(long, value_name = "ID")]
     operation_id: Option<String>,
 }
 
-/// Asks, and prints to `out`.
+/// Runs the command, and prints the result to `out`.
 ///
 /// # Errors
-/// What the endpoint refused, or why it could not be asked.
+/// The endpoint rejects the request, or cannot be reached.
 pub(crate) fn run(ctl: Ctl, out: &mut impl Write) -> Result<(), CtlError> {
     match ctl {
         Ctl::Status { endpoint } => show::status(&Client::new(&endpoint)?, out),

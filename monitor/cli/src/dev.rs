@@ -1,13 +1,13 @@
-//! `mon dev`: a cluster of monitors in one folder of this host, for trying things and for tests.
+//! `mon dev`: a cluster of monitors in one local directory, for experiments and tests.
 //!
 //! ```text
-//! D/dev.json      what the cluster is: fsid, names, ports
+//! D/dev.json      cluster description: fsid, names, ports
 //! D/ceph.conf     for the monitors, and for `ceph -c D/ceph.conf`
 //! D/keyring       key of client.admin
 //! D/mon.keyring   all keys, for mkfs
 //! D/mon.a/        data directory
-//! D/log/          logs, and what a monitor said on standard error
-//! D/run/          process ids and admin sockets
+//! D/log/          logs, and each monitor's standard error
+//! D/run/          PID files and admin sockets
 //! ```
 
 mod admin_socket;
@@ -40,7 +40,7 @@ pub(crate) struct DevArgs {
 
 #[derive(Debug, Subcommand)]
 enum DevCommand {
-    /// Make a cluster, or start what is stopped of one
+    /// Create a cluster, or start the stopped monitors of an existing one
     #[command(after_help = "Examples:\n  \
         mon dev up --dir /tmp/cluster\n  \
         mon dev up --dir /tmp/five --mons 5 --base-port 14300 --release reef")]
@@ -52,7 +52,7 @@ enum DevCommand {
     Status {
         #[command(flatten)]
         at: At,
-        /// Output as JSON
+        /// Output format
         #[arg(long, short = 'o', value_name = "FORMAT")]
         output: Option<Output>,
     },
@@ -60,22 +60,22 @@ enum DevCommand {
     #[command(after_help = "Examples:\n  \
         mon dev add --dir /tmp/cluster")]
     Add(At),
-    /// Take a monitor out of the cluster
+    /// Remove a monitor from the cluster
     #[command(after_help = "Examples:\n  \
         mon dev remove --dir /tmp/cluster --mon b")]
     Remove(OneMon),
-    /// Put a new monitor in the place of another, in one step
+    /// Replace a monitor with a new one, atomically
     #[command(after_help = "Examples:\n  \
-        mon dev replace --dir /tmp/cluster --mon c    it may be dead")]
+        mon dev replace --dir /tmp/cluster --mon c    mon.c may be down")]
     Replace(OneMon),
     /// Send a signal to a monitor
     #[command(after_help = "Examples:\n  \
         mon dev kill --dir /tmp/cluster --mon a\n  \
-        mon dev kill --dir /tmp/cluster --mon b --signal STOP    and CONT, to let it go on")]
+        mon dev kill --dir /tmp/cluster --mon b --signal STOP    resume it with CONT")]
     Kill {
         #[command(flatten)]
         one: OneMon,
-        /// KILL, STOP, CONT or TERM
+        /// Signal to send: KILL, STOP, CONT or TERM
         #[arg(long, default_value = "KILL")]
         signal: Signal,
     },
@@ -86,28 +86,28 @@ enum DevCommand {
     Down {
         #[command(flatten)]
         at: At,
-        /// Also delete the folder
+        /// Also delete the cluster's directory
         #[arg(long)]
         delete: bool,
     },
 }
 
-/// What kind of cluster.
+/// The arguments of `mon dev up`.
 #[derive(Debug, Args)]
 pub(crate) struct UpArgs {
     #[command(flatten)]
     at: At,
-    /// How many monitors
+    /// Number of monitors
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=31))]
     mons: u16,
-    /// Port of the first; the others follow, and the HTTP ports 100 higher [default: 13300, or that of the cluster
-    /// that is there]
+    /// Port of the first monitor; the others use the next ports, and HTTP ports are 100 higher [default: 13300, or
+    /// that of the existing cluster]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65000))]
     base_port: Option<u16>,
-    /// The release of a new cluster [default: that of the `ceph` on the PATH, else the newest]
+    /// Ceph release of a new cluster [default: that of the `ceph` on the PATH, else the newest]
     #[arg(long)]
     release: Option<Release>,
-    /// Key types: every client can log in, or aes256k only
+    /// cephx key types: compatible with all clients, or strict (aes256k only)
     #[arg(long, value_enum, default_value_t = Ciphers::Compatible)]
     ciphers: Ciphers,
 }
@@ -119,10 +119,10 @@ pub(crate) enum Ciphers {
     Strict,
 }
 
-/// Where the cluster is.
+/// The cluster's location.
 #[derive(Debug, Args)]
 struct At {
-    /// Folder of the cluster
+    /// Directory of the cluster
     #[arg(long, short = 'd', value_name = "FOLDER")]
     dir: PathBuf,
 }
@@ -142,7 +142,7 @@ enum Output {
     Json,
 }
 
-/// Starts the member that listens at an address, if the file is the ceph.conf of such a cluster; says whether it is.
+/// Starts the member with address `at`, if `conf` belongs to a development cluster. Returns whether it was started.
 pub(crate) fn start_member(conf: &Path, at: SocketAddr) -> Result<bool, Failed> {
     let Some(cluster) = cluster_of(conf)? else { return Ok(false) };
     let Some(member) = cluster.members.iter().find(|member| member.socket() == at) else { return Ok(false) };
@@ -150,7 +150,7 @@ pub(crate) fn start_member(conf: &Path, at: SocketAddr) -> Result<bool, Failed> 
     Ok(true)
 }
 
-/// Whether a file is the ceph.conf of such a cluster.
+/// Returns whether `conf` is the ceph.conf of a development cluster.
 pub(crate) fn is_own(conf: &Path) -> Result<bool, Failed> {
     Ok(cluster_of(conf)?.is_some())
 }
@@ -160,7 +160,7 @@ fn cluster_of(conf: &Path) -> Result<Option<Cluster>, Failed> {
     Ok(conf.parent().map(Cluster::find).transpose()?.flatten().filter(|cluster| cluster.conf() == conf))
 }
 
-/// Does what the command says.
+/// Runs a `mon dev` subcommand.
 pub(crate) fn run(arguments: DevArgs) -> Result<Exit, Failed> {
     match arguments.command {
         DevCommand::Up(up) => up::up(&up)?,
@@ -176,7 +176,7 @@ pub(crate) fn run(arguments: DevArgs) -> Result<Exit, Failed> {
             let member = cluster.member(&one.mon)?;
             process::signal(&cluster, member, signal)?;
             if signal == Signal::Kill {
-                // Or an `up` that follows would take it for running.
+                // Otherwise a following `up` could consider the monitor still running.
                 process::expect_gone(&cluster, std::slice::from_ref(member))?;
             }
             eprintln!("mon.{} got {signal}", member.name);

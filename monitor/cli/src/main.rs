@@ -11,8 +11,8 @@ use std::process::ExitCode;
 
 use mon_daemon::startup::panics;
 
-/// A write makes many small allocations. This allocator hands out what its thread has just freed, which is still in the processor's
-/// cache. `.cargo/config.toml` has its settings.
+/// A write performs many small allocations. jemalloc reuses memory that the same thread has just freed, which is
+/// still in the CPU cache. Its settings are in `.cargo/config.toml`.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

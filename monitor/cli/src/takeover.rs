@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use self::problems::{Facts, SetOption};
 
-/// Limit for connecting and reading. Without a quorum the monitors do not answer.
+/// Timeout for connecting and reading. Monitors without a quorum do not reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
@@ -25,10 +25,10 @@ pub(crate) struct TakeoverArgs {
     /// cephx user to authenticate as; mon 'allow r' is enough
     #[arg(long, short = 'n', value_name = "TYPE.ID", default_value = "client.admin")]
     name: EntityName,
-    /// Keyring of that user, instead of the one that ceph.conf names
+    /// Keyring with the user's key; overrides the keyring in ceph.conf
     #[arg(long, short = 'k', value_name = "FILE")]
     keyring: Option<PathBuf>,
-    /// Accept that these options, separated by commas, will have no effect
+    /// Options, separated by commas, that are not reported although they will have no effect
     #[arg(long, value_name = "OPTION", value_delimiter = ',')]
     ignore_option: Vec<String>,
 }
@@ -41,7 +41,7 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
     let runtime = tokio::runtime::Runtime::new().map_err(|error| Failed::new(Exit::Failure, error))?;
     let read = runtime.block_on(async {
         let timed_out =
-            |_| format!("no answer within {} s: do the monitors have a quorum?", TIMEOUT.as_secs());
+            |_| format!("no reply within {} s: do the monitors have a quorum?", TIMEOUT.as_secs());
         tokio::time::timeout(TIMEOUT, read_cluster(target)).await.map_err(timed_out)?
     });
     let mut facts =
@@ -76,7 +76,7 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         }
         _ => error.to_string(),
     })?;
-    let ask = async |prefix: &str| -> Result<Value, String> {
+    let query = async |prefix: &str| -> Result<Value, String> {
         let command = json!({"prefix": prefix, "format": "json"}).to_string();
         let reply = client.command(command, Default::default()).await.map_err(|error| error.to_string())?;
         if reply.code != 0 {
@@ -91,10 +91,10 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         name: text(&entry["name"]),
     };
     Ok(Facts {
-        status: ask("status").await?,
-        versions: ask("mon versions").await?,
-        features: ask("features").await?,
-        options: ask("config dump").await?.as_array().into_iter().flatten().map(stored).collect(),
+        status: query("status").await?,
+        versions: query("mon versions").await?,
+        features: query("features").await?,
+        options: query("config dump").await?.as_array().into_iter().flatten().map(stored).collect(),
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     })
 }

@@ -15,7 +15,7 @@ use ureq::http::Method;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs `mon` in the cluster's directory; its output, or its error.
+/// Runs `mon` in the cluster's directory. Returns stdout on success, and stderr on failure.
 fn mon(dev: &Dev, line: &str) -> Result<String, String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
     command.current_dir(dev.path("")).env("MON_URL", format!("http://127.0.0.1:{}", dev.port + 101));
@@ -62,8 +62,8 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
         (&format!("{path} --member b=127.0.0.1"), "mon.a is not among"),
         (&format!("{path} --member a=127.0.0.1 --member b=127.0.0.1"), "--member b"),
     ] {
-        let said = restore("a", rest).unwrap_err();
-        assert!(said.contains(error) && !dev.path("mon.a").exists(), "{rest}: {said}");
+        let stderr = restore("a", rest).unwrap_err();
+        assert!(stderr.contains(error) && !dev.path("mon.a").exists(), "{rest}: {stderr}");
     }
     for name in ["a", "b", "c"] {
         restore(name, path).unwrap();

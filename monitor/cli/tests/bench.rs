@@ -1,4 +1,4 @@
-//! `mon bench` against our own monitors: what it says has the right shape and is true. Never how fast.
+//! `mon bench` against moncluster: the report has the right shape and is accurate. Speed is never asserted.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;
@@ -39,7 +39,7 @@ fn puts_and_gets_are_counted_and_cleaned_up() {
         let ordered = ["p50", "p90", "p99", "p999", "max"].map(latency);
         assert!(ordered.is_sorted() && ordered[0] > 0.0, "{step}");
     }
-    // One client at a time shares its value with nobody: each of its writes is a commit.
+    // A single client's writes are never batched, so each one is a commit.
     assert!(count() - before >= steps[0]["operations"].as_u64().unwrap(), "the writes are real");
     let report = bench(&dev, &["get", "--clients", "2", "--seconds", "1", "--mode", "crc"]);
     let step = &report["clusters"][0]["steps"][0];
@@ -52,23 +52,23 @@ fn puts_and_gets_are_counted_and_cleaned_up() {
 }
 
 #[test]
-fn failover_takes_away_whom_it_was_told_and_gives_it_back() {
+fn failover_kills_and_restarts_the_chosen_monitor() {
     let dev = Dev::up("3", &[]);
     let leader =
         support::http::Endpoint::at(dev.port + 100).get("/v1/quorum")["leader"].as_str().unwrap().to_owned();
     let report = bench(&dev, &["failover", "--clients", "3", "--kill", "leader"]);
-    let told = &report["clusters"][0];
-    assert_eq!((&report["signal"], &told["monitor"]), (&json!("KILL"), &json!(leader)));
-    assert!(told["writes"].as_u64().unwrap() > 0, "{report}");
+    let measured = &report["clusters"][0];
+    assert_eq!((&report["signal"], &measured["monitor"]), (&json!("KILL"), &json!(leader)));
+    assert!(measured["writes"].as_u64().unwrap() > 0, "{report}");
     for number in ["longest_gap_ms", "steady_gap_ms", "slowest_write_ms", "return_gap_ms"] {
-        assert!(told[number].as_f64().unwrap() > 0.0, "{number}: {report}");
+        assert!(measured[number].as_f64().unwrap() > 0.0, "{number}: {report}");
     }
     for number in ["longest_gap_ms", "return_gap_ms"] {
-        assert_eq!(report[number], told[number]);
+        assert_eq!(report[number], measured[number]);
     }
     assert_eq!(dev.quorum(), ["a", "b", "c"]);
     dev.put(0..3);
-    // It is the cluster's own process again.
+    // `mon dev` manages the restarted process.
     dev.run(&["kill", "--mon", &leader]);
     let others: Vec<&str> = ["a", "b", "c"].into_iter().filter(|name| *name != leader).collect();
     dev.wait_for_quorum(&others);
@@ -76,7 +76,7 @@ fn failover_takes_away_whom_it_was_told_and_gives_it_back() {
 }
 
 #[test]
-fn fake_osds_boot_make_a_pool_and_lose_a_rack() {
+fn fake_osds_boot_create_a_pool_and_lose_a_rack() {
     let dev = Dev::up("3", &[]);
     let report = bench(&dev, &["osds", "--count", "100", "--seconds", "1"]);
     for figure in

@@ -1,4 +1,4 @@
-//! `ceph-mon` with the command lines that Rook and cephadm write, run for real.
+//! Runs `ceph-mon` with the command lines that Rook and cephadm generate.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::os::unix::fs::{MetadataExt, chown};
@@ -11,10 +11,10 @@ use mon_types::monmap::MonMap;
 
 const FSID: &str = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
 const KEYRING: &str = "[mon.]\n\tkey = AQAAAAAAAAAAABAAAAECAwQFBgcICQoLDA0ODw==\n\tcaps mon = \"allow *\"\n";
-/// The user that Debian's packages make; it need not exist, as it is given by number.
+/// The uid that Debian's packages create. The user need not exist, because it is given by ID.
 const CEPH: u32 = 64045;
 
-/// A folder with a keyring, of the user that the monitor is to be.
+/// A directory with a keyring, owned by the user that the monitor runs as.
 struct Folder {
     folder: tempfile::TempDir,
     user: u32,
@@ -44,7 +44,7 @@ impl Folder {
         std::fs::metadata(self.path(name)).unwrap().uid()
     }
 
-    /// Runs `ceph-mon` with words, in which `@` stands for the folder and `#` for the user.
+    /// Runs `ceph-mon` with `words`, in which `@` stands for the directory and `#` for the user.
     #[track_caller]
     fn ceph_mon(&self, code: i32, words: &str) -> String {
         let folder = self.folder.path().to_str().unwrap();
@@ -56,9 +56,9 @@ impl Folder {
             .env_remove("CEPH_ARGS")
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{words}\n{said}");
-        said
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{words}\n{printed}");
+        printed
     }
 }
 
@@ -66,7 +66,7 @@ fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-/// What all containers of a monitor of Rook's have in their command line.
+/// The arguments common to all containers of a Rook monitor.
 const ROOK: &str = "--fsid=0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f --keyring=@/keyring \
     --default-log-to-stderr=true --default-err-to-stderr=true --default-mon-cluster-log-to-stderr=true \
     --default-log-to-file=false --default-mon-cluster-log-to-file=false \
@@ -74,9 +74,9 @@ const ROOK: &str = "--fsid=0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f --keyring=@/keyr
     --mon-initial-members=a,b --id=a --setuser=# --setgroup=# -c /dev/null --mon-data=@/data \
     --public-addr=10.0.0.1";
 
-/// How Rook makes a monitor, and how its plugin brings a quorum back from one.
+/// Covers how Rook creates a monitor, and how its plugin restores quorum from a single one.
 #[test]
-fn rook_makes_a_monitor_and_cuts_its_monmap_down() {
+fn rook_creates_a_monitor_and_shrinks_its_monmap() {
     let folder = Folder::new();
     folder.ceph_mon(0, &format!("{ROOK} --mkfs"));
     folder.ceph_mon(0, &format!("{ROOK} --extract-monmap=@/monmap"));
@@ -95,17 +95,17 @@ fn rook_makes_a_monitor_and_cuts_its_monmap_down() {
     assert_eq!((again.size(), again.epoch), (1, MapEpoch(1)));
 
     std::fs::write(folder.path("cut"), MonMap { fsid: Default::default(), ..again }.to_bytes()).unwrap();
-    let said = folder.ceph_mon(23, &format!("{ROOK} --inject-monmap=@/cut"));
-    assert!(said.contains("the monmap is of cluster 00000000-"), "{said}");
-    let said = folder.ceph_mon(10, &format!("{ROOK} --inject-monmap=@/nowhere"));
-    assert!(said.contains("nowhere: No such file"), "{said}");
-    let said = folder.ceph_mon(1, &format!("{ROOK} --extract-monmap=@/nowhere/monmap"));
-    assert!(said.contains("cannot write") && said.contains("nowhere/monmap"), "{said}");
+    let printed = folder.ceph_mon(23, &format!("{ROOK} --inject-monmap=@/cut"));
+    assert!(printed.contains("the monmap belongs to cluster 00000000-"), "{printed}");
+    let printed = folder.ceph_mon(10, &format!("{ROOK} --inject-monmap=@/nowhere"));
+    assert!(printed.contains("nowhere: No such file"), "{printed}");
+    let printed = folder.ceph_mon(1, &format!("{ROOK} --extract-monmap=@/nowhere/monmap"));
+    assert!(printed.contains("cannot write") && printed.contains("nowhere/monmap"), "{printed}");
 }
 
-/// What root has made the monitor could not open.
+/// The monitor could not open files that belong to root.
 #[test]
-fn cephadm_makes_a_monitor_that_belongs_to_its_user() {
+fn cephadm_mkfs_creates_files_owned_by_the_monitor_user() {
     let folder = Folder::new();
     let mut map = MonMap { fsid: FSID.parse().unwrap(), ..MonMap::default() };
     let addrs = mon_types::addr::AddrVec::msgr2("10.0.0.1:3300".parse().unwrap());
@@ -129,26 +129,26 @@ fn cephadm_makes_a_monitor_that_belongs_to_its_user() {
 }
 
 #[test]
-fn the_user_is_changed_only_where_the_path_is_his() {
+fn setuser_applies_only_if_the_user_owns_the_match_path() {
     let folder = Folder::new();
     folder.ceph_mon(0, &format!("{ROOK} --mkfs"));
     let extract = "-i a -c /dev/null --mon-data @/data --setuser # --setgroup # --extract-monmap";
     folder.ceph_mon(0, &format!("{extract} @/his --setuser-match-path=@/data/store.db"));
     assert_eq!(folder.owner("his"), folder.user);
-    let said = folder.ceph_mon(10, &format!("{extract} @/none --setuser-match-path=@/nowhere"));
-    assert!(said.contains("setuser_match_path") && said.contains("nowhere"), "{said}");
+    let printed = folder.ceph_mon(10, &format!("{extract} @/none --setuser-match-path=@/nowhere"));
+    assert!(printed.contains("setuser_match_path") && printed.contains("nowhere"), "{printed}");
     if !is_root() {
         return eprintln!("SKIPPED: staying root where the path is not the user's needs root");
     }
     for (user, group) in [(0, CEPH), (CEPH, 0)] {
         chown(folder.path("data/store.db"), Some(user), Some(group)).unwrap();
-        let said = folder.ceph_mon(0, &format!("{extract} @/ours --setuser-match-path=@/data/store.db"));
-        assert!(said.contains(&format!("belongs to user {user}, group {group}: staying user 0")), "{said}");
+        let printed = folder.ceph_mon(0, &format!("{extract} @/ours --setuser-match-path=@/data/store.db"));
+        assert!(printed.contains(&format!("belongs to user {user}, group {group}: staying user 0")), "{printed}");
         assert_eq!(folder.owner("ours"), 0);
     }
 }
 
-/// How people write their first monitor by hand.
+/// The arguments of a manually deployed first monitor.
 const BY_HAND: &str = "-i a -c @/conf --mon-data @/data";
 
 fn by_hand(more: &str) -> Folder {
@@ -157,7 +157,7 @@ fn by_hand(more: &str) -> Folder {
     folder
 }
 
-/// `monmaptool --create --add NAME IP` of the manual: msgr1 alone.
+/// `monmaptool --create --add NAME IP`, as in Ceph's manual, creates a msgr1-only address.
 #[test]
 fn a_monmap_with_msgr1_alone_gets_its_msgr2_address() {
     let folder = by_hand("");
@@ -169,8 +169,8 @@ fn a_monmap_with_msgr1_alone_gets_its_msgr2_address() {
     };
     let mkfs = format!("--mkfs {BY_HAND} --monmap @/map --keyring @/keyring");
     write("a", "v1:10.0.0.1:6790");
-    let said = folder.ceph_mon(10, &mkfs);
-    assert!(said.contains("monmaptool --addv a [v2:10.0.0.1:3300,v1:10.0.0.1:6789]"), "{said}");
+    let printed = folder.ceph_mon(10, &mkfs);
+    assert!(printed.contains("monmaptool --addv a [v2:10.0.0.1:3300,v1:10.0.0.1:6789]"), "{printed}");
     assert!(!folder.path("data").exists());
     write("a", "v1:10.0.0.1:6789");
     folder.ceph_mon(0, &mkfs);
@@ -180,16 +180,16 @@ fn a_monmap_with_msgr1_alone_gets_its_msgr2_address() {
 }
 
 #[test]
-fn mkfs_takes_the_key_itself_and_makes_no_parents() {
+fn mkfs_accepts_a_literal_key_and_creates_no_parent_directories() {
     let folder = by_hand("mon host = 10.0.0.1\nkeyring = /nowhere/keyring");
-    let said = folder.ceph_mon(11, &format!("--mkfs {BY_HAND}"));
-    assert!(said.contains("/nowhere/keyring"), "{said}");
-    // The folder may be that of a disk which is not mounted.
+    let printed = folder.ceph_mon(11, &format!("--mkfs {BY_HAND}"));
+    assert!(printed.contains("/nowhere/keyring"), "{printed}");
+    // The parent directory may be on a disk that is not mounted.
     let key = "--key AQAAAAAAAAAAABAAAAECAwQFBgcICQoLDA0ODw==";
-    let said = folder.ceph_mon(26, &format!("--mkfs -i a -c @/conf --mon-data @/disk/data {key}"));
-    assert!(said.contains("not mounted") && !folder.path("disk").exists(), "{said}");
-    let said = folder.ceph_mon(10, &format!("--mkfs {BY_HAND} --key AQverysecret"));
-    assert!(said.contains("key = ") && !said.contains("AQverysecret"), "{said}");
+    let printed = folder.ceph_mon(26, &format!("--mkfs -i a -c @/conf --mon-data @/disk/data {key}"));
+    assert!(printed.contains("not mounted") && !folder.path("disk").exists(), "{printed}");
+    let printed = folder.ceph_mon(10, &format!("--mkfs {BY_HAND} --key AQverysecret"));
+    assert!(printed.contains("key = ") && !printed.contains("AQverysecret"), "{printed}");
     folder.ceph_mon(0, &format!("--mkfs {BY_HAND} {key}"));
     let kept = std::fs::read_to_string(folder.path("data/keyring")).unwrap();
     assert!(
@@ -198,10 +198,10 @@ fn mkfs_takes_the_key_itself_and_makes_no_parents() {
     );
 }
 
-/// `$(ceph-mon -i a 2>&1)` in a script comes back: the monitor keeps nothing of its caller's. It runs without its log's
-/// folder, which may be gone after a boot, and without keys where nobody needs any.
+/// `$(ceph-mon -i a 2>&1)` in a script returns, because the monitor keeps none of its caller's descriptors. It runs
+/// without its log directory, which may be gone after a reboot, and without keys if authentication is off.
 #[test]
-fn a_monitor_in_the_background_lets_its_caller_go() {
+fn background_monitor_does_not_block_its_caller() {
     let folder = by_hand(
         "auth supported = none\nkeyring = /nowhere/keyring\nlog file = /nowhere/log\nmon cluster log file = /nowhere/log\n\
          mon data avail crit = 0\nmon lease = soon\nms bind msgr1 = false",
@@ -213,19 +213,19 @@ fn a_monitor_in_the_background_lets_its_caller_go() {
     let (ended, end) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
         scope.spawn(|| ended.send(folder.ceph_mon(0, &start)).unwrap());
-        let said = end.recv_timeout(std::time::Duration::from_secs(60));
+        let printed = end.recv_timeout(std::time::Duration::from_secs(60));
         let pid = std::fs::read_to_string(folder.path("pid")).unwrap().trim().parse().unwrap();
         let pid = rustix::process::Pid::from_raw(pid).unwrap();
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-        let said = said.expect("it waits for the end of the monitor");
-        assert!(said.contains("mon_lease = 'soon'") && said.contains("auth_supported is none"), "{said}");
+        let printed = printed.expect("the caller blocks until the monitor exits");
+        assert!(printed.contains("mon_lease = 'soon'") && printed.contains("auth_supported is none"), "{printed}");
     });
 }
 
 #[test]
-fn defaults_are_below_the_file_and_options_above_it() {
+fn ceph_conf_overrides_default_flags_and_flags_override_ceph_conf() {
     let folder = Folder::new();
-    // So that every start ends by itself, with its log open.
+    // Occupy the port, so that every start exits after opening its log.
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let address = taken.local_addr().unwrap();
     let conf = format!("[global]\nfsid = {FSID}\nmon data = @/data\nkeyring = @/keyring\nadmin socket =\n");
@@ -240,14 +240,14 @@ fn defaults_are_below_the_file_and_options_above_it() {
         let path: &Path = &folder.path("log");
         let Ok(log) = std::fs::read_to_string(path) else { return false };
         std::fs::remove_file(path).unwrap();
-        // Whoever has only the log learns why it ended.
+        // The log alone must show why the monitor exited.
         assert!(log.contains("ERROR") && log.contains(&format!("cannot listen on {address}: ")), "{log}");
         true
     };
     assert!(start(&conf, ""), "the built-in default");
-    assert!(!start(&conf, "--default-log-to-file=false"), "the flag goes over it");
+    assert!(!start(&conf, "--default-log-to-file=false"), "the flag overrides it");
     let in_file = format!("{conf}log to file = true\n");
-    assert!(start(&in_file, "--default-log-to-file=false"), "the file goes over that");
-    assert!(!start(&in_file, "--default-log-to-file=true --no-log-to-file"), "an option over the file");
+    assert!(start(&in_file, "--default-log-to-file=false"), "the file overrides that");
+    assert!(!start(&in_file, "--default-log-to-file=true --no-log-to-file"), "an option overrides the file");
     assert!(!start(&in_file, "--log_to_file=false"), "in its other spelling, too");
 }

@@ -1,4 +1,4 @@
-//! The cluster log of a real monitor, routed by the configuration database as cephadm's manual does it.
+//! The cluster log of a real monitor, routed through the config database as in cephadm's manual.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;

@@ -1,5 +1,5 @@
-//! The commands on a stopped monitor's data directory, as a user meets them: their exit codes and messages,
-//! and that stock Ceph understands what they make (where its packages are installed as root folders).
+//! The commands on a stopped monitor's data directory: exit codes, messages, and that unmodified Ceph can read the
+//! result (if its packages are installed as chroots).
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::path::{Path, PathBuf};
@@ -10,11 +10,11 @@ const FSID: &str = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
 const KEYRING: &str = "[mon.]\n\tkey = AQAAAAAAAAAAABAAAAECAwQFBgcICQoLDA0ODw==\n\tcaps mon = \"allow *\"\n\
     [client.admin]\n\tkey = AQAAAAAAAAAAABAAAAECAwQFBgcICQoLDA0ODw==\n\tcaps mon = \"allow *\"\n";
 
-/// Runs `mon`; its exit code and all that it said.
+/// Runs `mon`, and returns its exit code and all output.
 fn mon(arguments: &[&str]) -> (i32, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_mon")).args(arguments).output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code().unwrap(), String::from_utf8_lossy(&said).into_owned())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code().unwrap(), String::from_utf8_lossy(&printed).into_owned())
 }
 
 struct Folder(tempfile::TempDir);
@@ -59,14 +59,14 @@ impl Folder {
 }
 
 #[track_caller]
-fn expect((code, said): (i32, String), wanted: i32, part: &str) {
-    assert!(code == wanted && said.contains(part), "exit {code}, wanted {wanted} with '{part}':\n{said}");
+fn expect((code, printed): (i32, String), wanted: i32, part: &str) {
+    assert!(code == wanted && printed.contains(part), "exit {code}, wanted {wanted} with '{part}':\n{printed}");
 }
 
 #[test]
 fn mkfs_can_be_repeated() {
     let folder = Folder::new();
-    expect(folder.mkfs(&[]), 0, "made mon.a");
+    expect(folder.mkfs(&[]), 0, "created mon.a");
     expect(folder.mkfs(&[]), 0, "already holds a monitor");
     expect(folder.extract(&[]), 0, "epoch 0");
     let kept = std::fs::read_to_string(folder.path("a/keyring")).unwrap();
@@ -79,19 +79,19 @@ fn mkfs_can_be_repeated() {
 }
 
 #[test]
-fn an_unfinished_mkfs_is_finished() {
+fn interrupted_mkfs_can_be_completed() {
     let folder = Folder::new();
     std::fs::create_dir_all(folder.path("a/store.db")).unwrap();
     std::fs::create_dir_all(folder.path("a/lost+found")).unwrap();
     expect(folder.extract(&[]), 20, "run mkfs first");
-    expect(folder.mkfs(&[]), 0, "made mon.a");
+    expect(folder.mkfs(&[]), 0, "created mon.a");
     expect(folder.extract(&[]), 0, "epoch 0");
 }
 
-/// A pod's first start and all later ones have the same command line. The start ends at the HTTP endpoint, whose
-/// token is too short, after the store was looked at.
+/// A pod's first start and all later ones have the same command line. Each start fails at the HTTP endpoint, whose
+/// token is too short, after the store has been checked.
 #[test]
-fn a_start_makes_the_data_directory_only_where_it_is_told_to() {
+fn run_creates_the_data_directory_only_with_mkfs_if_empty() {
     let folder = Folder::new();
     let start = |more: &[&str]| {
         let (data, keyring) = (folder.path("a"), folder.path("keyring.in"));
@@ -117,7 +117,7 @@ fn a_start_makes_the_data_directory_only_where_it_is_told_to() {
         mon(&arguments)
     };
     expect(start(&["--fsid", FSID]), 20, "no monitor store");
-    expect(start(&["--mkfs-if-empty"]), 10, "which cluster?");
+    expect(start(&["--mkfs-if-empty"]), 10, "missing fsid");
     for _ in 0..2 {
         expect(start(&["--fsid", FSID, "--mkfs-if-empty"]), 10, "cannot read a token");
     }
@@ -127,7 +127,7 @@ fn a_start_makes_the_data_directory_only_where_it_is_told_to() {
     expect(start(&["--fsid", other, "--mkfs-if-empty"]), 23, "belongs to cluster");
 }
 
-/// `mon run` of a monitor that is alone, with its pid file and the file that says where its endpoint is.
+/// Builds `mon run` for a single monitor, with a PID file and an HTTP address file.
 fn run_alone(folder: &Folder, address: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
     let (data, keyring) = (folder.path("a"), folder.path("keyring.in"));
@@ -139,28 +139,28 @@ fn run_alone(folder: &Folder, address: &str) -> Command {
 }
 
 #[test]
-fn a_taken_port_is_told_with_what_to_do() {
+fn port_in_use_error_includes_a_hint() {
     let folder = Folder::new();
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let output = run_alone(&folder, &address).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(30), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(30), "{printed}");
     let wanted = format!("cannot listen on {address}: ");
-    assert!(said.contains(&wanted) && said.contains("; stop the process that has the port, or"), "{said}");
-    assert!(!Path::new(&folder.path("pid")).exists(), "a monitor that ended has no pid file");
+    assert!(printed.contains(&wanted) && printed.contains("; stop the process that has the port, or"), "{printed}");
+    assert!(!Path::new(&folder.path("pid")).exists(), "a monitor that exited has no pid file");
 }
 
 #[test]
-fn the_pid_file_goes_with_the_monitor() {
+fn pid_file_is_removed_on_exit() {
     let folder = Folder::new();
-    // An address that no other test has, so that the port is free.
+    // No other test uses this address, so the port is free.
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let address = format!("127.77.{high}.{low}:3300");
     let mut child = run_alone(&folder, &address).stderr(Stdio::null()).spawn().unwrap();
     let (pid_file, serves) = (folder.path("pid"), folder.path("http"));
     let serving = || {
-        anyhow::ensure!(child.try_wait()?.is_none(), "it ended");
+        anyhow::ensure!(child.try_wait()?.is_none(), "the monitor exited");
         Ok(Path::new(&serves).exists().then_some(()))
     };
     moncluster_wait::until("the monitor to serve", Duration::from_secs(60), serving).unwrap();
@@ -172,22 +172,22 @@ fn the_pid_file_goes_with_the_monitor() {
 }
 
 #[test]
-fn injection_counts_the_epoch_up() {
+fn injection_increments_the_epoch() {
     let folder = Folder::new();
     folder.mkfs(&[]);
     folder.extract(&[]);
     let (data, file) = (folder.path("a"), folder.path("monmap"));
     for epoch in ["1", "2"] {
-        let said =
+        let printed =
             mon(&["ceph-mon", "-i", "a", "-c", "/dev/null", "--mon-data", &data, "--inject-monmap", &file]);
-        expect(said, 0, &format!("monmap epoch {epoch}"));
+        expect(printed, 0, &format!("monmap epoch {epoch}"));
     }
     std::fs::write(&file, "no monmap").unwrap();
     expect(mon(&["inject-monmap", "-n", "a", "--data", &data, &file]), 10, "monmap");
 }
 
 #[test]
-fn mistakes_have_their_codes() {
+fn invalid_input_has_specific_exit_codes() {
     let folder = Folder::new();
     expect(mon(&["mkfs"]), 2, "--name");
     expect(mon(&["frobnicate"]), 2, "unrecognized");
@@ -211,11 +211,11 @@ fn mistakes_have_their_codes() {
     expect(folder.mkfs(&[]), 11, "no key of mon.");
     std::fs::remove_file(folder.path("keyring.in")).unwrap();
     expect(folder.mkfs(&[]), 11, "No such file");
-    assert!(!Path::new(&folder.path("a")).exists(), "nothing was made");
+    assert!(!Path::new(&folder.path("a")).exists(), "nothing was created");
 }
 
 #[test]
-fn a_store_that_must_not_be_used() {
+fn unusable_stores_are_rejected() {
     let folder = Folder::new();
     expect(folder.extract(&[]), 20, "no monitor store");
     folder.mkfs(&[]);
@@ -229,7 +229,7 @@ fn a_store_that_must_not_be_used() {
     expect(folder.extract(&[]), 1, "leveldb");
 }
 
-/// A root of stock Ceph, with a folder of our own in its `/tmp` that ends with the test.
+/// Returns a chroot of unmodified Ceph, and a temporary directory in its `/tmp`.
 fn stock(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
     let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
@@ -238,7 +238,7 @@ fn stock(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
     match folder {
         Ok(folder) if root.join("usr/bin/ceph-mon").exists() => Some((root, folder)),
         _ => {
-            eprintln!("SKIPPED: no usable stock Ceph {release} in {}", root.display());
+            eprintln!("SKIPPED: no usable Ceph {release} in {}", root.display());
             None
         }
     }
@@ -248,18 +248,18 @@ fn in_stock(root: &Path, folder: &Path, script: &str) -> String {
     let inside = Path::new("/").join(folder.strip_prefix(root).unwrap());
     let script = format!("cd {} && {script}", inside.display());
     let output = Command::new("chroot").arg(root).args(["bash", "-ec", &script]).output().unwrap();
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success(), "{script}: {said}");
-    said
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{script}: {printed}");
+    printed
 }
 
 #[test]
-fn stock_understands_what_we_made() {
+fn ceph_mon_reads_a_store_created_by_moncluster() {
     for (release, name) in [(16, "pacific"), (18, "reef"), (20, "tentacle")] {
-        let Some((root, stock_folder)) = stock(release) else { continue };
-        let folder = Folder(stock_folder);
+        let Some((root, ceph_folder)) = stock(release) else { continue };
+        let folder = Folder(ceph_folder);
         std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
-        expect(folder.mkfs(&["--release", name]), 0, "made");
+        expect(folder.mkfs(&["--release", name]), 0, "created");
         let run = |script: &str| in_stock(&root, folder.0.path(), script);
         let keys = run("ceph-monstore-tool a dump-keys");
         for key in [
@@ -275,13 +275,13 @@ fn stock_understands_what_we_made() {
             run("ceph-mon -i a --mon-data $PWD/a -c /dev/null --extract-monmap m && monmaptool --print m");
         assert!(map.contains("10.0.0.1:3300/0") && map.contains("mon.a") && map.contains(FSID), "{map}");
         expect(folder.extract(&[]), 0, "epoch 0");
-        let ours = run("monmaptool --print monmap");
-        assert!(ours.contains("mon.a"), "{ours}");
+        let extracted = run("monmaptool --print monmap");
+        assert!(extracted.contains("mon.a"), "{extracted}");
     }
 }
 
 #[test]
-fn we_understand_what_stock_made() {
+fn moncluster_reads_a_store_created_by_ceph_mon() {
     for release in [16, 18, 20] {
         let Some((root, folder)) = stock(release) else { continue };
         let folder = Folder(folder);

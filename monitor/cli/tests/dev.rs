@@ -1,4 +1,4 @@
-//! `mon dev` from making a cluster to deleting it, with what a user would do in between.
+//! `mon dev` from creating a cluster to deleting it, with typical operations in between.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;
@@ -8,10 +8,10 @@ use std::process::{Command, Stdio};
 use support::Dev;
 
 #[test]
-fn the_life_of_a_cluster() {
+fn cluster_lifecycle() {
     let dev = Dev::up("3", &[]);
     assert_eq!(dev.quorum(), ["a", "b", "c"]);
-    // The first thing that people look at.
+    // Health is the first thing that users check.
     let health = dev.commands(&[r#"{"prefix":"health"}"#.to_owned()]);
     assert!(health[0].starts_with("HEALTH_OK"), "{health:?}");
     let again = dev.run(&["up", "--mons", "3"]);
@@ -42,7 +42,7 @@ fn the_life_of_a_cluster() {
     assert_eq!(dev.quorum(), Vec::<String>::new());
     let (code, _, err) = dev.try_run(&["kill", "--mon", "a"]);
     assert!(code == 1 && err.contains("mon.a is not running; `mon dev up --dir "), "{err}");
-    // Nobody reads what it says.
+    // Stdout is a closed pipe.
     let mut unread = Command::new(env!("CARGO_BIN_EXE_mon"))
         .args(["dev", "status", "--dir"])
         .arg(dev.folder.path())
@@ -69,9 +69,9 @@ fn a_power_cut_loses_nothing_that_was_acknowledged() {
     }
 }
 
-/// How survivors go on when a majority is lost for good.
+/// Recovery of the survivors after a majority is permanently lost.
 #[test]
-fn two_of_five_go_on_by_themselves() {
+fn two_of_five_form_a_quorum_after_shrink_monmap() {
     let dev = Dev::up("5", &[]);
     dev.put(0..20);
     dev.run(&["down"]);
@@ -83,15 +83,15 @@ fn two_of_five_go_on_by_themselves() {
     for name in ["a", "d"] {
         let data = dev.path(&format!("mon.{name}"));
         let mut shrink = mon(&["shrink-monmap", "--name", name, "--keep", "a,d", "--data"]);
-        let said = shrink.arg(&data).output().unwrap();
-        let text = String::from_utf8_lossy(&said.stdout).into_owned();
-        assert!(said.status.success() && text.ends_with(", with a, d\n"), "{said:?}");
-        // A second time, as a job does that was cut off, it changes nothing.
+        let output = shrink.arg(&data).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(output.status.success() && text.ends_with(", with a, d\n"), "{output:?}");
+        // A second run, as after an interrupted job, changes nothing.
         let again = shrink.output().unwrap();
-        assert!(String::from_utf8_lossy(&again.stdout).contains("left as it is"), "{again:?}");
+        assert!(String::from_utf8_lossy(&again.stdout).contains("left unchanged"), "{again:?}");
     }
     let survivors = ["a", "d"].map(|name| {
-        // As `up` does, which would start the others, too.
+        // Start it as `up` does; `up` itself would also start the other monitors.
         let mut run = mon(&["ceph-mon", "--id", name, "--foreground", "--conf"]);
         let child = run.arg(dev.path("ceph.conf")).stderr(Stdio::null()).spawn().unwrap();
         std::fs::write(dev.path(&format!("run/mon.{name}.pid")), format!("{}\n", child.id())).unwrap();
@@ -117,7 +117,7 @@ fn other_releases_and_strict_keys() {
 }
 
 #[test]
-fn a_folder_with_something_else_in_it_is_left_alone() {
+fn non_empty_directory_is_left_unchanged() {
     let dev = Dev::of(support::free_ports());
     for name in ["ceph.conf", "keyring"] {
         std::fs::write(dev.path(name), "in use").unwrap();
@@ -133,7 +133,7 @@ fn a_folder_with_something_else_in_it_is_left_alone() {
 }
 
 #[test]
-fn a_taken_port_is_named() {
+fn port_in_use_error_names_the_port() {
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let base = taken.local_addr().unwrap().port();
     let dev = Dev::of(base);
@@ -141,18 +141,18 @@ fn a_taken_port_is_named() {
     assert!(code == 30 && err.contains(&format!("127.0.0.1:{base}")), "{code} {err}");
     let (code, _, err) = dev.try_run(&["status"]);
     assert!(code == 1, "a stopped cluster has no quorum: {err}");
-    // What is half made keeps its ports, and says so.
+    // A partly created cluster keeps its ports, and the error says so.
     let other = (base - 1).to_string();
     let (code, _, err) = dev.try_run(&["up", "--mons", "1", "--base-port", &other]);
-    let text = format!("made with --base-port {base}, not {other}: delete it first");
+    let text = format!("created with --base-port {base}, not {other}: delete it first");
     assert!(code == 2 && err.contains(&text), "{code} {err}");
     let (code, _, err) = dev.try_run(&["up", "--mons", "1"]);
     assert!(code == 30 && err.contains(&format!("127.0.0.1:{base}")), "{code} {err}");
 }
 
-/// Whoever removes a member with the stock command leaves a folder whose cluster did not start any more.
+/// Removing a member with Ceph's own command used to leave a cluster that no longer started.
 #[test]
-fn a_member_that_others_removed_is_named_with_the_cure() {
+fn externally_removed_member_is_reported_with_a_hint() {
     let dev = Dev::up("3", &[]);
     let removed = Command::new(env!("CARGO_BIN_EXE_mon"))
         .args(["member", "remove", "c", "--run-dir"])

@@ -1,4 +1,5 @@
-//! The HTTP interface of real monitors: what it changes is changed everywhere, once, and only as planned.
+//! The HTTP API of real monitors: changes apply on all monitors, exactly once, and only if their preconditions
+//! hold.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;
@@ -29,10 +30,10 @@ fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 #[test]
-fn members_change_once_and_only_as_planned() {
+fn membership_changes_are_idempotent_and_check_the_epoch() {
     let dev = Dev::up("3", &[]);
     let [a, b, _] = endpoints(&dev);
-    // The first value, with the first map, is committed by then.
+    // After this write, the first proposal with the first monmap is committed.
     dev.put(0..1);
     let before = epoch(&a);
     let addr = format!("v2:127.0.0.1:{}/0", dev.port + 7);
@@ -45,7 +46,7 @@ fn members_change_once_and_only_as_planned() {
     let first = a.post("/v1/members", &add("add d", before));
     assert_eq!(first.status, 200, "{}", first.text);
     assert_eq!(names(&b.get("/v1/members")["members"]), ["a", "b", "c", "d"]);
-    // The answer was lost, say: the retry goes to another monitor, and the map stays as it is.
+    // Suppose the response was lost. The retry goes to another monitor, and the monmap does not change.
     let again = b.post("/v1/members", &add("add d", before));
     assert_eq!((again.status, &again.text), (200, &first.text));
     assert_eq!(epoch(&b), before + 1);
@@ -64,7 +65,7 @@ fn members_change_once_and_only_as_planned() {
     assert_eq!(names(&members["members"]), ["a", "b", "c"]);
 }
 
-/// A learner beside the cluster, ended with the test.
+/// A learner outside `mon dev`, killed on drop.
 struct Learner(Child);
 
 impl Learner {
@@ -105,17 +106,17 @@ fn a_learner_takes_a_voters_place_in_one_epoch() {
     let swap = |id: &str, epoch: u64| json!({"learner": "l", "operation_id": id, "expected_epoch": epoch});
     let planned = epoch(&a);
     let early = a.post("/v1/members/c/replace", &swap("early", planned));
-    // It was never seen.
+    // The learner has never connected.
     let problem = early.json();
     assert_eq!((early.status, &problem["code"]), (409, &json!(-16)), "{}", early.text);
     assert_eq!(names(&a.get("/v1/members")["members"]), ["a", "b", "c"]);
 
     let _running = Learner::start(&dev, "l", port);
     let mut first = None;
-    wait_until("the learner follows and is taken", || {
+    wait_until("the learner follows and is promoted", || {
         let answer = a.post("/v1/members/c/replace", &swap("swap", planned));
         let done = answer.status == 200;
-        // Not yet: it must sync first.
+        // The learner must sync first.
         assert!(done || matches!(answer.status, 409 | 503), "{} {}", answer.status, answer.text);
         first = Some(answer.text);
         done
@@ -139,7 +140,7 @@ fn the_leader_hands_over() {
     let [a, b, c] = endpoints(&dev);
     let leader = |of: &Endpoint| of.get("/v1/quorum")["leader"].as_str().map(str::to_owned);
     let before = leader(&a).unwrap();
-    // Whoever leads has measured how long its values take.
+    // The leader has recorded commit latencies.
     dev.put(0..1);
     let measured = |of: &Endpoint| {
         let text = of.ask(Method::GET, "/metrics", &[], "").text;
@@ -147,7 +148,7 @@ fn the_leader_hands_over() {
         count.unwrap().parse::<u64>().unwrap()
     };
     assert!([&a, &b, &c].map(measured).into_iter().sum::<u64>() > 0);
-    // Whoever is asked: the leader steps down.
+    // The leader steps down, whichever monitor receives the request.
     let answer = c.post("/v1/leader/step-down", &json!({}));
     assert_eq!(answer.status, 200, "{}", answer.text);
     wait_until("another leads", || leader(&b).is_some_and(|now| now != before));
@@ -157,7 +158,7 @@ fn the_leader_hands_over() {
 }
 
 #[test]
-fn keys_are_swapped_only_as_they_were_seen() {
+fn conditional_writes_check_the_revision() {
     let dev = Dev::up("3", &[]);
     let [a, b, c] = endpoints(&dev);
     let put = |at: &Endpoint, condition: (&str, &str), value: &str| {
@@ -185,7 +186,7 @@ fn keys_are_swapped_only_as_they_were_seen() {
 }
 
 #[test]
-fn a_watch_goes_on_where_it_was_at_another_monitor() {
+fn watch_resumes_at_another_monitor() {
     let dev = Dev::up("3", &[]);
     let [a, b, c] = endpoints(&dev);
     let put = |key: &str, value: &str| {
@@ -211,7 +212,7 @@ fn a_watch_goes_on_where_it_was_at_another_monitor() {
     assert_eq!([at_c.next(), at_c.next()], seen[1..]);
 }
 
-/// `mon status` and its like, without being told where the endpoint is.
+/// `mon status` and related commands work without `--url`.
 #[test]
 fn the_command_line_finds_a_monitor_of_this_machine() {
     let dev = Dev::up("1", &[]);

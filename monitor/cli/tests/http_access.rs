@@ -1,4 +1,4 @@
-//! Who may use `/v1` of a real monitor without a token, and what the audit log says about it.
+//! Access to `/v1` of a real monitor without a token, and the resulting audit log entries.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;

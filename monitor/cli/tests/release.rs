@@ -1,4 +1,4 @@
-//! A cluster's release rises only when `mon_release` says so.
+//! A cluster's release is only raised through `mon_release`.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use support::Dev;
 
-/// A monitor beside those of `mon dev`, killed with the test.
+/// A monitor outside `mon dev`, killed on drop.
 struct Monitor(Child);
 
 impl Drop for Monitor {
@@ -20,7 +20,7 @@ impl Drop for Monitor {
     }
 }
 
-/// `ceph-mon` with the cluster's ceph.conf, in which `mon_release` is replaced.
+/// Starts `ceph-mon` with the cluster's ceph.conf, in which `mon_release` is replaced.
 fn start(dev: &Dev, name: &str, release: &str, more: &[&str]) -> Monitor {
     let conf = std::fs::read_to_string(dev.path("ceph.conf")).unwrap();
     let lines: Vec<&str> = conf.lines().filter(|line| !line.starts_with("mon release")).collect();
@@ -37,7 +37,7 @@ fn ask(dev: &Dev, mut command: Value) -> Value {
 }
 
 fn cluster_release(dev: &Dev) -> Value {
-    // The leader has looked at the release before it commits a second write.
+    // The leader checks the release before it commits a second write.
     dev.put(0..2);
     ask(dev, json!({"prefix": "mon dump"}))["min_mon_release_name"].take()
 }

@@ -1,4 +1,4 @@
-//! Clients that lose their connection send again what has no answer yet, as stock clients do.
+//! Clients that lose their connection resend unanswered requests, as Ceph's clients do.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod support;
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use mon_client::{Client, Target};
 use support::Dev;
 
-/// How soon the client leaves a monitor that says nothing. The quorum must not have noticed by then.
+/// Keepalive interval and timeout of the client. It must give up on a silent monitor before the quorum does.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(200));
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -21,8 +21,9 @@ async fn run(client: &Client, command: &str, key: &str, value: &str) -> String {
     String::from_utf8_lossy(&reply.output).into_owned()
 }
 
-/// A write was sent to a peon that was stalled, then to another monitor, and done. Another client wrote the same key, and was
-/// told so. Then the peon went on, and had the first copy done: what had been acknowledged was gone.
+/// Regression test. A write went to a stalled peon, was resent to another monitor, and committed. Another client's
+/// write to the same key was then acknowledged. When the peon resumed, it forwarded the first copy, which overwrote
+/// the acknowledged write.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stalled_peon_does_not_undo_what_was_written_since() {
     let dev = Dev::up("3", &[]);
@@ -39,7 +40,7 @@ async fn a_stalled_peon_does_not_undo_what_was_written_since() {
         run(&hasty, "set", "k", "hasty").await;
         run(&other, "set", "k", "other").await;
         dev.run(&["kill", "--mon", "c", "--signal", "CONT"]);
-        // The peon forwards in order: this write comes after what it had when it woke.
+        // The peon forwards in order, so this write follows those that were queued while it was stopped.
         run(&at(peon).await, "set", "through the peon", "").await;
         assert_eq!(run(&other, "get", "k", "").await, "other", "round {round}");
     }

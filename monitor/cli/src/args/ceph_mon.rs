@@ -1,4 +1,4 @@
-//! What the command line of `ceph-mon` asks for.
+//! Parsing of the `ceph-mon` command line.
 
 use std::path::PathBuf;
 
@@ -7,32 +7,32 @@ use mon_options::CommandLine;
 
 use crate::args::{Action, Job, Sources};
 
-/// What `--help` prints.
+/// The `--help` text.
 pub(crate) const HELP: &str = "\
 usage: ceph-mon --id NAME [--mkfs | --extract-monmap FILE | --inject-monmap FILE] [options]
 
-  -i, --id NAME             the monitor, without 'mon.'
-  -n, --name mon.NAME       the same
+  -i, --id NAME             monitor name, without 'mon.'
+  -n, --name mon.NAME       monitor name, with 'mon.'
   -c, --conf FILE           ceph.conf (default: $CEPH_CONF, /etc/ceph/CLUSTER.conf, ...)
-      --cluster NAME        name of the cluster in paths (default: ceph)
+      --cluster NAME        cluster name, as used in paths (default: ceph)
   -f, --foreground          do not detach
-  -d                        the same, and log to standard error
+  -d                        do not detach, and log to standard error
   -m, --mon-host ADDRS      addresses of the monitors
   -k, --keyring FILE        keyring with the key of mon.
-      --mkfs                make the data directory
+      --mkfs                create the data directory
       --monmap FILE         for mkfs: the monmap
       --extract-monmap FILE write the newest monmap of the store to a file
-      --inject-monmap FILE  make the monmap in a file the newest of the store
+      --inject-monmap FILE  store the monmap from a file as the newest one
       --OPTION=VALUE        any option of docs/reference/options.md
       --default-OPTION=VALUE
-                            the same, below ceph.conf
+                            default for an option; ceph.conf overrides it
 
 Examples:
   ceph-mon --mkfs --id a --conf /etc/ceph/ceph.conf --keyring mon.keyring --monmap monmap
   ceph-mon --foreground --id a --conf /etc/ceph/ceph.conf --setuser ceph --setgroup ceph
-  ceph-mon --id a --extract-monmap monmap        of a stopped monitor; --inject-monmap puts one in";
+  ceph-mon --id a --extract-monmap monmap        the monitor must be stopped";
 
-/// Reads the arguments after the program's name; `variable` reads the environment.
+/// Parses the arguments that follow the program name. `variable` looks up an environment variable.
 pub(crate) fn parse(
     arguments: impl IntoIterator<Item = String>,
     variable: impl Fn(&str) -> Option<String>,
@@ -44,7 +44,7 @@ pub(crate) fn parse(
     if given.version {
         return Ok(Job::Version);
     }
-    let Some(id) = given.id else { return Err(usage("which monitor? give its name with --id NAME")) };
+    let Some(id) = given.id else { return Err(usage("missing monitor name: pass --id NAME")) };
     let action = match (given.mkfs, given.extract, given.inject) {
         (true, None, None) => Action::Mkfs { monmap: given.monmap },
         (false, Some(path), None) => Action::ExtractMonmap(path),
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn as_rook_writes_it() {
+    fn parses_rook_command_line() {
         let common = "--fsid=0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f --keyring=/etc/ceph/keyring-store/keyring \
             --default-log-to-stderr=true --default-err-to-stderr=true --default-mon-cluster-log-to-stderr=true \
             --default-log-stderr-prefix=debug  --default-log-to-file=false --default-mon-cluster-log-to-file=false \
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn as_cephadm_writes_it() {
+    fn parses_cephadm_command_line() {
         let (action, read) = settings(
             "-n mon.host1 -f --setuser ceph --setgroup ceph --default-log-to-file=false \
              --default-log-to-journald=true --default-log-to-stderr=false --default-mon-cluster-log-to-file=false \
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_examples_of_the_help_are_understood() {
+    fn help_examples_parse() {
         let (_, examples) = HELP.split_once("\nExamples:\n").unwrap();
         assert!(examples.lines().count() >= 3, "{examples}");
         for line in examples.lines() {
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes() {
+    fn invalid_command_lines_are_rejected() {
         let exit = |line| job(line).unwrap_err().exit;
         assert_eq!(exit(""), Exit::Usage);
         assert_eq!(exit("-i"), Exit::Usage);

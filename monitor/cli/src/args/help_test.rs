@@ -1,13 +1,13 @@
-//! Every command's help ends with examples, and they are commands that are understood.
+//! Checks that every command's help ends with examples, and that the examples parse.
 
 use clap::{Command, CommandFactory, Parser};
 
 use super::Cli;
 
-/// What a terminal shows in one line, as far as one can tell.
+/// Assumed terminal width, in columns.
 const WIDTH_MAX: usize = 100;
 
-/// A command and all below it, each with the words that lead to it.
+/// Collects a command and all its subcommands, each with its full command path.
 fn all(command: &Command, path: &str, found: &mut Vec<(String, Command)>) {
     found.push((path.to_owned(), command.clone()));
     for below in command.get_subcommands().filter(|below| below.get_name() != "help") {
@@ -15,7 +15,7 @@ fn all(command: &Command, path: &str, found: &mut Vec<(String, Command)>) {
     }
 }
 
-/// The words of an example: without variables in front, a redirected input, or what is said about it.
+/// Splits an example into words, without leading environment variables, input redirection or trailing explanation.
 fn words(line: &str) -> Vec<&str> {
     let line = line.trim_start().split("  ").next().unwrap_or_default();
     let line = line.split(" < ").next().unwrap_or_default();
@@ -23,7 +23,7 @@ fn words(line: &str) -> Vec<&str> {
 }
 
 #[test]
-fn every_command_shows_examples_that_are_understood() {
+fn every_command_has_examples_that_parse() {
     let mut commands = Vec::new();
     all(&Cli::command(), "mon", &mut commands);
     let names: Vec<&str> = commands.iter().map(|(path, _)| path.as_str()).collect();
@@ -38,10 +38,10 @@ fn every_command_shows_examples_that_are_understood() {
         for line in lines {
             assert!(line.len() <= WIDTH_MAX, "`{path} --help` has a line that is wrapped: {line}");
             let words = words(line);
-            let said = words.join(" ");
-            assert!(said.starts_with(&path), "`{path} --help` shows another command: {line}");
+            let example = words.join(" ");
+            assert!(example.starts_with(&path), "`{path} --help` shows another command: {line}");
             if let Err(error) = Cli::try_parse_from(&words) {
-                panic!("`{path} --help` shows what is not understood: {said}\n{error}");
+                panic!("`{path} --help` has an example that does not parse: {example}\n{error}");
             }
         }
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum};
 use mon_types::entity::EntityName;
 
-/// What `mon bench` was asked to do.
+/// The arguments of `mon bench`.
 #[derive(Debug, Args)]
 pub(crate) struct BenchArgs {
     #[command(subcommand)]
@@ -14,50 +14,50 @@ pub(crate) struct BenchArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum What {
-    /// Write config-keys, each client one after the other
+    /// Benchmark config-key writes, with one request in flight per client
     #[command(after_help = "Examples:\n  \
         mon bench put --conf /tmp/cluster/ceph.conf\n  \
-        mon bench put --conf /tmp/cluster/ceph.conf --peer ceph --clients 1,64    beside stock Ceph")]
+        mon bench put --conf /tmp/cluster/ceph.conf --peer ceph --clients 1,64    against ceph-mon")]
     Put(LoadArgs),
-    /// Read config-keys, each client one after the other
+    /// Benchmark config-key reads, with one request in flight per client
     #[command(after_help = "Examples:\n  \
         mon bench get --conf /tmp/cluster/ceph.conf\n  \
         mon bench get --conf /tmp/cluster/ceph.conf --mode crc --clients 16 -o json")]
     Get(LoadArgs),
-    /// Write without pause, take a monitor away, give it back, and show for how long no write came through
+    /// Measure how long writes stall when a monitor fails and when it rejoins
     #[command(after_help = "Examples:\n  \
         mon bench failover --conf /tmp/cluster/ceph.conf\n  \
         mon bench failover --conf /tmp/cluster/ceph.conf --kill peon --signal STOP -o json")]
     Failover(FailoverArgs),
-    /// Fill a new cluster of `mon dev` with fake OSDs: they boot, make pools, lose a rack and follow a changing map
+    /// Benchmark a new `mon dev` cluster with fake OSDs: boot, pool creation, rack failure and OSD map updates
     #[command(after_help = "Examples:\n  \
         mon bench osds --conf /tmp/cluster/ceph.conf --count 10000\n  \
-        mon bench osds --conf /tmp/cluster/ceph.conf --peer ceph    beside stock Ceph")]
+        mon bench osds --conf /tmp/cluster/ceph.conf --peer ceph    against ceph-mon")]
     Osds(OsdsArgs),
 }
 
-/// Where, and how to say what came of it.
+/// The cluster to measure and the output format.
 #[derive(Debug, Args)]
 pub(super) struct ClusterArgs {
-    /// ceph.conf of the cluster to measure; its keyring must hold the name's key
+    /// ceph.conf of the cluster to measure; its keyring must contain the key for --name
     #[arg(long, short = 'c', env = "CEPH_CONF", value_name = "FILE", required_unless_present = "peer")]
     pub(super) conf: Option<PathBuf>,
-    /// Entity to be
+    /// cephx user to authenticate as
     #[arg(long, short = 'n', value_name = "TYPE.ID", default_value = "client.admin")]
     pub(super) name: EntityName,
-    /// Keyring with its key, instead of the one that ceph.conf names
+    /// Keyring with the user's key; overrides the keyring in ceph.conf
     #[arg(long, short = 'k', value_name = "FILE")]
     pub(super) keyring: Option<PathBuf>,
-    /// Also start three members of this in a temporary folder, and compare
+    /// Also start a three-member cluster of this kind in a temporary directory, and compare
     #[arg(long, value_enum)]
     pub(super) peer: Option<Peer>,
-    /// Release of stock Ceph
+    /// Major Ceph version for --peer ceph
     #[arg(long, value_name = "RELEASE", default_value_t = 20, value_parser = clap::value_parser!(u8).range(16..=20))]
     pub(super) peer_release: u8,
-    /// How frames travel
+    /// msgr2 connection mode
     #[arg(long, value_enum, default_value_t = ModeArg::Secure)]
     pub(super) mode: ModeArg,
-    /// How to show the result
+    /// Output format
     #[arg(long, short = 'o', value_enum, default_value_t = Output::Table)]
     pub(super) output: Output,
 }
@@ -66,16 +66,16 @@ pub(super) struct ClusterArgs {
 pub(super) struct LoadArgs {
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
-    /// Numbers of clients, one measurement each
+    /// Client counts, separated by commas; one measurement for each
     #[arg(long, value_delimiter = ',', default_value = "1,16,64,256", value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(super) clients: Vec<u32>,
-    /// Seconds that each measurement takes
+    /// Duration of each measurement, in seconds
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,
-    /// Bytes of each value
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=60_000))]
     pub(super) value_size: u32,
-    /// The program for --peer etcd
+    /// etcd binary for --peer etcd
     #[arg(long, value_name = "FILE", default_value = "etcd")]
     pub(super) etcd: PathBuf,
 }
@@ -84,13 +84,13 @@ pub(super) struct LoadArgs {
 pub(super) struct OsdsArgs {
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
-    /// Number of OSDs; they stay in the cluster's map
+    /// Number of fake OSDs; they remain in the OSD map afterwards
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(80..=10_000))]
     pub(super) count: u16,
-    /// Seconds for which the map is changed 100 times a second
+    /// Duration of the phase with 100 OSD map changes per second, in seconds
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,
-    /// Seconds for which the OSDs stay connected at the end, to measure something else beside them
+    /// Seconds to keep the OSDs connected afterwards, so that another benchmark can run alongside them
     #[arg(long, default_value_t = 0)]
     pub(super) linger: u64,
 }
@@ -99,20 +99,21 @@ pub(super) struct OsdsArgs {
 pub(super) struct FailoverArgs {
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
-    /// Which monitor to take away
+    /// Role of the monitor to signal
     #[arg(long, value_enum, default_value_t = Victim::Leader)]
     pub(super) kill: Victim,
-    /// How; a stopped monitor goes on and a killed one is started again at the end, if it is of `mon dev` or of --peer
+    /// Signal to send. Afterwards a stopped monitor is resumed, and a killed one is restarted if it belongs to `mon
+    /// dev` or --peer
     #[arg(long, value_enum, ignore_case = true, default_value_t = SignalArg::Kill)]
     pub(super) signal: SignalArg,
-    /// Number of clients that write, spread over the monitors
+    /// Number of writing clients, spread over the monitors
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub(super) clients: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Peer {
-    /// Stock Ceph
+    /// Unmodified ceph-mon
     Ceph,
     /// etcd, for put and get
     Etcd,
@@ -122,15 +123,15 @@ pub(super) enum Peer {
 pub(super) enum ModeArg {
     /// Encrypted
     Secure,
-    /// In clear, with checksums
+    /// Unencrypted, with checksums
     Crc,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Output {
-    /// For people
+    /// Human-readable table
     Table,
-    /// For programs
+    /// Machine-readable JSON
     Json,
 }
 
@@ -138,19 +139,19 @@ pub(super) enum Output {
 pub(super) enum Victim {
     /// The leader
     Leader,
-    /// A member of the quorum that does not lead
+    /// A quorum member other than the leader
     Peon,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum SignalArg {
-    /// SIGKILL: the process is gone
+    /// SIGKILL: the process dies immediately
     #[value(name = "KILL")]
     Kill,
-    /// SIGTERM: it is asked to end, as for maintenance, and hands over first if it leads
+    /// SIGTERM: graceful shutdown, as for maintenance; a leader hands over first
     #[value(name = "TERM")]
     Term,
-    /// SIGSTOP: the process is silent
+    /// SIGSTOP: the process hangs
     #[value(name = "STOP")]
     Stop,
 }

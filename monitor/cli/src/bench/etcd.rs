@@ -1,4 +1,4 @@
-//! Three members of etcd in a temporary folder, and the two calls of its gRPC interface that are measured.
+//! A three-member etcd cluster in a temporary directory, and the two gRPC calls that are benchmarked.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -13,12 +13,12 @@ use tokio::net::TcpStream;
 use super::load::{self, Operation, Plan, Repeated};
 use super::{BenchError, QUORUM_WAIT};
 
-/// Why etcd was not measured.
+/// A failure to benchmark etcd.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EtcdError {
     #[error("cannot start {0}: {1}; install etcd, or name the program with --etcd")]
     NotStarted(PathBuf, std::io::Error),
-    #[error("etcd takes no write; the end of its log: {0}")]
+    #[error("etcd does not accept writes; last log line: {0}")]
     NotReady(String),
     #[error("etcd: {0}")]
     Io(#[from] std::io::Error),
@@ -28,13 +28,13 @@ pub(crate) enum EtcdError {
     Request(#[from] http::Error),
 }
 
-/// The members end when this is dropped.
+/// Three etcd members, which are killed on drop.
 pub(super) struct EtcdTrio {
     members: Vec<(SocketAddr, Child)>,
     folder: tempfile::TempDir,
 }
 
-/// A client with a connection of its own, and the call that it repeats.
+/// A client with its own connection, and the call that it repeats.
 #[derive(Clone)]
 pub(super) struct Call {
     connection: SendRequest<Bytes>,
@@ -43,9 +43,9 @@ pub(super) struct Call {
 }
 
 impl EtcdTrio {
-    /// Starts them with etcd's defaults: each commit is synced, and nothing is encrypted.
+    /// Starts the members with etcd's defaults: each commit is synced, and nothing is encrypted.
     pub(super) fn start(program: &Path) -> Result<Self, EtcdError> {
-        // All are held at once, so that they differ.
+        // Bind all listeners at once, so that the ports are distinct.
         let held =
             (0..6).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<Vec<_>, _>>()?;
         let addrs = held.into_iter().map(|held| held.local_addr()).collect::<Result<Vec<_>, _>>()?;
@@ -71,7 +71,7 @@ impl EtcdTrio {
         Ok(trio)
     }
 
-    /// Clients spread evenly over the members, each with a key that exists.
+    /// Connects clients evenly across the members, and creates a key for each.
     pub(super) async fn connect(&mut self, plan: &Plan) -> Result<Vec<Call>, EtcdError> {
         let mut calls = Vec::new();
         for index in 0..plan.clients_max() {
@@ -90,7 +90,7 @@ impl EtcdTrio {
         Ok(calls)
     }
 
-    /// Tries until the member listens and has a leader.
+    /// Retries a put until the member listens and has a leader.
     async fn first_put(&mut self, member: usize, message: Bytes) -> Result<Call, EtcdError> {
         let (addr, process) = &mut self.members[member];
         let mut tries = tokio::time::interval(Duration::from_millis(50));
@@ -117,7 +117,7 @@ impl EtcdTrio {
 impl Drop for EtcdTrio {
     fn drop(&mut self) {
         for (_, process) in &mut self.members {
-            // Gone already is as good.
+            // The process may have exited already.
             let _ = process.kill();
             let _ = process.wait();
         }
@@ -125,7 +125,7 @@ impl Drop for EtcdTrio {
 }
 
 const PUT: &str = "http://localhost/etcdserverpb.KV/Put";
-/// Linearizable unless a request says otherwise, as our reads are.
+/// Linearizable by default, like moncluster's reads.
 const RANGE: &str = "http://localhost/etcdserverpb.KV/Range";
 
 impl Call {
@@ -149,7 +149,7 @@ impl Repeated for Call {
     }
 }
 
-/// A gRPC message whose fields 1, 2 ... are bytes: the key, and for a put the value.
+/// Encodes a gRPC message whose fields 1, 2 ... are bytes: the key, and for a put the value.
 fn message(fields: &[&str]) -> Bytes {
     const LENGTH_DELIMITED: u8 = 2;
     let mut body = Vec::new();

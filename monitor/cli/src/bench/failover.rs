@@ -1,4 +1,4 @@
-//! For how long no write comes through when a monitor is taken away, and when it comes back.
+//! Failover benchmark: how long writes stall when a monitor fails and when it rejoins.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::load::{connect, set_command};
 use super::{BenchError, Keeper, SignalArg, Victim, listener};
 
-/// What to measure.
+/// Benchmark parameters.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
     pub(super) victim: Victim,
@@ -23,52 +23,52 @@ pub(super) struct Plan {
     pub(super) clients: usize,
 }
 
-/// What came of it.
+/// Benchmark result.
 #[derive(Debug, Clone)]
 pub(super) struct Gap {
-    /// The monitor that was taken away.
+    /// The monitor that was signalled.
     pub(super) monitor: String,
-    /// The longest time between two acknowledged writes, of whichever clients, around and after the signal.
+    /// The longest interval between two acknowledged writes, across all clients, around and after the signal.
     pub(super) longest: Duration,
-    /// The same for the time before it.
+    /// The longest interval between two acknowledged writes before the signal.
     pub(super) steady: Duration,
-    /// The longest that one write took after the signal.
+    /// The highest write latency after the signal.
     pub(super) slowest_write: Duration,
-    /// The longest time between two acknowledged writes around and after the monitor's return; none where nobody here
-    /// starts it again.
+    /// The longest interval between two acknowledged writes around and after the monitor's return. `None` if the
+    /// benchmark cannot restart the monitor.
     pub(super) at_return: Option<Duration>,
-    /// Acknowledged writes in all.
+    /// Total number of acknowledged writes.
     pub(super) writes: usize,
 }
 
-/// How many ticks of progress a measurement has, if it takes as long as it may.
+/// Progress ticks in a measurement of maximum length.
 pub(super) const TICKS: u64 = 200;
 
-/// Writes before the signal.
+/// How long clients write before the signal.
 const BEFORE: Duration = Duration::from_secs(2);
-/// Least time after it: an outage may begin late, when a lease or a session runs out.
+/// Minimum measurement time after the signal. An outage may begin late, when a lease or a session expires.
 const AFTER_MIN: Duration = Duration::from_secs(10);
-/// Most.
+/// Maximum measurement time after the signal.
 const AFTER_MAX: Duration = Duration::from_secs(90);
-/// How often the quorum is looked at while a monitor comes back.
+/// Interval of quorum checks while a monitor rejoins.
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// Writes must have come through for so long without a gap above a tenth of it before the end.
+/// The measurement ends once writes have flowed for this long with no gap above a tenth of it.
 const SETTLED: Duration = Duration::from_secs(3);
 
-/// Silence after which clients leave a monitor: shorter than usual, because a stopped one says nothing.
+/// Keepalive interval and timeout. Shorter than usual, because a stopped monitor sends nothing.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(300), Duration::from_millis(1000));
 
-/// An acknowledged write: since when it was asked for, and when the answer came.
+/// An acknowledged write: the time of the request and the time of the reply.
 type Ack = (Instant, Instant);
 
-/// Measures one failover and the way back.
+/// Measures one failover and the monitor's return.
 ///
 /// # Errors
-/// When the monitor's process cannot be found or signalled, or does not come back.
+/// The monitor's process cannot be found or signalled, or it does not rejoin.
 pub(super) async fn measure(
     target: &Target,
     plan: &Plan,
-    keeper: &mut Keeper,
+    restarter: &mut Keeper,
     progress: &ProgressBar,
 ) -> Result<Gap, BenchError> {
     let target = Target { keepalive: KEEPALIVE, connect_timeout: KEEPALIVE.1, ..target.clone() };
@@ -104,10 +104,10 @@ pub(super) async fn measure(
         }
     }
     let mut gap = judge(monitor, &log, signalled);
-    progress.set_message(format!("mon.{} comes back", gap.monitor));
+    progress.set_message(format!("mon.{} rejoins", gap.monitor));
     let returned = Instant::now();
     let returns = match plan.signal {
-        SignalArg::Kill | SignalArg::Term => keeper.start(addr)?,
+        SignalArg::Kill | SignalArg::Term => restarter.start(addr)?,
         SignalArg::Stop => {
             signal(Signal::CONT)?;
             true
@@ -121,7 +121,7 @@ pub(super) async fn measure(
             }
             collect(&mut acks, &mut log, Instant::now() + ASK_EVERY, progress).await;
             let asked = tokio::time::timeout(ASK_EVERY, Quorum::ask(&observer)).await;
-            // The monitor may be in an election: then it is not complete.
+            // The monitor may be in an election, which counts as an incomplete quorum.
             if !matches!(asked, Ok(Ok(quorum)) if quorum.is_complete()) {
                 complete_since = None;
             } else {
@@ -135,14 +135,14 @@ pub(super) async fn measure(
     Ok(gap)
 }
 
-/// Writes without pause, for ever.
+/// Writes continuously until aborted.
 async fn write_on(client: Client, index: usize, acks: mpsc::UnboundedSender<Ack>) {
     const VALUE_SIZE: usize = 64;
     let command = set_command(index, VALUE_SIZE);
     loop {
-        let asked = Instant::now();
+        let sent = Instant::now();
         let Ok(reply) = client.command(command.clone(), Bytes::new()).await else { return };
-        if reply.code == 0 && acks.send((asked, Instant::now())).is_err() {
+        if reply.code == 0 && acks.send((sent, Instant::now())).is_err() {
             return;
         }
     }
@@ -169,7 +169,7 @@ fn is_settled(log: &[Ack]) -> bool {
     gap(log, from, now) < SETTLED / 10
 }
 
-/// The longest time without an acknowledgement between two times.
+/// Returns the longest interval without an acknowledgement between `from` and `until`.
 fn gap(log: &[Ack], from: Instant, until: Instant) -> Duration {
     let mut ends: Vec<Instant> =
         log.iter().map(|ack| ack.1).filter(|end| (from..until).contains(end)).collect();
@@ -197,12 +197,12 @@ fn judge(monitor: String, log: &[Ack], signalled: Instant) -> Gap {
     }
 }
 
-/// The last acknowledgement before something happened.
+/// Returns the time of the last acknowledgement before `happened`.
 fn last_before(log: &[Ack], happened: Instant) -> Instant {
     log.iter().map(|ack| ack.1).filter(|end| *end <= happened).max().unwrap_or(happened)
 }
 
-/// The longest time without an acknowledgement, beginning with the last before something happened.
+/// Returns the longest interval without an acknowledgement, starting at the last one before `happened`.
 fn longest_around(log: &[Ack], happened: Instant) -> Duration {
     let last = log.iter().map(|ack| ack.1).max().unwrap_or(happened).max(happened);
     gap(log, last_before(log, happened), last)
@@ -225,7 +225,7 @@ pub(super) async fn choose(client: &Client, victim: Victim) -> Result<(String, S
     Ok((name, addr))
 }
 
-/// What `quorum_status` tells.
+/// The output of `quorum_status`.
 #[derive(Debug, Deserialize)]
 pub(super) struct Quorum {
     quorum_names: Vec<String>,
@@ -239,10 +239,10 @@ struct Members {
 }
 
 impl Quorum {
-    /// Asks a monitor.
+    /// Runs `quorum_status`.
     ///
     /// # Errors
-    /// When it does not say.
+    /// The command fails, or its output cannot be parsed.
     pub(super) async fn ask(client: &Client) -> Result<Self, BenchError> {
         const COMMAND: &str = "quorum_status";
         let reply = client.command(r#"{"prefix": "quorum_status", "format": "json"}"#, Bytes::new()).await?;
@@ -253,7 +253,7 @@ impl Quorum {
         serde_json::from_slice(&reply.output).map_err(|error| refused(error.to_string()))
     }
 
-    /// Whether all members of the monmap are in it.
+    /// Returns whether all monmap members are in the quorum.
     pub(super) fn is_complete(&self) -> bool {
         self.quorum_names.len() == self.monmap.mons.len()
     }
@@ -275,12 +275,12 @@ mod tests {
         assert_eq!(gap.steady, Duration::from_millis(30));
         assert_eq!(gap.slowest_write, Duration::from_millis(660));
         assert_eq!(gap.writes, 6);
-        // What happened before is not in the gap around the return.
+        // Earlier gaps do not count towards the gap around the return.
         assert_eq!(longest_around(&log, at(705)), Duration::from_millis(15));
     }
 
     #[test]
-    fn quorum_status_of_a_stock_monitor() {
+    fn parses_quorum_status_of_ceph_mon() {
         let json = r#"{"election_epoch": 6, "quorum": [0, 1], "quorum_names": ["a", "b"],
             "quorum_leader_name": "a", "quorum_age": 4,
             "monmap": {"epoch": 1, "mons": [{"rank": 0, "name": "a"}, {"rank": 1, "name": "b"}, {}]}}"#;

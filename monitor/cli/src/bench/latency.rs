@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Latencies of operations, in order.
+/// Operation latencies, sorted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Latencies(Vec<Duration>);
 
@@ -16,13 +16,13 @@ impl Latencies {
         self.0.len()
     }
 
-    /// The latency that this share (0 to 1) of the operations did not exceed; zero when there were none.
+    /// Returns the quantile `share` (0 to 1), or zero if there are no samples.
     pub(super) fn quantile(&self, share: f64) -> Duration {
         let rank = (share * self.0.len() as f64).ceil() as usize;
         self.0.get(rank.clamp(1, self.0.len().max(1)) - 1).copied().unwrap_or_default()
     }
 
-    /// The arithmetic mean; zero when there were none.
+    /// Returns the arithmetic mean, or zero if there are no samples.
     pub(super) fn mean(&self) -> Duration {
         let count = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
         self.0.iter().sum::<Duration>().checked_div(count).unwrap_or_default()

@@ -1,11 +1,11 @@
-//! Which process of this machine listens on an address.
+//! Lookup of the local process that listens on an address.
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
 use rustix::process::Pid;
 
-/// The process, by way of `/proc/net/tcp` (address to inode) and `/proc/PID/fd` (inode to process).
+/// Finds the process through `/proc/net/tcp` (address to inode) and `/proc/PID/fd` (inode to process).
 pub(super) fn process(addr: SocketAddr) -> Option<Pid> {
     let (table, address) = match addr.ip() {
         IpAddr::V4(ip) => ("/proc/net/tcp", hex(&ip.octets())),
@@ -27,7 +27,7 @@ pub(super) fn process(addr: SocketAddr) -> Option<Pid> {
         .and_then(Pid::from_raw)
 }
 
-/// Addresses are shown as words of four bytes in the machine's order.
+/// Formats an address as `/proc/net/tcp` does: four-byte words in native byte order.
 fn hex(octets: &[u8]) -> String {
     octets
         .chunks_exact(4)
@@ -35,7 +35,8 @@ fn hex(octets: &[u8]) -> String {
         .collect()
 }
 
-/// `sl local_address rem_address st tx_queue:rx_queue tr:tm->when retrnsmt uid timeout inode`.
+/// Finds the inode of the listening socket. The columns are `sl local_address rem_address st tx_queue:rx_queue
+/// tr:tm->when retrnsmt uid timeout inode`.
 fn inode(table: &str, wanted: &str) -> Option<u64> {
     const LISTEN: &str = "0A";
     table.lines().skip(1).find_map(|line| {
@@ -56,7 +57,7 @@ mod tests {
     #[test]
     fn finds_this_process() {
         for any in ["127.0.0.1:0", "[::1]:0"] {
-            // A machine may be without IPv6.
+            // The host may not have IPv6.
             let Ok(listener) = TcpListener::bind(any) else { continue };
             let found = process(listener.local_addr().unwrap());
             assert_eq!(found, Some(rustix::process::getpid()));
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_nobody_on_a_closed_port() {
+    fn finds_no_process_on_a_closed_port() {
         let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         assert_eq!(process(addr), None);
     }

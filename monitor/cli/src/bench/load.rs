@@ -1,4 +1,4 @@
-//! Closed-loop load: each client waits for its answer before it asks again.
+//! Closed-loop load: each client waits for a reply before it sends the next request.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::BenchError;
 use super::latency::Latencies;
 
-/// What clients do.
+/// The operation that clients repeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     /// `config-key set`.
@@ -21,21 +21,21 @@ pub(super) enum Operation {
     Get,
 }
 
-/// What to measure.
+/// Benchmark parameters.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
     pub(super) operation: Operation,
-    /// Numbers of clients, one step each.
+    /// Client count of each step.
     pub(super) clients: Vec<usize>,
-    /// How long each step takes.
+    /// Duration of each step.
     pub(super) duration: Duration,
-    /// Bytes of each value.
+    /// Size of each value, in bytes.
     pub(super) value_size: usize,
 }
 
 /// A client with the operation that it repeats.
 pub(super) trait Repeated: Clone + Send + 'static {
-    /// Whether the answer says that it was done.
+    /// Runs the operation once. Returns whether it succeeded.
     fn once(&mut self) -> impl Future<Output = Result<bool, BenchError>> + Send;
 }
 
@@ -46,38 +46,38 @@ impl Repeated for (Client, String) {
     }
 }
 
-/// What one step came to.
+/// The result of one step.
 #[derive(Debug, Clone)]
 pub(super) struct Step {
     pub(super) clients: usize,
     pub(super) duration: Duration,
     pub(super) latencies: Latencies,
-    /// Operations that were answered with an error.
+    /// Number of operations that returned an error.
     pub(super) errors: usize,
 }
 
 impl Step {
-    /// Operations per second.
+    /// Returns operations per second.
     pub(super) fn throughput(&self) -> f64 {
         self.latencies.count() as f64 / self.duration.as_secs_f64()
     }
 }
 
-/// What the turns of a step have come to so far.
+/// Results accumulated over the turns of a step.
 #[derive(Default)]
 struct Tally {
     latencies: Vec<Duration>,
     errors: usize,
 }
 
-/// Progress is shown so often.
+/// Interval of progress updates.
 const TICK: Duration = Duration::from_millis(100);
-/// What is answered in this time at the start of a step does not count.
+/// Replies during this initial part of a step are not counted.
 const WARM_UP: Duration = Duration::from_millis(500);
-/// Two clusters that are compared are measured for so long at a time, after the shorter warm-up.
+/// Length of one turn when two clusters are compared, not counting the shorter warm-up.
 const TURN: Duration = Duration::from_millis(500);
 const WARM_UP_AGAIN: Duration = Duration::from_millis(100);
-/// After the end of a turn. Stock monitors answer 256 clients within a few seconds.
+/// Timeout for outstanding replies after a turn. ceph-mon replies to 256 clients within a few seconds.
 const LAST_ANSWER_WAIT: Duration = Duration::from_secs(60);
 
 impl Plan {
@@ -85,7 +85,7 @@ impl Plan {
         self.clients.iter().copied().max().unwrap_or(0)
     }
 
-    /// How many ticks of progress a measurement has.
+    /// Returns the number of progress ticks in a measurement.
     pub(super) fn ticks(&self) -> u64 {
         self.clients.len() as u64 * (self.duration.as_millis() / TICK.as_millis()) as u64
     }
@@ -110,7 +110,7 @@ pub(super) async fn prepare(target: &Target, plan: &Plan) -> Result<Vec<(Client,
     Ok(clients.into_iter().zip((0..).map(command)).collect())
 }
 
-/// Removes their keys.
+/// Removes the clients' keys.
 pub(super) async fn clean_up(clients: Vec<(Client, String)>) -> Result<(), BenchError> {
     for (index, (client, _)) in clients.iter().enumerate() {
         let command = json!({ "prefix": "config-key rm", "key": key(index) }).to_string();
@@ -127,7 +127,7 @@ pub(super) async fn connect(target: &Target, count: usize) -> Result<Vec<Client>
     let mut opening = JoinSet::new();
     let mut clients = Vec::new();
     for index in 0..count {
-        // A burst of handshakes is no part of what is measured.
+        // Limit concurrent handshakes, which are not part of the measurement.
         if opening.len() >= 16 {
             clients.extend(opening.join_next().await.and_then(Result::ok).transpose()?);
         }
@@ -141,12 +141,12 @@ pub(super) async fn connect(target: &Target, count: usize) -> Result<Vec<Client>
     Ok(clients.into_iter().map(|(_, client)| client).collect())
 }
 
-/// Each client writes one key over and over: the store must not grow with the measurement.
+/// Returns a client's key. Each client overwrites one key, so that the store does not grow during the benchmark.
 pub(super) fn key(client: usize) -> String {
     format!("mon-bench/{client}")
 }
 
-/// The command that writes a client's key.
+/// Returns the command that writes a client's key.
 pub(super) fn set_command(client: usize, value_size: usize) -> String {
     json!({ "prefix": "config-key set", "key": key(client), "val": "x".repeat(value_size) }).to_string()
 }
@@ -154,7 +154,7 @@ pub(super) fn set_command(client: usize, value_size: usize) -> String {
 /// Writes a client's key.
 ///
 /// # Errors
-/// When the monitors refuse it.
+/// When the monitors reject the write.
 pub(super) async fn set(client: &Client, index: usize, value_size: usize) -> Result<(), BenchError> {
     let reply = client.command(set_command(index, value_size), Bytes::new()).await?;
     if reply.code == 0 {
@@ -163,7 +163,7 @@ pub(super) async fn set(client: &Client, index: usize, value_size: usize) -> Res
     Err(BenchError::Refused { command: "config-key set", code: reply.code, message: reply.message })
 }
 
-/// Runs each step with as many of these clients as it has.
+/// Runs each step with its number of clients.
 pub(super) async fn steps(
     clients: &[impl Repeated],
     plan: &Plan,
@@ -179,8 +179,8 @@ pub(super) async fn steps(
     Ok(steps)
 }
 
-/// The same for two clusters, which take short turns. The speed of a shared machine changes from one second to the next: so
-/// both get the same of it.
+/// Runs the steps for two clusters in short alternating turns. The speed of a shared machine varies from second to
+/// second, and alternating affects both clusters equally.
 pub(super) async fn steps_in_turns(
     first: &[impl Repeated],
     second: &[impl Repeated],
@@ -204,7 +204,7 @@ pub(super) async fn steps_in_turns(
 }
 
 impl Tally {
-    /// Returns when no client waits for an answer any more.
+    /// Runs one turn. Returns when no client has a request in flight.
     async fn turn(
         &mut self,
         clients: &[impl Repeated],
@@ -216,7 +216,7 @@ impl Tally {
         let until = from + length;
         let mut loops: JoinSet<_> =
             clients.iter().map(|client| closed_loop(client.clone(), from, until)).collect();
-        // One timer for all: the clients share the processors with what they measure.
+        // One timer for all clients, because they share the CPUs with the cluster under test.
         let mut ticks = tokio::time::interval_at(from, TICK);
         loop {
             tokio::select! {
@@ -231,7 +231,7 @@ impl Tally {
                         self.latencies.extend(latencies);
                         self.errors += errors;
                     }
-                    // Nothing cancels a loop. Without one that has panicked the figures would be too low.
+                    // Loops are never cancelled. Ignoring one that panicked would make the results too low.
                     Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
                     None => return Ok(()),
                 },
@@ -249,18 +249,18 @@ impl Tally {
     }
 }
 
-/// Counts the answers between two times, and all errors.
+/// Records the latency of replies between `from` and `until`, and counts all errors.
 async fn closed_loop(mut client: impl Repeated, from: Instant, until: Instant) -> Result<Tally, BenchError> {
-    let (mut tally, mut asked) = (Tally::default(), Instant::now());
-    while asked < until {
+    let (mut tally, mut sent) = (Tally::default(), Instant::now());
+    while sent < until {
         let is_done = client.once().await?;
         let answered = Instant::now();
         match is_done {
-            true if (from..until).contains(&answered) => tally.latencies.push(answered - asked),
+            true if (from..until).contains(&answered) => tally.latencies.push(answered - sent),
             true => {}
             false => tally.errors += 1,
         }
-        asked = answered;
+        sent = answered;
     }
     Ok(tally)
 }

@@ -1,4 +1,4 @@
-//! A large cluster without its disks: OSDs that speak to the monitors, and do nothing else.
+//! Large-cluster benchmark with fake OSDs, which only communicate with the monitors.
 
 mod fake;
 mod layout;
@@ -25,29 +25,29 @@ use self::usage::Usage;
 use super::latency::Latencies;
 use super::{BenchError, Victim, failover};
 
-/// What to measure.
+/// Benchmark parameters.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Plan {
     pub(super) count: u16,
-    /// For how long the map is changed.
+    /// Duration of the phase that changes the OSD map.
     pub(super) duration: Duration,
-    /// For how long the OSDs stay connected after that.
+    /// How long the OSDs stay connected after the last phase.
     pub(super) linger: Duration,
 }
 
-/// What came of it.
+/// Benchmark results.
 #[derive(Debug, Clone)]
 pub(super) struct Figures {
     /// From the first connection until the map has all OSDs up.
     boot: Phase,
-    /// From the first `osd pool create` until all groups are made.
+    /// From the first `osd pool create` until all PGs are created.
     pools: Phase,
-    /// From the first report until the map has a rack's OSDs down.
+    /// From the first failure report until the map has a rack's OSDs down.
     rack: Phase,
     changes: Phase,
-    /// Of the commands that made these changes.
+    /// Latencies of the commands in the `changes` phase.
     latencies: Latencies,
-    /// The most that the leader has had in memory.
+    /// Peak resident memory of the leader.
     resident_bytes: u64,
 }
 
@@ -55,30 +55,30 @@ pub(super) struct Figures {
 struct Phase {
     took: Duration,
     epochs: u64,
-    /// Of all of the leader's threads.
+    /// CPU time of all the leader's threads.
     cpu: Duration,
 }
 
-/// How many ticks of progress a measurement has.
+/// Progress ticks in a measurement.
 pub(super) const TICKS: u64 = 4;
 const CHANGES_PER_SECOND: u32 = 100;
-/// How long a phase may take.
+/// Timeout of each phase.
 const PHASE_MAX: Duration = Duration::from_secs(600);
-/// How often the monitors are asked whether a phase is over.
+/// Interval of the checks for the end of a phase.
 const ASK_EVERY: Duration = Duration::from_millis(20);
 
-/// Fills a cluster that has no OSDs, and measures its leader.
+/// Adds fake OSDs to a cluster that has none, and measures its leader.
 ///
 /// # Errors
-/// When the cluster has OSDs, the leader is not on this machine, or a phase does not end.
+/// The cluster has OSDs, the leader is not on this machine, or a phase times out.
 pub(super) async fn measure(
     target: &Target,
     plan: Plan,
     progress: &ProgressBar,
 ) -> Result<Figures, BenchError> {
-    // As patient as stock daemons: a busy monitor is what is measured.
-    let patience = Duration::from_secs(30);
-    let target = Target { keepalive: (patience / 3, patience), connect_timeout: patience, ..target.clone() };
+    // Use the same timeouts as Ceph's daemons, because the monitor under test is busy.
+    let timeout = Duration::from_secs(30);
+    let target = Target { keepalive: (timeout / 3, timeout), connect_timeout: timeout, ..target.clone() };
     let admin = Client::open(target.clone()).await?;
     let (_, leader) = failover::choose(&admin, Victim::Leader).await?;
     let meter = Meter { admin: &admin, leader: Usage::of_listener(leader)?, progress };
@@ -89,7 +89,7 @@ pub(super) async fn measure(
     let key = layout::register(&admin, plan.count).await?;
     let (map, of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_MAX, ..target });
     let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map)).await?;
-    let ((), pools) = meter.phase("pools are made", make_pools(&admin, plan.count)).await?;
+    let ((), pools) = meter.phase("pools are created", make_pools(&admin, plan.count)).await?;
     let ((), rack) = meter.phase("a rack is lost", lose_rack(&admin, &mut osds)).await?;
     let (latencies, changes) = meter.phase("the map changes", change(&admin, plan.duration)).await?;
     let resident_bytes = meter.leader.resident_bytes_max()?;
@@ -129,7 +129,7 @@ async fn boot(admin: &Client, target: &Target, map: &OsdMap) -> Result<Vec<FakeO
     Ok(osds)
 }
 
-/// One pool of 1,024 groups for each hundred OSDs: without a manager, stock monitors give a pool no more.
+/// Creates one pool of 1,024 PGs per hundred OSDs. Without a mgr, ceph-mon gives a pool no more PGs than that.
 async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
     let create = |pool| {
         let (admin, arguments) = (
@@ -139,15 +139,15 @@ async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
         async move { command(&admin, "osd pool create", arguments, Bytes::new()).await }
     };
     some_at_a_time((0..osds.div_ceil(100)).map(create)).await?;
-    // Whole maps are large.
-    let mut asking = tokio::time::interval(ASK_EVERY * osds.div_ceil(100).into());
+    // Poll less often, because full maps are large.
+    let mut polls = tokio::time::interval(ASK_EVERY * osds.div_ceil(100).into());
     while osdmap(admin).await?.pools.iter().any(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
-        asking.tick().await;
+        polls.tick().await;
     }
     Ok(())
 }
 
-/// The OSDs of the last rack end, and for each of them three peers find its port closed.
+/// Stops the OSDs of the last rack. Three peers report each of them as refusing connections.
 async fn lose_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchError> {
     let lost: Vec<OsdId> =
         osds.drain(osds.len() - usize::from(OSDS_PER_RACK)..).map(|osd| osd.id()).collect();
@@ -158,7 +158,7 @@ async fn lose_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchE
     wait_until_up(admin, osds.len()).await
 }
 
-/// Blocklists clients at a fixed rate, however fast the answers come.
+/// Blocklists clients at a fixed rate, regardless of reply latency.
 async fn change(admin: &Client, duration: Duration) -> Result<Latencies, BenchError> {
     let mut pace = tokio::time::interval(Duration::from_secs(1) / CHANGES_PER_SECOND);
     let mut commands = JoinSet::new();
@@ -173,14 +173,14 @@ async fn change(admin: &Client, duration: Duration) -> Result<Latencies, BenchEr
 }
 
 async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
-    let mut asking = tokio::time::interval(ASK_EVERY);
+    let mut polls = tokio::time::interval(ASK_EVERY);
     while stat(admin, "num_up_osds").await? != count as u64 {
-        asking.tick().await;
+        polls.tick().await;
     }
     Ok(())
 }
 
-/// Runs jobs side by side, but no more than a monitor takes handshakes.
+/// Runs jobs concurrently, within the number of handshakes that a monitor accepts at once.
 async fn some_at_a_time<T: Send + 'static>(
     jobs: impl Iterator<Item = impl Future<Output = Result<T, BenchError>> + Send + 'static>,
 ) -> Result<Vec<T>, BenchError> {
@@ -195,7 +195,7 @@ async fn some_at_a_time<T: Send + 'static>(
     done.into_iter().map(Ok).chain(running.join_all().await).collect()
 }
 
-/// A number of `osd stat`.
+/// Returns one numeric field of `osd stat`.
 async fn stat(admin: &Client, name: &str) -> Result<u64, BenchError> {
     let output = command(admin, "osd stat", json!({"format": "json"}), Bytes::new()).await?;
     let stat: Value = serde_json::from_slice(&output).map_err(|error| unreadable("osd stat", &error))?;
@@ -207,7 +207,7 @@ async fn osdmap(admin: &Client) -> Result<OsdMap, BenchError> {
     OsdMap::from_bytes(&output).map_err(|error| unreadable("osd getmap", &error))
 }
 
-/// The output of a command that must succeed.
+/// Runs a command that must succeed, and returns its output.
 async fn command(
     admin: &Client,
     prefix: &'static str,

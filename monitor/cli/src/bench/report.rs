@@ -10,7 +10,7 @@ use super::failover::{Gap, Plan as FailoverPlan};
 use super::load::{Operation, Plan, Step};
 use super::{ModeArg, Output};
 
-/// A bar on stderr, where that is a terminal and the result is for people.
+/// Returns a progress bar on stderr. It is hidden for JSON output, or if stderr is not a terminal.
 pub(super) fn progress(output: Output, ticks: u64) -> ProgressBar {
     if output == Output::Json {
         return ProgressBar::hidden();
@@ -90,14 +90,14 @@ fn step_json(step: &Step) -> Value {
     })
 }
 
-/// Clients, throughput and p50 of the first cluster as multiples of the second's.
+/// Returns, per client count, the first cluster's throughput and p50 as multiples of the second's.
 fn ratios(results: &[(String, Vec<Step>)]) -> Vec<(usize, f64, f64)> {
-    let [(_, ours), (_, theirs)] = results else { return Vec::new() };
-    ours.iter()
-        .zip(theirs)
-        .map(|(ours, theirs)| {
+    let [(_, first), (_, second)] = results else { return Vec::new() };
+    first.iter()
+        .zip(second)
+        .map(|(first, second)| {
             let p50 = |step: &Step| step.latencies.quantile(0.5).as_secs_f64();
-            (ours.clients, ours.throughput() / theirs.throughput(), p50(ours) / p50(theirs))
+            (first.clients, first.throughput() / second.throughput(), p50(first) / p50(second))
         })
         .collect()
 }
@@ -160,10 +160,10 @@ fn failover_json(plan: &FailoverPlan, results: &[(String, Gap)]) -> Value {
     })
 }
 
-/// A time of the first cluster as a multiple of the second's.
+/// Returns a time of the first cluster as a multiple of the second's.
 fn ratio(results: &[(String, Gap)], time: impl Fn(&Gap) -> Option<Duration>) -> Option<f64> {
-    let [(_, ours), (_, theirs)] = results else { return None };
-    Some(time(ours)?.as_secs_f64() / time(theirs)?.as_secs_f64())
+    let [(_, first), (_, second)] = results else { return None };
+    Some(time(first)?.as_secs_f64() / time(second)?.as_secs_f64())
 }
 
 pub(super) fn table(header: &[&str]) -> Table {
@@ -172,7 +172,7 @@ pub(super) fn table(header: &[&str]) -> Table {
     table
 }
 
-/// Milliseconds, to the microsecond.
+/// Converts to milliseconds, with microsecond precision.
 pub(super) fn ms(time: Duration) -> f64 {
     time.as_micros() as f64 / 1000.0
 }
@@ -183,7 +183,7 @@ mod tests {
     use crate::bench::{SignalArg, Victim};
 
     #[test]
-    fn a_failover_is_told_with_the_way_back_where_there_was_one() {
+    fn failover_report_includes_return_gap_if_measured() {
         let gap = |longest, at_return: Option<u64>| Gap {
             monitor: "a".into(),
             longest: Duration::from_millis(longest),
@@ -195,15 +195,15 @@ mod tests {
         let plan = FailoverPlan { victim: Victim::Leader, signal: SignalArg::Kill, clients: 3 };
         let both =
             [("measured".to_owned(), gap(50, Some(20))), ("ceph 20".to_owned(), gap(5000, Some(2000)))];
-        let told = failover_json(&plan, &both);
-        assert_eq!((&told["return_gap_ms"], &told["return_ratio"]), (&json!(20.0), &json!(0.01)));
-        assert_eq!((&told["ratio"], &told["clusters"][1]["return_gap_ms"]), (&json!(0.01), &json!(2000.0)));
+        let report = failover_json(&plan, &both);
+        assert_eq!((&report["return_gap_ms"], &report["return_ratio"]), (&json!(20.0), &json!(0.01)));
+        assert_eq!((&report["ratio"], &report["clusters"][1]["return_gap_ms"]), (&json!(0.01), &json!(2000.0)));
         let table = failover_table(&both).to_string();
         assert!(table.contains("return gap ms") && table.contains("0.010x"), "{table}");
 
         let alone = [("measured".to_owned(), gap(50, None))];
-        let told = failover_json(&plan, &alone);
-        assert_eq!((&told["return_gap_ms"], &told["return_ratio"]), (&Value::Null, &Value::Null));
+        let report = failover_json(&plan, &alone);
+        assert_eq!((&report["return_gap_ms"], &report["return_ratio"]), (&Value::Null, &Value::Null));
         let table = failover_table(&alone).to_string();
         assert!(table.contains(" - ") && !table.contains("ratio"), "{table}");
     }

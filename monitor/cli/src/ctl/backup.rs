@@ -32,7 +32,7 @@ pub(crate) struct BackupArgs {
 enum Action {
     /// List backups, oldest first
     #[command(after_help = "Examples:\n  \
-        mon backup list                 those in a running monitor's mon_backup_path\n  \
+        mon backup list                 from a running monitor's mon_backup_path\n  \
         mon backup list /srv/backups    needs no monitor")]
     List {
         /// Directory or s3://BUCKET/PREFIX
@@ -53,7 +53,7 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
     let secret = || args.backup_key_file.as_deref().map(Secret::read).transpose();
     let stored = match (&args.action, &args.to) {
         (Some(_), Some(_)) => {
-            return Err(CtlError::Usage("--to takes a backup; list and verify take a path instead"));
+            return Err(CtlError::Usage("--to only applies to creating a backup; list and verify take a path instead"));
         }
         (Some(Action::List { target }), None) => {
             let listed = match target {
@@ -147,7 +147,7 @@ pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) 
     let first = version("first_committed")?.unwrap_or(1);
     let before = client.get::<Value>("/v1/restore")?["epoch"].as_u64().unwrap_or_default();
     let mut have = before;
-    // The newest epoch that both have is sent too: the monitors compare it with theirs.
+    // Also send the newest epoch that both sides have, so that the monitors can compare it with their own.
     for epoch in first.max(before.min(last))..=last {
         let incremental = if epoch <= have + 1 { read(epoch.to_string())? } else { None };
         let (path, map) = match incremental.filter(|bytes| !bytes.is_empty()) {

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::{Endpoint, Output, local};
 use mon_daemon::http::problem::Problem;
 
-/// Asks one endpoint.
+/// An HTTP client for one endpoint.
 pub(crate) struct Client {
     agent: Agent,
     url: String,
@@ -22,104 +22,104 @@ pub(crate) struct Client {
     pub(super) output: Output,
 }
 
-/// Why a command failed.
+/// A failure of an HTTP command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CtlError {
-    /// Nobody there, or not by that name.
+    /// The connection failed, or the host name does not resolve.
     #[error("cannot reach {url}: {source}; is the monitor running, and is --url right?")]
     Unreachable {
-        /// What was asked.
+        /// The requested URL.
         url: String,
-        /// What went wrong.
+        /// The transport error.
         source: ureq::Error,
     },
-    /// Somebody is there, whose certificate proves nothing to us.
+    /// The server's certificate cannot be verified.
     #[error(
-        "the certificate of {url} is not trusted: {source}; name the file of the authority that signed it with \
-         --ca-file, and the host as the certificate names it with --url"
+        "the certificate of {url} is not trusted: {source}; pass the CA that signed it with \
+         --ca-file, and use a host name from the certificate in --url"
     )]
     Untrusted {
-        /// What was asked.
+        /// The requested URL.
         url: String,
-        /// What is wrong with it.
+        /// The verification error.
         source: rustls::Error,
     },
-    /// No file there names an endpoint that listens.
+    /// No address file in the run directory names an endpoint that listens.
     #[error(
-        "no {who} with an http endpoint is running here, by the files in {folder}; name one with --url, or the \
+        "no {who} with an http endpoint was found in {folder}; specify one with --url, or the \
          monitors' run_dir with --run-dir"
     )]
     NoneHere {
-        /// The monitor that we looked for.
+        /// The monitor that was searched for.
         who: String,
-        /// Where we looked.
+        /// The directory that was searched.
         folder: String,
     },
-    /// Not a URL.
-    #[error("--url {0} is no url of an endpoint: use http://IP:PORT or https://HOST:PORT")]
+    /// The URL is invalid.
+    #[error("--url {0} is not a valid endpoint URL: use http://IP:PORT or https://HOST:PORT")]
     Url(String),
-    /// The endpoint wants to know who we are.
-    #[error("{url} {}: name the monitor's token file with --token-file", token_trouble(.shown))]
+    /// The endpoint requires a valid token.
+    #[error("{url} {}: pass the monitor's token file with --token-file", token_trouble(.shown))]
     Token {
-        /// What was asked.
+        /// The requested URL.
         url: String,
-        /// Whether a token was shown.
+        /// Whether a token was sent.
         shown: bool,
     },
     /// There is no such key.
-    #[error("there is no key '{0}'; `mon kv list` shows those that there are")]
+    #[error("key '{0}' does not exist; `mon kv list` shows the existing keys")]
     NoKey(String),
-    /// Changes that were to be shown are no longer kept, as the endpoint says.
+    /// The endpoint reports that the requested changes are no longer retained.
     #[error("the watch has ended: {0}")]
     WatchEnded(String),
-    /// A file of ours that cannot be read.
-    #[error("cannot read {file}: {source}; name another, or let this user read it")]
+    /// A local file cannot be read.
+    #[error("cannot read {file}: {source}; check the path and the file's permissions")]
     File {
-        /// Its path.
+        /// The file's path.
         file: String,
-        /// What the system says.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// The endpoint says no.
+    /// The endpoint rejected the request.
     #[error("{}", .0.detail)]
     Refused(Problem),
-    /// An answer that cannot be understood.
-    #[error("{url} is not a monitor's endpoint, or of another version: {reason}")]
+    /// The response cannot be parsed.
+    #[error("{url} is not a monitor's endpoint, or has an incompatible version: {reason}")]
     Strange {
-        /// What was asked.
+        /// The requested URL.
         url: String,
-        /// What is wrong with the answer.
+        /// The problem with the response.
         reason: String,
     },
     #[error(transparent)]
     Backup(#[from] mon_backup::Error),
-    /// Flags that do not go together.
+    /// The flags conflict.
     #[error("{0}")]
     Usage(&'static str),
-    /// The reader of our output has gone.
+    /// Writing the output failed, for example because the pipe was closed.
     #[error("cannot write the output: {0}")]
     Output(#[from] std::io::Error),
 }
 
 fn token_trouble(shown: &bool) -> &'static str {
-    if *shown { "does not take this token" } else { "wants a token" }
+    if *shown { "rejected the token" } else { "requires a token" }
 }
 
-/// What was answered.
+/// A response and the URL it came from.
 pub(super) struct Answer {
     url: String,
     response: Response<Body>,
 }
 
-/// The authorities to trust when nothing else is said: where Debian and its relatives keep their authorities.
+/// The default CA bundle, at its location on Debian and derivatives.
 const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
-/// Longest answer that is read, except of watches.
+/// Maximum size of a response body, except for watches.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// Longer than an endpoint lets a request wait.
+/// Response timeout. Longer than the endpoint's own request timeout.
 const ANSWER_WITHIN: Duration = Duration::from_secs(40);
 
-/// An agent that trusts the given authorities (PEM), or none. Results below 200 or from 300 on are answers,
-/// not errors.
+/// Creates an agent that trusts the given CAs (PEM), or none. Statuses outside 2xx are returned as responses, not
+/// as errors.
 pub(crate) fn http_agent(authorities: Option<&[u8]>) -> Result<Agent, String> {
     // Another part of the process may have installed it already.
     let _ = rustls::crypto::ring::default_provider().install_default();
@@ -130,7 +130,7 @@ pub(crate) fn http_agent(authorities: Option<&[u8]>) -> Result<Agent, String> {
         }
     }
     if authorities.is_some() && certificates.is_empty() {
-        return Err("it holds no certificate".into());
+        return Err("it contains no certificate".into());
     }
     let roots = RootCerts::from(certificates.iter().map(Certificate::to_owned));
     let config = Agent::config_builder()
@@ -143,7 +143,7 @@ pub(crate) fn http_agent(authorities: Option<&[u8]>) -> Result<Agent, String> {
 }
 
 impl Client {
-    /// As the command line says.
+    /// Creates a client from the command-line flags.
     pub(crate) fn new(endpoint: &Endpoint) -> Result<Self, CtlError> {
         let read = |file: &Path| {
             let error = |source| CtlError::File { file: file.display().to_string(), source };
@@ -169,12 +169,12 @@ impl Client {
         Ok(Self { agent, url, token, timeout: Some(ANSWER_WITHIN), output: endpoint.output })
     }
 
-    /// For requests that take as long as the store is large.
+    /// Disables the response timeout, for requests whose duration depends on the store size.
     pub(super) fn without_timeout(self) -> Self {
         Self { timeout: None, ..self }
     }
 
-    /// Asks; anything but success is an error.
+    /// Sends a request. Any status other than success is an error.
     pub(super) fn ask(
         &self,
         method: Method,
@@ -190,8 +190,8 @@ impl Client {
         for (name, value) in headers {
             request = request.header(*name, value);
         }
-        let strange = |reason: String| CtlError::Strange { url: url.clone(), reason };
-        let request = request.body(body.unwrap_or_default()).map_err(|error| strange(error.to_string()))?;
+        let bad_response = |reason: String| CtlError::Strange { url: url.clone(), reason };
+        let request = request.body(body.unwrap_or_default()).map_err(|error| bad_response(error.to_string()))?;
         let sent =
             self.agent.run(self.agent.configure_request(request).timeout_recv_response(self.timeout).build());
         let response = sent.map_err(|source| unanswered(url.clone(), source))?;
@@ -206,16 +206,16 @@ impl Client {
         let text = answer.bytes()?;
         match serde_json::from_slice(&text) {
             Ok(problem) => Err(CtlError::Refused(problem)),
-            Err(_) => Err(strange(format!("it answered {status}"))),
+            Err(_) => Err(bad_response(format!("it returned {status}"))),
         }
     }
 
-    /// Gets JSON.
+    /// Sends a GET request, and parses the JSON response.
     pub(super) fn get<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T, CtlError> {
         self.ask(Method::GET, path, &[], None)?.json()
     }
 
-    /// Sends JSON, gets JSON.
+    /// Sends a JSON request, and parses the JSON response.
     pub(super) fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, CtlError> {
         let headers = [("content-type", "application/json".to_owned())];
         let body = body.map(|body| body.to_string());
@@ -224,11 +224,11 @@ impl Client {
     }
 }
 
-/// Why there is no answer: nobody, or somebody that we do not trust.
+/// Classifies a transport error as an unreachable endpoint or an untrusted certificate.
 fn unanswered(url: String, source: ureq::Error) -> CtlError {
     let tls = match &source {
         ureq::Error::Rustls(error) => Some(error),
-        // During the handshake rustls speaks through the socket's errors.
+        // During the handshake, rustls errors are wrapped in I/O errors.
         ureq::Error::Io(error) => error.get_ref().and_then(|inner| inner.downcast_ref()),
         _ => None,
     };
@@ -241,19 +241,19 @@ fn unanswered(url: String, source: ureq::Error) -> CtlError {
 }
 
 impl Answer {
-    /// A header's text.
+    /// Returns the value of a header.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
     }
 
-    /// The whole body.
+    /// Reads the whole body.
     pub(super) fn bytes(self) -> Result<Vec<u8>, CtlError> {
         let mut response = self.response;
         let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
         body.map_err(|source| CtlError::Unreachable { url: self.url, source })
     }
 
-    /// The body as it comes.
+    /// Returns a streaming reader for the body.
     pub(super) fn reader(self) -> impl Read {
         self.response.into_body().into_reader()
     }
@@ -265,7 +265,7 @@ impl Answer {
     }
 }
 
-/// Text as one part of a path or query.
+/// Percent-encodes text for a path or query.
 pub(super) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {

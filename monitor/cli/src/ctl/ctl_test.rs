@@ -1,4 +1,4 @@
-//! The commands against a real endpoint over a scripted core.
+//! Tests of the commands against a real HTTP endpoint with a scripted core.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ async fn endpoint(core: Core) -> (Listening, tokio::sync::watch::Receiver<Vec<St
     (serve(&config, state).await.unwrap(), asked)
 }
 
-/// Runs a command line against the endpoint; gives what it printed.
+/// Runs a command line against the endpoint, and returns its output.
 async fn mon(at: &Listening, line: &str) -> Result<String, CtlError> {
     let line = format!("mon {line} --url http://{}", at.address);
     tokio::task::spawn_blocking(move || {
@@ -65,7 +65,7 @@ fn status() -> Status {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_and_quorum_for_people_and_programs() {
+async fn status_and_quorum_print_tables_and_json() {
     let (at, _) = endpoint(Core::new().with_status(status())).await;
     let text = mon(&at, "status").await.unwrap();
     assert!(text.starts_with("monitor   mon.a (rank 0), peon, serving\n"), "{text}");
@@ -111,11 +111,11 @@ async fn keys_are_written_read_and_listed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_missing_is_said_with_what_to_do() {
+async fn missing_key_and_token_errors_include_a_hint() {
     let stat = r#"{"key":"x","revision":0,"exists":false,"size":0,"text":null,"version":9}"#;
     let (at, _asked) = endpoint(Core::new().on("config-key stat", 0, "", stat)).await;
     let error = mon(&at, "kv get x").await.unwrap_err();
-    assert_eq!(error.to_string(), "there is no key 'x'; `mon kv list` shows those that there are");
+    assert_eq!(error.to_string(), "key 'x' does not exist; `mon kv list` shows the existing keys");
 
     let dir = tempfile::tempdir().unwrap();
     let (right, wrong) = (dir.path().join("right"), dir.path().join("wrong"));
@@ -125,17 +125,17 @@ async fn what_is_missing_is_said_with_what_to_do() {
     let config = HttpConfig { token_file: Some(right.clone()), ..plain() };
     let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let error = mon(&at, "status").await.unwrap_err().to_string();
-    assert!(error.contains("wants a token: ") && error.ends_with("--token-file"), "{error}");
+    assert!(error.contains("requires a token: ") && error.ends_with("--token-file"), "{error}");
     let with = |file: &std::path::Path| format!("status --token-file {}", file.display());
     let error = mon(&at, &with(&wrong)).await.unwrap_err().to_string();
-    assert!(error.contains("does not take this token: ") && error.ends_with("--token-file"), "{error}");
+    assert!(error.contains("rejected the token: ") && error.ends_with("--token-file"), "{error}");
     let error = mon(&at, &with(&dir.path().join("none"))).await.unwrap_err().to_string();
-    assert!(error.contains("cannot read ") && error.contains("; name another"), "{error}");
+    assert!(error.contains("cannot read ") && error.contains("; check the path"), "{error}");
     mon(&at, &with(&right)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_prints_changes_until_it_is_told_to_list_anew() {
+async fn watch_prints_changes_and_fails_on_a_trimmed_version() {
     let (core, _) = Core::new().start();
     let feed = core.published().kv.clone();
     let config = plain();
@@ -163,7 +163,7 @@ async fn a_watch_prints_changes_until_it_is_told_to_list_anew() {
     assert!(matches!(watching.await.unwrap(), Err(CtlError::Output(_))));
 }
 
-/// Passes lines on; fails once nobody takes them.
+/// Forwards output lines to a channel, and fails once the receiver is dropped.
 struct Lines {
     sender: tokio::sync::mpsc::UnboundedSender<String>,
     line: Vec<u8>,
@@ -216,7 +216,7 @@ async fn members_change_under_guards() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_there_is_said_with_what_to_check() {
+async fn unreachable_endpoint_error_includes_a_hint() {
     let (at, _) = endpoint(Core::new()).await;
     let line = "mon status --url http://127.0.0.1:1";
     let Line { ctl } = Line::try_parse_from(line.split(' ')).unwrap();
@@ -226,7 +226,7 @@ async fn nobody_there_is_said_with_what_to_check() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_that_is_not_trusted_is_told_from_a_monitor_that_is_not_there() {
+async fn untrusted_certificate_is_not_reported_as_unreachable() {
     let dir = tempfile::tempdir().unwrap();
     certificate(dir.path(), "mon-a");
     let tls = TlsFiles { certificate: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
@@ -242,11 +242,11 @@ async fn a_certificate_that_is_not_trusted_is_told_from_a_monitor_that_is_not_th
     let (port, file) = (at.address.port(), dir.path().join("cert.pem"));
     let trusting = format!("--ca-file {}", file.display());
     mon(format!("mon status --url https://localhost:{port} {trusting}")).await.unwrap().unwrap();
-    // The authority is not known.
+    // The CA is unknown.
     let error = mon(format!("mon status --url https://localhost:{port}")).await.unwrap().unwrap_err();
     assert!(matches!(error, CtlError::Untrusted { .. }), "{error}");
     assert!(error.to_string().contains("--ca-file"), "{error}");
-    // It is known, but vouches for others.
+    // The CA is known, but the certificate is for another host name.
     let error =
         mon(format!("mon status --url https://127.0.0.1:{port} {trusting}")).await.unwrap().unwrap_err();
     assert!(matches!(error, CtlError::Untrusted { .. }), "{error}");

@@ -10,7 +10,7 @@ use super::client::{Client, CtlError, escaped};
 use super::show::{json as print_json, table};
 use super::{KvAction, Output};
 
-/// The fields of a page that we use.
+/// The used fields of a page of keys.
 #[derive(Debug, Deserialize)]
 struct Keys {
     version: u64,
@@ -24,7 +24,7 @@ pub(super) fn run(client: &Client, action: KvAction, out: &mut impl Write) -> Re
         KvAction::Put { key, value, if_revision } => put(client, &key, value, if_revision, out),
         KvAction::Delete { key, if_revision } => {
             let answer = client.ask(Method::DELETE, &path(&key), &condition(if_revision), None)?;
-            // Without a condition it is no error that there was none.
+            // An unconditional delete also succeeds if the key did not exist.
             let what = if if_revision.is_some() { "removed" } else { "not there any more" };
             changed(client, &answer.bytes()?, what, out)
         }
@@ -142,7 +142,7 @@ fn condition(if_revision: Option<u64>) -> Vec<(&'static str, String)> {
     }
 }
 
-/// A condition that held is answered with the new revision; without one there is nothing to say.
+/// Prints the result of a write. Only a conditional write returns the new revision.
 fn changed(client: &Client, answer: &[u8], what: &str, out: &mut impl Write) -> Result<(), CtlError> {
     let answer: Value = serde_json::from_slice(answer).unwrap_or_else(|_| json!({}));
     match (client.output, answer["revision"].as_u64()) {

@@ -1,4 +1,4 @@
-//! Finding a monitor of this machine by the files in which they say where their endpoints are.
+//! Discovery of local monitors through their endpoint address files.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::CtlError;
 use mon_daemon::http::address_file::ENDING;
 
-/// Nothing on this machine takes longer to accept a connection, unless it is stopped.
+/// Connect timeout. A local process accepts sooner, unless it is stopped.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// The URL of the first monitor, by name, that listens; or of the one that is named.
+/// Returns the URL of the named monitor, or else of the first one in name order that listens.
 pub(super) fn find(run_dir: &Path, mon: Option<&str>) -> Result<String, CtlError> {
     let wanted = mon.map(|name| format!("mon.{}", name.strip_prefix("mon.").unwrap_or(name)));
     let who = wanted.clone().unwrap_or_else(|| "monitor".into());
@@ -44,18 +44,18 @@ mod tests {
     #[test]
     fn a_monitor_that_listens_is_found_by_its_file() {
         let folder = tempfile::tempdir().unwrap();
-        let say = |name: &str, address: &str| {
+        let publish = |name: &str, address: &str| {
             std::fs::write(folder.path().join(name), format!("http://{address}\n")).unwrap();
         };
         let find = |mon| find(folder.path(), mon).map_err(|error| error.to_string());
         let gone = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
         let (b, ba) = (TcpListener::bind("127.0.0.1:0").unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
         let url = |listener: &TcpListener| format!("http://{}", listener.local_addr().unwrap());
-        say("ceph-mon.a.http", &gone);
-        say("ceph-mon.a.asok", "no endpoint");
+        publish("ceph-mon.a.http", &gone);
+        publish("ceph-mon.a.asok", "no endpoint");
         assert!(find(None).unwrap_err().contains("--url"));
-        say("ceph-mon.b.http", &b.local_addr().unwrap().to_string());
-        say("ceph-mon.ba.http", &ba.local_addr().unwrap().to_string());
+        publish("ceph-mon.b.http", &b.local_addr().unwrap().to_string());
+        publish("ceph-mon.ba.http", &ba.local_addr().unwrap().to_string());
         assert_eq!(find(None), Ok(url(&b)));
         assert_eq!((find(Some("ba")), find(Some("mon.b"))), (Ok(url(&ba)), Ok(url(&b))));
         assert!(find(Some("a")).unwrap_err().starts_with("no mon.a "), "it is gone");

@@ -1,4 +1,4 @@
-//! Showing and changing who the monitors are.
+//! `mon member`: listing and changing the monitor membership.
 
 use std::io::Write;
 

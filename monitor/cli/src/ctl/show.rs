@@ -1,4 +1,4 @@
-//! Showing status and quorum.
+//! Output of `mon status` and `mon quorum`.
 
 use std::io::Write;
 
@@ -50,7 +50,7 @@ pub(super) fn quorum(client: &Client, out: &mut impl Write) -> Result<(), CtlErr
     }
 }
 
-/// The members as a table.
+/// Prints the members as a table.
 pub(super) fn members(out: &mut impl Write, quorum: &QuorumView) -> Result<(), CtlError> {
     let mut table = table(["NAME", "RANK", "ROLE", "IN QUORUM", "BEHIND", "ADDRESS"]);
     for member in &quorum.members {
@@ -75,14 +75,14 @@ pub(super) fn members(out: &mut impl Write, quorum: &QuorumView) -> Result<(), C
     Ok(())
 }
 
-/// A table in our form.
+/// Creates a table in the CLI's style.
 pub(super) fn table<const N: usize>(head: [&str; N]) -> Table {
     let mut table = Table::new();
     table.load_style(NOTHING).set_content_arrangement(ContentArrangement::Dynamic).set_header(head);
     table
 }
 
-/// JSON on one line per answer, so that programs can read a stream of them.
+/// Prints JSON on a single line, so that programs can read a stream of values.
 pub(super) fn json(out: &mut impl Write, value: &impl Serialize) -> Result<(), CtlError> {
     serde_json::to_writer(&mut *out, value).map_err(std::io::Error::from)?;
     writeln!(out)?;
@@ -97,7 +97,7 @@ impl From<&StatusView> for PaxosLine {
     }
 }
 
-/// Bytes in the largest unit that leaves a number above 1.
+/// Formats a byte count in the largest unit that gives a value of at least 1.
 fn size(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;

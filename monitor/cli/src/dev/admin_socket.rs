@@ -1,7 +1,7 @@
-//! Asking a monitor through its admin socket, as `ceph daemon` does.
+//! Admin socket client, equivalent to `ceph daemon`.
 //!
 //! ```text
-//! request: JSON text | NUL          answer: be32 length | text
+//! request: JSON text | NUL          reply: be32 length | text
 //! ```
 
 use std::io::{self, Read, Write};
@@ -11,15 +11,14 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-/// More would not be an answer of a monitor.
+/// Maximum reply size. No valid reply is larger.
 const ANSWER_BYTES_MAX: u32 = 64 << 20;
 
-/// Runs a command without arguments; a monitor that does not answer within the time counts as one that
-/// cannot be reached.
-pub(crate) fn ask(socket: &Path, prefix: &str, patience: Duration) -> io::Result<Value> {
+/// Runs a command without arguments. A monitor that does not reply within `timeout` counts as unreachable.
+pub(crate) fn ask(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<Value> {
     let mut stream = UnixStream::connect(socket)?;
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
     let request = serde_json::json!({ "prefix": prefix }).to_string();
     stream.write_all(request.as_bytes())?;
     stream.write_all(&[0])?;
@@ -27,7 +26,7 @@ pub(crate) fn ask(socket: &Path, prefix: &str, patience: Duration) -> io::Result
     stream.read_exact(&mut length)?;
     let length = u32::from_be_bytes(length);
     if length > ANSWER_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "the answer is too long"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the reply is too long"));
     }
     let mut answer = Vec::new();
     stream.take(length.into()).read_to_end(&mut answer)?;
@@ -41,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_exchange_is_cephs() {
+    fn uses_cephs_wire_format() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("asok");
         let listener = UnixListener::bind(&path).unwrap();

@@ -1,4 +1,4 @@
-//! What a development cluster is: its identity, its members, its places.
+//! The description of a development cluster: identity, members and paths.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use mon_daemon::startup::exit::{Exit, Failed};
 
-/// The content of `dev.json`, and where it is.
+/// The content of `dev.json`, and the cluster's directory.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Cluster {
     pub(crate) fsid: Fsid,
@@ -18,9 +18,9 @@ pub(crate) struct Cluster {
     pub(crate) strict_ciphers: bool,
     pub(crate) base_port: u16,
     pub(crate) members: Vec<Member>,
-    /// How many members there ever were; names and ports are not used twice.
+    /// Number of members ever created. Names and ports are not reused.
     pub(crate) ever: u16,
-    /// Absolute.
+    /// Absolute path of the cluster's directory.
     #[serde(skip)]
     pub(crate) folder: PathBuf,
 }
@@ -31,13 +31,13 @@ pub(crate) struct Member {
     pub(crate) name: String,
     pub(crate) port: u16,
     pub(crate) http_port: u16,
-    /// Whether it follows without a vote.
+    /// Whether the monitor is a non-voting learner.
     #[serde(default)]
     pub(crate) learner: bool,
 }
 
 const HTTP_OFFSET: u16 = 100;
-/// What the system takes for the path of a socket, less what Ceph's programs need themselves.
+/// Maximum length of a Unix socket path, minus what Ceph's programs need themselves.
 const SOCKET_PATH_MAX: usize = 100;
 
 impl Cluster {
@@ -46,18 +46,18 @@ impl Cluster {
         Self { fsid, release, strict_ciphers, base_port, members: Vec::new(), ever: 0, folder }
     }
 
-    /// The cluster of a folder, which must be there.
+    /// Loads the cluster in a directory, and fails if there is none.
     pub(crate) fn open(folder: &Path) -> Result<Self, Failed> {
         Self::find(folder)?.ok_or_else(|| {
             let folder = folder.display();
             Failed::new(
                 Exit::Usage,
-                format!("no cluster in {folder}: make one with `mon dev up --dir {folder}`"),
+                format!("no cluster in {folder}: create one with `mon dev up --dir {folder}`"),
             )
         })
     }
 
-    /// The cluster of a folder, if one is there.
+    /// Loads the cluster in a directory, if there is one.
     pub(crate) fn find(folder: &Path) -> Result<Option<Self>, Failed> {
         let path = folder.join("dev.json");
         let failed = |why: String| Failed::new(Exit::Configuration, format!("{}: {why}", path.display()));
@@ -79,7 +79,7 @@ impl Cluster {
         })
     }
 
-    /// A member with the next name and port; it is not in the list yet.
+    /// Allocates the next name and port. The member is not added to `members`.
     pub(crate) fn next_member(&mut self) -> Member {
         let number = self.ever;
         self.ever += 1;
@@ -124,7 +124,7 @@ impl Cluster {
         self.run_folder().join(format!("mon.{}.asok", member.name))
     }
 
-    /// `D/run`, or a folder with a short path where that is too long for sockets.
+    /// Returns `D/run`, or a shorter temporary path if that is too long for a socket.
     pub(crate) fn run_folder(&self) -> PathBuf {
         let run = self.folder.join("run");
         if run.as_os_str().len() + "/mon.aa.asok".len() <= SOCKET_PATH_MAX {

@@ -1,4 +1,4 @@
-//! What a development cluster need not warn of.
+//! Muting of the health warnings that are expected in a development cluster.
 
 use std::time::Duration;
 
@@ -11,12 +11,13 @@ use serde_json::json;
 use crate::dev::cluster::Cluster;
 use mon_daemon::startup::exit::{Exit, Failed};
 
-/// What Ceph 20 says of keys that clients of 16 and 18 can read, which is what they are made for here.
+/// Ceph 20's warnings about keys that Ceph 16 and 18 clients can read. A development cluster uses such keys on
+/// purpose.
 const KEY_TYPES: [&str; 3] =
     ["AUTH_INSECURE_CLIENT_KEY_TYPE", "AUTH_INSECURE_KEYS_ALLOWED", "AUTH_INSECURE_KEYS_CREATABLE"];
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Mutes in a new cluster what would be the first thing that one sees of it, and is as it was asked for.
+/// Mutes the key type warnings, which a new cluster would otherwise show from the start for the requested key type.
 pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
     if cluster.release < Release::Tentacle || cluster.strict_ciphers {
         return Ok(());
@@ -24,7 +25,7 @@ pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
     let failed = |error: &dyn std::fmt::Display| {
         Failed::new(
             Exit::Failure,
-            format!("the cluster is up, but cannot be asked to mute warnings: {error}"),
+            format!("the cluster is up, but muting its warnings failed: {error}"),
         )
     };
     let admin = EntityName::new(EntityType::Client, "admin");
@@ -44,5 +45,5 @@ pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
     };
     runtime
         .block_on(async { tokio::time::timeout(PATIENCE, mute).await })
-        .map_err(|_| failed(&"no answer in time"))?
+        .map_err(|_| failed(&"timed out"))?
 }

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use mon_types::release::{Release, ReleaseNumber};
 
-/// The release of the `ceph` on the PATH, or the nearest one that this monitor can present.
+/// Returns the release of the `ceph` on the PATH, or the nearest one that moncluster supports.
 pub(super) fn release() -> Option<Release> {
     let output = Command::new("ceph").arg("--version").stdin(Stdio::null()).output().ok()?;
     let Some(release) = parse(&String::from_utf8_lossy(&output.stdout)) else {

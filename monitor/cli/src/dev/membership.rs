@@ -1,4 +1,4 @@
-//! Changing who is in a development cluster.
+//! Membership changes in a development cluster.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use mon_daemon::startup::exit::{Exit, Failed};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// One more voter: it is started with the others' addresses, syncs, and asks to join.
+/// Adds a voter. It starts with the other monitors' addresses, syncs, and requests to join.
 pub(crate) fn add(cluster: &mut Cluster) -> Result<(), Failed> {
     let monmap = first_monmap(cluster)?;
     let member = cluster.next_member();
@@ -28,7 +28,7 @@ pub(crate) fn add(cluster: &mut Cluster) -> Result<(), Failed> {
     Ok(())
 }
 
-/// One voter less: the cluster forgets it, then its process ends and its data goes.
+/// Removes a voter from the monmap, then stops its process and deletes its data.
 pub(crate) fn remove(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     let member = cluster.member(name)?.clone();
     let what = format!("removing mon.{}", member.name);
@@ -36,8 +36,8 @@ pub(crate) fn remove(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     forget(cluster, &member.name)
 }
 
-/// A new member in the place of an old one: it follows as a learner until it has everything, then the two
-/// change places in one monmap epoch.
+/// Replaces a member. The new one follows as a learner until it is in sync, then the two are swapped in one monmap
+/// epoch.
 pub(crate) fn replace(cluster: &mut Cluster, old: &str) -> Result<(), Failed> {
     let old = cluster.member(old)?.clone();
     let monmap = first_monmap(cluster)?;
@@ -51,12 +51,12 @@ pub(crate) fn replace(cluster: &mut Cluster, old: &str) -> Result<(), Failed> {
     files::save(cluster)?;
     start(cluster, &new)?;
 
-    // The old one may be dead, which is why it is replaced: only the new one's state matters.
+    // Only the new member's state matters: the old one may be dead, which is why it is being replaced.
     let follows = |states: &[MemberState]| {
         states.iter().any(|state| state.name == new.name && state.state == "learner")
     };
     wait_for_one(cluster, &new.name, &format!("waiting for mon.{} to sync", new.name), follows)?;
-    let what = format!("replacing mon.{} by mon.{}", old.name, new.name);
+    let what = format!("replacing mon.{} with mon.{}", old.name, new.name);
     command(cluster, &what, &json!({ "prefix": "mon replace", "voter": old.name, "learner": new.name }))?;
     for member in cluster.members.iter_mut().filter(|member| member.name == new.name) {
         member.learner = false;
@@ -66,10 +66,10 @@ pub(crate) fn replace(cluster: &mut Cluster, old: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Ends the process of a member that is no longer one, deletes its data, and forgets it.
+/// Stops the process of a removed member, deletes its data, and drops it from `dev.json`.
 fn forget(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     let member = cluster.member(name)?.clone();
-    // It ends by itself when it learns of its removal; a stopped one cannot.
+    // A monitor exits when it learns of its removal, but not while it is stopped by SIGSTOP.
     let _ = process::signal(cluster, &member, Signal::Cont);
     let members = [member];
     for member in process::wait_until_gone(cluster, &members, Duration::from_secs(3)) {
@@ -83,11 +83,11 @@ fn forget(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     }
     cluster.members.retain(|other| other.name != member.name);
     files::save(cluster)?;
-    eprintln!("mon.{} is gone, with its data", member.name);
+    eprintln!("mon.{} removed and its data deleted", member.name);
     Ok(())
 }
 
-/// As [`wait`], where others may be dead.
+/// Like [`wait`], but for one member only, because the others may be dead.
 fn wait_for_one(
     cluster: &Cluster,
     name: &str,
@@ -99,7 +99,7 @@ fn wait_for_one(
     wait(&only, what, PATIENCE, holds)
 }
 
-/// Runs a command of the Ceph CLI as client.admin; again while the cluster says "not now".
+/// Runs a Ceph CLI command as client.admin, and retries on EAGAIN and EBUSY.
 fn command(cluster: &Cluster, what: &str, command: &Value) -> Result<(), Failed> {
     let step = Step::start(what);
     let failed = |why: String| Failed::new(Exit::Failure, format!("{what}: {why}"));
@@ -133,7 +133,7 @@ fn command(cluster: &Cluster, what: &str, command: &Value) -> Result<(), Failed>
     Ok(())
 }
 
-/// EAGAIN and EBUSY: a learner that is not synced yet, an election under way.
+/// Returns whether the reply is EAGAIN or EBUSY, as for a learner that is not synced yet, or during an election.
 fn is_not_now(reply: &CommandReply) -> bool {
     matches!(reply.code, -11 | -16)
 }

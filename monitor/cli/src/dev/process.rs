@@ -1,5 +1,5 @@
-//! The processes of a development cluster: they outlive the command that started them and are found again by
-//! their pid files.
+//! The processes of a development cluster. They outlive the command that started them, and are found through their
+//! PID files.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -48,13 +48,13 @@ impl FromStr for Signal {
     }
 }
 
-/// Starts a member. It becomes a process group of its own, so that Ctrl-C in the terminal does not reach it.
+/// Starts a member in its own process group, so that Ctrl-C in the terminal does not reach it.
 pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed> {
     let stderr_path = cluster.stderr(member);
     let stderr =
         std::fs::File::create(&stderr_path).map_err(|error| cannot("write", &stderr_path, &error))?;
     let program = std::env::current_exe()
-        .map_err(|error| Failed::new(Exit::Failure, format!("cannot find my own program: {error}")))?;
+        .map_err(|error| Failed::new(Exit::Failure, format!("cannot find the mon executable: {error}")))?;
     let child = Command::new(&program)
         .args(["ceph-mon", "--id", &member.name, "--foreground", "--conf"])
         .arg(cluster.conf())
@@ -68,7 +68,7 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed>
         .spawn()
         .map_err(|error| {
             let message =
-                format!("cannot start {}: {error}; end other processes, then try again", program.display());
+                format!("cannot start {}: {error}; stop other processes, then try again", program.display());
             Failed::new(Exit::Failure, message)
         })?;
     let pid_file = cluster.pid_file(member);
@@ -77,23 +77,23 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed>
     Ok(child)
 }
 
-/// The process id of a member that runs.
+/// Returns the member's PID if it is running.
 pub(crate) fn running(cluster: &Cluster, member: &Member) -> Option<Pid> {
     let text = std::fs::read_to_string(cluster.pid_file(member)).ok()?;
     let number: i32 = text.trim().parse().ok()?;
     let proc = Path::new("/proc").join(number.to_string());
-    // The number may be another program's by now.
+    // The PID may have been reused by another program.
     let line = std::fs::read(proc.join("cmdline")).ok()?;
     let conf = cluster.conf();
     let conf = conf.as_os_str().as_encoded_bytes();
     let arguments: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
-    // Right after its start a process has no arguments yet.
-    let ours = line.is_empty() || arguments.contains(&conf) && arguments.contains(&member.name.as_bytes());
+    // A process that has just started has no command line yet.
+    let is_member = line.is_empty() || arguments.contains(&conf) && arguments.contains(&member.name.as_bytes());
     let stat = std::fs::read_to_string(proc.join("stat")).ok()?;
     let is_zombie = stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('Z'));
-    // That is the state of its first thread. Ports and locks are held until the last one has ended.
+    // The state is that of the main thread. Ports and locks are held until the last thread has exited.
     let dead = is_zombie && std::fs::read_dir(proc.join("task")).ok()?.count() <= 1;
-    if ours && !dead { Pid::from_raw(number) } else { None }
+    if is_member && !dead { Pid::from_raw(number) } else { None }
 }
 
 /// Sends a signal to a member that must be running.
@@ -118,13 +118,13 @@ pub(crate) fn signal(cluster: &Cluster, member: &Member, signal: Signal) -> Resu
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot signal mon.{}: {error}", member.name)))
 }
 
-/// Waits until none of the members runs; the names of those that still do.
+/// Waits until all `members` have exited, and returns those still running at the timeout.
 pub(crate) fn wait_until_gone<'a>(
     cluster: &Cluster,
     members: &'a [Member],
-    patience: Duration,
+    timeout: Duration,
 ) -> Vec<&'a Member> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     loop {
         let left: Vec<_> = members.iter().filter(|member| running(cluster, member).is_some()).collect();
         if left.is_empty() || Instant::now() >= deadline {
@@ -134,15 +134,15 @@ pub(crate) fn wait_until_gone<'a>(
     }
 }
 
-/// Waits for members that were killed. One that hangs in the kernel still holds its ports and its store.
+/// Waits for killed members to exit. A process that hangs in the kernel still holds its ports and its store.
 pub(crate) fn expect_gone(cluster: &Cluster, members: &[Member]) -> Result<(), Failed> {
     let Some(member) = wait_until_gone(cluster, members, Duration::from_secs(30)).pop() else {
         return Ok(());
     };
     let message =
-        format!("mon.{} was killed and has not ended yet; look at its disk, then try again", member.name);
+        format!("mon.{} was killed and has not exited yet; check its disk, then try again", member.name);
     Err(Failed::new(Exit::Failure, message))
 }
 
-/// How often the state of processes is looked at.
+/// Interval of process state checks.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,10 +1,10 @@
-//! Telling what is being done: a line for each step, and a spinner while one waits at a terminal.
+//! Progress output: one line per step, and a spinner on a terminal.
 
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// One step that takes a while.
+/// A long-running step.
 pub(crate) struct Step {
     spinner: ProgressBar,
     what: String,
@@ -23,12 +23,12 @@ impl Step {
         Self { spinner, what }
     }
 
-    /// Shows how far it is.
+    /// Updates the step's status text.
     pub(crate) fn update(&self, state: &str) {
         self.spinner.set_message(format!("{}: {state}", self.what));
     }
 
-    /// The step is done.
+    /// Finishes the step, and prints its result.
     pub(crate) fn done(self, result: &str) {
         self.spinner.finish_and_clear();
         eprintln!("{}: {result}", self.what);

@@ -1,4 +1,4 @@
-//! The state of a development cluster, as its monitors tell it.
+//! The state of a development cluster, as reported by its monitors.
 
 use std::time::{Duration, Instant};
 
@@ -14,13 +14,13 @@ use crate::dev::process::{POLL_INTERVAL, running};
 use crate::dev::progress::Step;
 use mon_daemon::startup::exit::{Exit, Failed};
 
-/// What is known of a member.
+/// The state of one member.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct MemberState {
     pub(crate) name: String,
-    /// None: it does not run.
+    /// `None` if the member is not running.
     pub(crate) pid: Option<i32>,
-    /// `leader`, `peon`, `probing` ...; `unreachable` when it runs and does not answer.
+    /// `leader`, `peon`, `probing` ...; `unreachable` if the process runs but does not reply.
     pub(crate) state: String,
     pub(crate) rank: Option<i64>,
     pub(crate) quorum: Vec<String>,
@@ -29,20 +29,20 @@ pub(crate) struct MemberState {
     pub(crate) data: String,
 }
 
-/// How long a monitor may take to answer.
+/// Timeout of an admin socket query.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// Asks all members.
+/// Queries all members.
 pub(crate) fn states(cluster: &Cluster) -> Vec<MemberState> {
     std::thread::scope(|scope| {
-        // At the same time: stopped ones take all of the patience.
-        let asked: Vec<_> =
+        // Query in parallel, because each stopped member takes the full timeout.
+        let queries: Vec<_> =
             cluster.members.iter().map(|member| scope.spawn(move || state_of(cluster, member))).collect();
-        asked.into_iter().filter_map(|thread| thread.join().ok()).collect()
+        queries.into_iter().filter_map(|thread| thread.join().ok()).collect()
     })
 }
 
-/// Asks one member.
+/// Queries one member.
 pub(crate) fn state_of(cluster: &Cluster, member: &Member) -> MemberState {
     let pid = running(cluster, member).map(|pid| pid.as_raw_nonzero().get());
     let answer =
@@ -66,7 +66,7 @@ pub(crate) fn state_of(cluster: &Cluster, member: &Member) -> MemberState {
     }
 }
 
-/// `mon_status` gives the quorum as ranks, and the names in the monmap.
+/// Maps the quorum's ranks in `mon_status` to the names in its monmap.
 fn quorum_names(answer: &Value) -> Vec<String> {
     let ranks = answer["quorum"].as_array().into_iter().flatten().filter_map(Value::as_i64);
     let mons = answer["monmap"]["mons"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -74,13 +74,13 @@ fn quorum_names(answer: &Value) -> Vec<String> {
     ranks.map(|rank| name_of(rank).map_or_else(|| format!("rank {rank}"), str::to_owned)).collect()
 }
 
-/// The largest quorum that anybody in it tells of.
+/// Returns the largest quorum that is reported by one of its own members.
 fn quorum(states: &[MemberState]) -> &[String] {
-    let told = states.iter().filter(|state| state.quorum.contains(&state.name));
-    told.map(|state| state.quorum.as_slice()).max_by_key(|quorum| quorum.len()).unwrap_or_default()
+    let members = states.iter().filter(|state| state.quorum.contains(&state.name));
+    members.map(|state| state.quorum.as_slice()).max_by_key(|quorum| quorum.len()).unwrap_or_default()
 }
 
-/// Prints the state; without a quorum the exit code tells.
+/// Prints the state. The exit code is a failure if there is no quorum.
 pub(crate) fn print(cluster: &Cluster, json: bool) -> Exit {
     let states = states(cluster);
     let quorum = quorum(&states);
@@ -117,11 +117,11 @@ pub(crate) fn print(cluster: &Cluster, json: bool) -> Exit {
     exit
 }
 
-/// Waits until the condition holds for what the members tell; fails when a member ends or time is up.
+/// Waits until `holds` is true for the members' states. Fails if a member exits, or on timeout.
 pub(crate) fn wait(
     cluster: &Cluster,
     what: &str,
-    patience: Duration,
+    timeout: Duration,
     mut holds: impl FnMut(&[MemberState]) -> bool,
 ) -> Result<Vec<MemberState>, Failed> {
     let step = Step::start(what);
@@ -138,9 +138,9 @@ pub(crate) fn wait(
             drop(step);
             return Err(why_ended(cluster, &ended.name));
         }
-        if start.elapsed() >= patience {
+        if start.elapsed() >= timeout {
             drop(step);
-            let message = format!("{what}: not within {} s ({})", patience.as_secs(), shown.join(", "));
+            let message = format!("{what}: timed out after {} s ({})", timeout.as_secs(), shown.join(", "));
             return Err(Failed::new(Exit::Failure, format!("{message}; see {}", cluster.logs().display())));
         }
         step.update(&shown.join(", "));
@@ -148,8 +148,8 @@ pub(crate) fn wait(
     }
 }
 
-/// Whether all members are in one quorum, by the word of each: after a change of the monmap some still tell of the
-/// quorum before it.
+/// Returns whether every member reports a quorum of all members. After a monmap change, some still report the
+/// previous quorum.
 pub(crate) fn all_in_quorum(states: &[MemberState]) -> bool {
     let is_in = |state: &MemberState| {
         let serves = state.state == "leader" || state.state == "peon";
@@ -159,22 +159,22 @@ pub(crate) fn all_in_quorum(states: &[MemberState]) -> bool {
 }
 
 fn why_ended(cluster: &Cluster, name: &str) -> Failed {
-    let said =
+    let stderr =
         cluster.member(name).ok().and_then(|member| std::fs::read_to_string(cluster.stderr(member)).ok());
-    let said = said.unwrap_or_default();
-    let last: Vec<&str> = said.lines().rev().take(5).collect();
+    let stderr = stderr.unwrap_or_default();
+    let last: Vec<&str> = stderr.lines().rev().take(5).collect();
     let last: Vec<&str> = last.into_iter().rev().collect();
     let logs = cluster.logs();
-    if said.contains(&Halt::Removed.to_string()) {
+    if stderr.contains(&Halt::Removed.to_string()) {
         let message = format!(
-            "mon.{name} is not in the monmap any more: `mon dev remove --mon {name} --dir {}` forgets it here, too",
+            "mon.{name} is not in the monmap any more: `mon dev remove --mon {name} --dir {}` cleans it up",
             cluster.folder.display()
         );
         return Failed::new(Exit::Removed, message);
     }
     let message = match last.as_slice() {
-        [] => format!("mon.{name} ended without a word; see {}", logs.display()),
-        lines => format!("mon.{name} ended:\n  {}\nsee {}", lines.join("\n  "), logs.display()),
+        [] => format!("mon.{name} exited without output; see {}", logs.display()),
+        lines => format!("mon.{name} exited:\n  {}\nsee {}", lines.join("\n  "), logs.display()),
     };
     Failed::new(Exit::Failure, message)
 }
@@ -197,17 +197,17 @@ mod tests {
     }
 
     #[test]
-    fn only_members_of_a_quorum_tell_of_it() {
+    fn quorum_is_taken_only_from_its_own_members() {
         let answer = serde_json::json!({"quorum": [0, 2], "monmap": {"mons": [
             {"rank": 0, "name": "a"}, {"rank": 1, "name": "b"}, {"rank": 2, "name": "c"}]}});
         assert_eq!(quorum_names(&answer), ["a", "c"]);
         assert_eq!(quorum_names(&Value::Null), Vec::<String>::new());
-        // b was paused and still believes in the old quorum without itself.
+        // b was paused, and still reports an old quorum that excludes it.
         let states = [member("a", &["a", "c"]), member("b", &["a", "c", "d"]), member("c", &["a", "c"])];
         assert_eq!(quorum(&states), ["a", "c"]);
         assert!(!all_in_quorum(&states));
         assert!(all_in_quorum(&[member("a", &["a", "b"]), member("b", &["a", "b"])]));
-        // b has just taken a's place: c goes by the new map already, but the quorum is still to be formed.
+        // b has just replaced a. c already uses the new monmap, but the quorum has not formed yet.
         let late = MemberState { state: "electing".into(), ..member("b", &[]) };
         assert!(!all_in_quorum(&[late, member("c", &["b", "c"])]));
     }

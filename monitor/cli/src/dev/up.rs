@@ -1,4 +1,4 @@
-//! Making, starting and stopping a development cluster.
+//! Creating, starting and stopping a development cluster.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -28,25 +28,25 @@ const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
 const BASE_PORT: u16 = 13300;
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Makes what is missing and starts what is stopped; then waits for the quorum.
+/// Creates what is missing, starts stopped members, and waits for the quorum.
 pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
     let folder = &arguments.at.dir;
-    std::fs::create_dir_all(folder).map_err(|error| cannot("make", folder, &error))?;
+    std::fs::create_dir_all(folder).map_err(|error| cannot("create", folder, &error))?;
     let found = Cluster::find(folder)?;
     let is_new = found.is_none();
     let cluster = match found {
         Some(cluster) => {
             if let Some(other) = arguments.base_port.filter(|port| *port != cluster.base_port) {
-                let (folder, made) = (folder.display(), cluster.base_port);
+                let (folder, existing) = (folder.display(), cluster.base_port);
                 let message = format!(
-                    "the cluster in {folder} was made with --base-port {made}, not {other}: delete it first with \
+                    "the cluster in {folder} was created with --base-port {existing}, not {other}: delete it first with \
                      `mon dev down --delete --dir {folder}`, or choose another --dir"
                 );
                 return Err(Failed::new(Exit::Usage, message));
             }
             if cluster.members.len() != usize::from(arguments.mons) {
                 eprintln!(
-                    "there is a cluster of {} here already, which is started as it is; `mon dev add` and `mon dev remove` \
+                    "starting the existing cluster of {} monitors unchanged; `mon dev add` and `mon dev remove` \
                      change it",
                     cluster.members.len()
                 );
@@ -58,7 +58,7 @@ pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
             plan(folder, arguments)?
         }
     };
-    // First of all what says that the folder is ours.
+    // Write `dev.json` first: it marks the directory as a development cluster.
     files::save(&cluster)?;
     files::make(&cluster)?;
     let monmap = first_monmap(&cluster)?;
@@ -74,8 +74,8 @@ pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
     Ok(())
 }
 
-/// A folder with something else in it may have a ceph.conf and a keyring that are in use; and `mon dev down --delete`
-/// deletes all of it.
+/// Rejects a non-empty directory. It may contain a ceph.conf and a keyring that are in use, and `mon dev down
+/// --delete` would delete everything in it.
 fn refuse_what_is_not_ours(folder: &Path) -> Result<(), Failed> {
     let mut entries = std::fs::read_dir(folder).map_err(|error| cannot("read", folder, &error))?;
     if entries.next().is_none() {
@@ -83,22 +83,22 @@ fn refuse_what_is_not_ours(folder: &Path) -> Result<(), Failed> {
     }
     let folder = folder.display();
     let message = format!(
-        "{folder} has something in it and no cluster of `mon dev`: choose another --dir, which is made if it does not \
+        "{folder} is not empty and has no `mon dev` cluster: choose another --dir, which is created if it does not \
          exist, or empty it"
     );
     Err(Failed::new(Exit::Usage, message))
 }
 
-/// Stops all members, by force where asking does not help.
+/// Stops all members, with SIGKILL for those that do not exit on SIGTERM.
 pub(crate) fn down(cluster: &Cluster, delete: bool) -> Result<(), Failed> {
     for signal in [Signal::Term, Signal::Cont] {
         for member in &cluster.members {
-            // One that has ended meanwhile is what we want.
+            // The member may have exited already.
             let _ = process::signal(cluster, member, signal);
         }
     }
     for member in process::wait_until_gone(cluster, &cluster.members, STOP_PATIENCE) {
-        eprintln!("mon.{} does not end by itself: killing it", member.name);
+        eprintln!("mon.{} did not exit in time: killing it", member.name);
         let _ = process::signal(cluster, member, Signal::Kill);
     }
     process::expect_gone(cluster, &cluster.members)?;
@@ -116,7 +116,7 @@ pub(crate) fn down(cluster: &Cluster, delete: bool) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Starts the members that do not run.
+/// Starts the members that are not running.
 pub(crate) fn start_stopped(cluster: &Cluster) -> Result<(), Failed> {
     for member in &cluster.members {
         if process::running(cluster, member).is_none() {
@@ -131,8 +131,8 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<(), Failed> {
     for socket in [member.socket(), member.http()] {
         if let Err(error) = TcpListener::bind(socket) {
             let message = format!(
-                "mon.{} cannot have {socket}: {error}; free the port, or delete the cluster with `mon dev down --delete \
-                 --dir {}` and make it with another --base-port",
+                "mon.{} cannot bind {socket}: {error}; free the port, or delete the cluster with `mon dev down --delete \
+                 --dir {}` and recreate it with another --base-port",
                 member.name,
                 cluster.folder.display()
             );
@@ -144,7 +144,7 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Makes a member's data directory if it has none.
+/// Creates a member's data directory, unless it exists.
 pub(crate) fn make_data(cluster: &Cluster, member: &Member, monmap: &MonMap) -> Result<(), Failed> {
     let data = cluster.data(member);
     if data.join("made").exists() {
@@ -152,7 +152,7 @@ pub(crate) fn make_data(cluster: &Cluster, member: &Member, monmap: &MonMap) -> 
     }
     let keyring = keyring_file::read(&cluster.mon_keyring())?;
     let own = keyring.entities.get(&EntityName::mon()).cloned().unwrap_or_default();
-    std::fs::create_dir_all(&data).map_err(|error| cannot("make", &data, &error))?;
+    std::fs::create_dir_all(&data).map_err(|error| cannot("create", &data, &error))?;
     let own_keyring = data.join("keyring");
     keyring_file::write(&own_keyring, &Keyring::of(EntityName::mon(), own))
         .map_err(|error| cannot("write", &own_keyring, &error))?;
@@ -162,11 +162,11 @@ pub(crate) fn make_data(cluster: &Cluster, member: &Member, monmap: &MonMap) -> 
     drop(store);
     let made = data.join("made");
     std::fs::write(&made, "").map_err(|error| cannot("write", &made, &error))?;
-    eprintln!("made mon.{} in {}", member.name, data.display());
+    eprintln!("created mon.{} in {}", member.name, data.display());
     Ok(())
 }
 
-/// The monmap with which the members find each other.
+/// Builds the initial monmap, through which the members find each other.
 pub(crate) fn first_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
     let now = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
     let now = UTime::from_duration(now.unwrap_or_default());
@@ -191,7 +191,7 @@ pub(crate) fn first_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
 fn plan(folder: &Path, arguments: &UpArgs) -> Result<Cluster, Failed> {
     let folder = folder.canonicalize().map_err(|error| cannot("find", folder, &error))?;
     let strict = arguments.ciphers == Ciphers::Strict;
-    // Only tentacle has the keys that strict needs.
+    // Only Tentacle has the key type that strict mode needs.
     let installed = || if strict { None } else { installed::release() };
     let release = arguments.release.or_else(installed).unwrap_or(Release::Tentacle);
     if strict && release != Release::Tentacle {
@@ -227,15 +227,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_members_data_tells_when_and_by_what_it_was_made() {
+    fn data_directory_records_creation_time_and_version() {
         let folder = tempfile::tempdir().unwrap();
         let mut cluster = Cluster::new(folder.path().into(), Release::Reef, false, 5000);
         let member = cluster.next_member();
         cluster.members.push(member.clone());
         files::make(&cluster).unwrap();
         make_data(&cluster, &member, &first_monmap(&cluster).unwrap()).unwrap();
-        let told: Vec<_> = host::creation(&cluster.data(&member)).collect();
-        let [version, created] = told.as_slice() else { panic!("{told:?}") };
+        let entries: Vec<_> = host::creation(&cluster.data(&member)).collect();
+        let [version, created] = entries.as_slice() else { panic!("{entries:?}") };
         assert_eq!(*version, ("ceph_version_when_created".to_owned(), host::version_text(Release::Reef)));
         assert_eq!(created.0, "created_at");
     }

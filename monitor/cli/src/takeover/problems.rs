@@ -1,4 +1,4 @@
-//! What stands in the way of a takeover, judged from the replies of ceph-mon.
+//! Checks of ceph-mon's replies for problems that prevent a takeover.
 
 use mon_options::opt::{self, Support};
 use mon_types::features::{Features, MonFeatures};
@@ -6,7 +6,7 @@ use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 use serde_json::Value;
 
-/// What was read from the cluster.
+/// The state read from the cluster.
 #[derive(Debug)]
 pub(super) struct Facts {
     pub(super) monmap: MonMap,
@@ -27,7 +27,7 @@ pub(super) struct SetOption {
     pub(super) name: String,
 }
 
-/// One line for each problem, with the remedy.
+/// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
     let checks = [release, monitors, clients, gateways, options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
@@ -122,7 +122,7 @@ mod tests {
         SetOption { source: "ceph.conf".into(), section: section.into(), name: name.into() }
     }
 
-    /// The problems of a healthy Reef cluster after a change.
+    /// Returns the problems of a healthy Reef cluster after `change` is applied.
     fn after(change: impl FnOnce(&mut Facts)) -> String {
         let mut monmap = MonMap {
             min_mon_release: ReleaseNumber(18),

@@ -1,4 +1,4 @@
-//! Asking the HTTP endpoints of a cluster.
+//! Test client for the HTTP endpoints of a cluster.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -13,7 +13,7 @@ pub struct Endpoint {
     port: u16,
 }
 
-/// What it answered.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: u16,
@@ -72,19 +72,19 @@ impl Answer {
     }
 }
 
-/// Events as they come.
+/// A stream of server-sent events.
 pub struct Events {
     lines: BufReader<TcpStream>,
 }
 
 impl Events {
-    /// The next event's kind, id and data.
+    /// Returns the next event's kind, ID and data.
     pub fn next(&mut self) -> (String, u64, Value) {
         let (mut kind, mut id, mut data) = (String::new(), 0, Value::Null);
         loop {
             let mut line = String::new();
             assert!(self.lines.read_line(&mut line).unwrap() > 0, "the stream ended");
-            // Lines of the chunked encoding lie in between.
+            // Chunked-encoding lines are interleaved with the events.
             match line.trim_end().split_once(':') {
                 Some(("event", word)) => word.trim().clone_into(&mut kind),
                 Some(("id", number)) => id = number.trim().parse().unwrap(),

@@ -3,7 +3,7 @@
     dead_code,
     unreachable_pub,
     clippy::unwrap_used,
-    reason = "each test uses a part of it, and none hands it on"
+    reason = "each test uses only a part of this module, and none re-exports it"
 )]
 
 pub mod http;
@@ -15,20 +15,20 @@ use std::time::Duration;
 use mon_client::{Client, Target};
 use serde_json::Value;
 
-/// A cluster that is taken down with the test.
+/// A development cluster that is stopped and deleted on drop.
 pub struct Dev {
     pub folder: tempfile::TempDir,
-    /// Where the first monitor listens; the others follow, and the HTTP ports 100 higher.
+    /// Port of the first monitor. The others use the next ports, and HTTP ports are 100 higher.
     pub port: u16,
 }
 
 impl Dev {
-    /// One that was not started yet.
+    /// Returns a cluster that is not started yet.
     pub fn of(port: u16) -> Self {
         Self { folder: tempfile::tempdir().unwrap(), port }
     }
 
-    /// A file or folder of it.
+    /// Returns a path in the cluster's directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
@@ -64,7 +64,7 @@ impl Dev {
         out
     }
 
-    /// The ends of all logs, for a failure's message.
+    /// Returns the tail of every log, for failure messages.
     pub fn logs(&self) -> String {
         let mut text = String::new();
         for entry in std::fs::read_dir(self.folder.path().join("log")).into_iter().flatten().flatten() {
@@ -81,7 +81,7 @@ impl Dev {
         serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}\n{err}"))
     }
 
-    /// What the first monitor says of itself.
+    /// Returns the first monitor's `/v1/status`.
     pub fn status_over_http(&self) -> Value {
         http::Endpoint::at(self.port + 100).get("/v1/status")
     }
@@ -98,7 +98,7 @@ impl Dev {
         }
     }
 
-    /// Runs commands of the CLI as client.admin, in one session; the outputs.
+    /// Runs CLI commands as client.admin in one session, and returns their outputs.
     #[track_caller]
     pub fn commands(&self, commands: &[String]) -> Vec<String> {
         let conf = self.folder.path().join("ceph.conf");
@@ -137,12 +137,12 @@ impl Drop for Dev {
     }
 }
 
-/// The first of some ports that nobody has, far from those of other tests at the same time.
+/// Returns the first port of a free range, far from those of concurrent tests.
 pub fn free_ports() -> u16 {
     static NEXT: std::sync::atomic::AtomicU16 = std::sync::atomic::AtomicU16::new(0);
     let slot = NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     let own = (std::process::id() % 60) as u16;
-    // Asked by connecting: a listener made to find out lives on in a child that another test is just forking.
+    // Probe by connecting: a probing listener would survive in a child that another test is just forking.
     let is_free = |port: &u16| std::net::TcpStream::connect(("127.0.0.1", *port)).is_err();
     let candidates = (0..20).map(|i| 20_000 + own * 200 + slot * 10 + i * 600);
     candidates

@@ -4,12 +4,12 @@ use tokio::sync::RwLock;
 
 use super::*;
 
-/// A cluster that needs so long for an answer, and three times as long once the machine has become slow.
+/// A fake cluster with a fixed latency, which triples from `slow_from` on.
 #[derive(Clone)]
 struct Fake {
     latency: Duration,
     slow_from: Instant,
-    /// Read while an answer is awaited: its own, and that of the other cluster.
+    /// Read-locked while a request is in flight: this cluster's lock, then the other cluster's.
     busy: [Arc<RwLock<()>>; 2],
 }
 
@@ -22,7 +22,7 @@ impl Repeated for Fake {
     }
 }
 
-/// Four clients of each of two clusters.
+/// Returns four clients for each of two clusters.
 fn clusters(millis: [u64; 2], slow_after: Duration) -> [Vec<Fake>; 2] {
     let (busy, slow_from): ([Arc<RwLock<()>>; 2], _) = (Default::default(), Instant::now() + slow_after);
     [0, 1].map(|own| {
@@ -41,7 +41,7 @@ fn plan(clients: &[usize]) -> Plan {
 }
 
 #[tokio::test(start_paused = true)]
-async fn turns_count_what_one_long_step_counts() {
+async fn alternating_turns_measure_the_same_throughput_as_one_step() {
     let ([quick, slow], plan) = (clusters([2, 10], Duration::from_hours(1)), plan(&[1, 4]));
     let (progress, rates) =
         (ProgressBar::hidden(), |steps: Vec<Step>| steps.iter().map(Step::throughput).collect::<Vec<_>>());
@@ -60,7 +60,7 @@ async fn a_machine_that_becomes_slow_does_not_favour_the_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_does_not_answer_ends_the_measurement() {
+async fn unresponsive_cluster_times_out() {
     let [silent, _] = clusters([3_600_000, 1], Duration::ZERO);
     let ended = steps(&silent, &plan(&[1]), &ProgressBar::hidden()).await;
     assert!(matches!(ended, Err(BenchError::Unfinished(..))), "{ended:?}");
@@ -68,7 +68,7 @@ async fn a_cluster_that_does_not_answer_ends_the_measurement() {
 
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "both clusters work at once")]
-async fn a_client_that_panics_leaves_no_figures() {
+async fn client_panic_aborts_the_benchmark() {
     let [clients, _] = clusters([2, 2], Duration::ZERO);
     let _other_works = clients[0].busy[1].read().await;
     let _figures = steps(&clients, &plan(&[4]), &ProgressBar::hidden()).await;

@@ -1,4 +1,4 @@
-//! An OSD's session with its monitor.
+//! A fake OSD: only its monitor session.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -20,23 +20,23 @@ use tokio::time::{Instant, interval_at};
 
 use super::BenchError;
 
-/// It runs until it is dropped.
+/// A fake OSD, which runs until it is dropped.
 pub(super) struct FakeOsd {
     id: OsdId,
     client: Client,
     task: JoinHandle<()>,
 }
 
-/// Stock OSDs ask for maps when a peer's heartbeat shows that they lack some (`osd_heartbeat_interval`).
+/// Real OSDs request maps when a peer's heartbeat shows that they are behind (`osd_heartbeat_interval`).
 const MAP_INTERVAL: Duration = Duration::from_secs(6);
-/// Ten times as often as stock OSDs, so that a short measurement has some.
+/// Ten times as frequent as a real OSD's, so that a short benchmark includes some beacons.
 const BEACON_INTERVAL: Duration = Duration::from_secs(30);
 
 impl FakeOsd {
-    /// Connects and asks to be marked up, as an OSD that has `map` on its disk.
+    /// Connects and requests to be marked up, as an OSD that has `map` on its disk.
     pub(super) async fn start(target: Target, map: OsdMap, id: OsdId) -> Result<Self, BenchError> {
         let number = id.0.unsigned_abs();
-        // Nobody calls it there.
+        // Nothing connects to this address.
         let socket = SocketAddr::from((Ipv4Addr::LOCALHOST, 6800));
         let addr = EntityAddr { nonce: number + 1, ..EntityAddr::msgr2(socket) };
         let entity = EntityName { kind: EntityType::Osd, id: id.to_string() };
@@ -69,7 +69,7 @@ impl FakeOsd {
         self.id
     }
 
-    /// Says that another refuses connections.
+    /// Reports that `target` refuses connections.
     pub(super) fn report(&self, map: &OsdMap, target: OsdId) {
         self.client.send(MOSDFailure {
             paxos: at(map.epoch),
@@ -89,19 +89,19 @@ impl Drop for FakeOsd {
     }
 }
 
-/// Follows the map from an epoch on, sends beacons, and says of each group that it is told to make that it has.
+/// Follows the OSD map from `epoch` on, sends beacons, and acknowledges each PG creation request.
 async fn live(client: Client, mut epoch: MapEpoch) {
     let mut messages = client.subscribe(&[("osd_pg_creates", Version(0))]);
     let every = |time: Duration| interval_at(Instant::now() + time.mul_f64(rand::random()), time);
     let (mut maps, mut beacons) = (every(MAP_INTERVAL), every(BEACON_INTERVAL));
-    // Its boot asks for maps, too. Like a stock OSD it does not ask for the same ones twice.
+    // The boot message also requests maps. Like a real OSD, never request the same ones twice.
     let mut asked_after = epoch;
     loop {
         tokio::select! {
             message = messages.recv() => match message {
-                Some(Message::OsdMap(told)) => {
-                    epoch = told.maps.keys().copied().map(MapEpoch).fold(epoch, Ord::max);
-                    while told.incremental_maps.contains_key(&epoch.next().0) {
+                Some(Message::OsdMap(update)) => {
+                    epoch = update.maps.keys().copied().map(MapEpoch).fold(epoch, Ord::max);
+                    while update.incremental_maps.contains_key(&epoch.next().0) {
                         epoch = epoch.next();
                     }
                 }

@@ -1,4 +1,4 @@
-//! Gives OSDs their numbers, their key and their places.
+//! Registration of the fake OSDs: IDs, key and CRUSH locations.
 
 use bytes::Bytes;
 use mon_client::Client;
@@ -13,9 +13,9 @@ pub(super) const OSDS_PER_RACK: u16 = 40;
 /// A CRUSH weight of 1.
 const WEIGHT: u32 = 0x1_0000;
 
-/// Returns the key, which all of them share.
+/// Registers `count` OSDs, and returns the key that they all share.
 pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, BenchError> {
-    // The monitors know which type of key they take.
+    // Let the monitors generate the key, so that it has a type that they accept.
     const NEW_KEY: &str = "auth get-or-create-key";
     let secret = command(admin, NEW_KEY, json!({"entity": "client.mon-bench"}), Bytes::new()).await?;
     let secret = String::from_utf8_lossy(&secret).trim().to_owned();

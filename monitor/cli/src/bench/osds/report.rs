@@ -1,4 +1,4 @@
-//! The figures of each cluster side by side, and the first as a multiple of the second.
+//! Output of the OSD benchmark: one column per cluster, and the ratio of the first to the second.
 
 use serde_json::{Map, Value, json};
 
@@ -9,8 +9,8 @@ use crate::bench::report::{ms, table};
 pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Figures)]) {
     let mut columns: Vec<_> = results.iter().map(|(name, figures)| (name.as_str(), named(figures))).collect();
     let ratios = match columns.as_slice() {
-        [(_, ours), (_, theirs)] => Some(
-            ours.iter().zip(theirs).map(|((key, ours), (_, theirs))| (key.clone(), ours / theirs)).collect(),
+        [(_, first), (_, second)] => Some(
+            first.iter().zip(second).map(|((key, first), (_, second))| (key.clone(), first / second)).collect(),
         ),
         _ => None::<Vec<_>>,
     };

@@ -1,4 +1,4 @@
-//! What a monitor's process has used of this machine, by `/proc`.
+//! CPU and memory usage of a monitor process, from `/proc`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,10 +20,10 @@ impl Usage {
         Ok(Self { addr, pid: listener::process(addr).ok_or(BenchError::NoProcess(addr))? })
     }
 
-    /// User and system time of all its threads.
+    /// Returns the user and system time of all threads.
     pub(super) fn cpu(&self) -> Result<Duration, BenchError> {
         self.read("stat", |stat| {
-            // The program's name before them may have spaces.
+            // The preceding program name may contain spaces.
             let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
             times.map(|ticks| Some(TICK * ticks.parse().ok()?)).sum()
         })
