@@ -1,4 +1,4 @@
-//! The admin socket, and the commands that the process answers without the core.
+//! The admin socket, and the commands that the process handles without the core.
 
 pub(crate) mod asok;
 pub(crate) mod counters;

@@ -1,5 +1,5 @@
-//! Takes backups of the running monitor, on request and on a schedule. It reads a snapshot of the store on another thread,
-//! so writes go on.
+//! Backups of the running monitor, on request and on a schedule. A snapshot of the store is read on another thread,
+//! so writes continue.
 
 mod content;
 mod record;
@@ -35,7 +35,7 @@ pub struct Backups {
     /// Weak, so that an upload never keeps the store of a stopping monitor open.
     store: Weak<RocksStore>,
     mon_key: CryptoKey,
-    /// One backup at a time.
+    /// Ensures that only one backup runs at a time.
     running: Arc<Mutex<()>>,
     is_stopping: AtomicBool,
 }
@@ -43,7 +43,7 @@ pub struct Backups {
 /// Cancels a running backup when it is dropped.
 pub struct Running(pub Arc<Backups>);
 
-/// A backup that is in its target and was verified there.
+/// A backup that was written to its target and verified there.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Stored {
     pub path: String,
@@ -51,7 +51,7 @@ pub struct Stored {
     pub summary: Summary,
 }
 
-/// The right to take a backup now.
+/// The exclusive permit to take a backup.
 pub(crate) struct Turn {
     in_quorum: bool,
     _running: OwnedMutexGuard<()>,
@@ -116,14 +116,14 @@ impl Backups {
     }
 
     /// Writes a backup to `mon_backup_path`, verifies it, and applies the retention.
-    pub(crate) async fn store(self: Arc<Self>, turn: Turn) -> Result<Stored, BackupError> {
+    pub(crate) async fn store(self: Arc<Self>, permit: Turn) -> Result<Stored, BackupError> {
         let work = move || {
-            let stored = self.store_blocking(&turn);
+            let stored = self.store_blocking(&permit);
             match &stored {
                 Ok(Stored { path, summary }) => {
-                    info!(path, bytes = summary.bytes, in_quorum = turn.in_quorum, "backup written");
+                    info!(path, bytes = summary.bytes, in_quorum = permit.in_quorum, "backup written");
                     // Without a quorum its content may be of any age.
-                    if turn.in_quorum {
+                    if permit.in_quorum {
                         self.record.succeeded(path.clone(), summary.manifest.created_ms);
                     }
                 }
@@ -134,14 +134,14 @@ impl Backups {
         tokio::task::spawn_blocking(work).await.map_err(|_| STOPPING)?
     }
 
-    fn store_blocking(&self, turn: &Turn) -> Result<Stored, BackupError> {
+    fn store_blocking(&self, permit: &Turn) -> Result<Stored, BackupError> {
         let (target, secret) = (self.settings.target()?, self.settings.secret()?);
         let create =
             |manifest: &Manifest| target.create(&Name::of(manifest), self.settings.available_percent_min);
-        let (upload, summary) = self.write(turn, secret.as_ref(), create)?;
+        let (upload, summary) = self.write(permit, secret.as_ref(), create)?;
         target.commit(upload, &summary, secret.as_ref())?;
         let name = Name::of(&summary.manifest);
-        if turn.in_quorum
+        if permit.in_quorum
             && let Err(error) = self.delete_expired(&target, &name)
         {
             warn!("cannot delete expired backups: {error}");
@@ -157,13 +157,13 @@ impl Backups {
     /// Writes a snapshot of the store to the output that `open` returns. This blocks.
     pub(crate) fn write<W: Write>(
         &self,
-        turn: &Turn,
+        permit: &Turn,
         secret: Option<&Secret>,
         open: impl FnOnce(&Manifest) -> Result<W, mon_backup::Error>,
     ) -> Result<(W, Summary), BackupError> {
         let store = self.store.upgrade().ok_or(STOPPING)?;
         let snapshot = store.snapshot()?;
-        let manifest = content::manifest(&snapshot, &self.name, turn.in_quorum)?;
+        let manifest = content::manifest(&snapshot, &self.name, permit.in_quorum)?;
         let mut out = open(&manifest)?;
         let mut writer = Writer::new(&mut out, &manifest, secret)?;
         content::each_transaction(&snapshot, &self.mon_key, |transaction| {

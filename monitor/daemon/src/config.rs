@@ -1,4 +1,4 @@
-//! What the daemon is told: options from all sources, read into [`Settings`].
+//! Daemon configuration: options from all sources, parsed into [`Settings`].
 
 pub mod address;
 mod auth;
@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The file format is the clients', too.
+/// The file format is shared with the clients.
 pub use mon_client::ceph_conf;
 use mon_core::config::Config as CoreConfig;
 use mon_options::{InvalidOption, Options, Source, opt};
@@ -31,25 +31,25 @@ pub use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severi
 pub use crate::config::whereabouts::Whereabouts;
 use crate::config::words::{list, parse_cipher_policy, parse_modes, parse_pairs};
 
-/// Everything that the run loop needs to know, checked.
+/// The validated settings of the daemon.
 #[derive(Debug, Clone)]
 pub struct Settings {
     /// The monitor's name without `mon.`.
     pub name: String,
-    /// The cluster that it must be; none: the one of the store.
+    /// The expected fsid. If `None`, the store's fsid is used.
     pub fsid: Option<Fsid>,
     /// The data directory.
     pub data: PathBuf,
     /// The keyring with the key of `mon.`.
     pub keyring: PathBuf,
-    /// That key itself, for mkfs where there is no keyring.
+    /// The key of `mon.` itself, for mkfs without a keyring.
     pub key: Option<CryptoKey>,
     pub whereabouts: Whereabouts,
-    /// Names of the first quorum.
+    /// Names of the monitors in the initial quorum.
     pub mon_initial_members: Vec<String>,
-    /// Whether a start makes the data directory where there is none.
+    /// Whether startup runs mkfs if there is no data directory.
     pub mkfs_if_empty: bool,
-    /// `key=value` pairs.
+    /// The CRUSH location, as `key=value` pairs.
     pub crush_location: Vec<(String, String)>,
     /// The release to present. If `mon_release` is unset this is the newest, until [`crate::startup::release::resolve`] has read the store.
     pub release: Release,
@@ -64,56 +64,56 @@ pub struct Settings {
     pub backup: backup::BackupSettings,
     pub log: LogSettings,
     pub process: ProcessSettings,
-    /// The options that all this was read from.
+    /// The options that these settings were parsed from.
     pub options: Options,
-    /// What the operator should know about the configuration.
+    /// Configuration warnings for the administrator.
     pub warnings: Vec<String>,
 }
 
-/// Connection modes, best first.
+/// Connection modes, in order of preference.
 #[derive(Debug, Clone)]
 pub struct ModeSettings {
-    /// Among monitors, when they connect to us.
+    /// Modes for incoming connections from monitors.
     pub cluster: Vec<Mode>,
-    /// Clients, when they connect to us.
+    /// Modes for incoming connections from clients.
     pub service: Vec<Mode>,
 }
 
-/// What others may take of us.
+/// Resource limits for clients and peers.
 #[derive(Debug, Clone)]
 pub struct LimitSettings {
-    /// Sessions of clients.
+    /// Limits of client sessions.
     pub client: Limits,
-    /// Sessions of monitors.
+    /// Limits of monitor sessions.
     pub peer: Limits,
-    /// A client that is silent for this long is forgotten.
+    /// Idle time after which a client session is closed.
     pub session_timeout: Duration,
-    /// Most bytes that all clients together may make us keep.
+    /// Maximum bytes buffered for all clients together.
     pub client_bytes_max: usize,
 }
 
 /// The HTTP endpoint.
 #[derive(Debug, Clone)]
 pub struct HttpSettings {
-    /// None: no endpoint.
+    /// Listen address. `None` disables the endpoint.
     pub listen: Option<SocketAddr>,
     /// Certificate chain and key.
     pub tls: Option<(PathBuf, PathBuf)>,
     pub token_file: Option<PathBuf>,
     pub read_token_file: Option<PathBuf>,
-    /// Where to write its address.
+    /// File to which the endpoint's address is written.
     pub address_file: Option<PathBuf>,
     pub connections_max: usize,
     /// `mon_http_timeout`.
     pub timeout: Duration,
 }
 
-/// What is logged, and where.
+/// Log levels and destinations.
 #[derive(Debug, Clone)]
 pub struct LogSettings {
     pub file: Option<PathBuf>,
     pub to_stderr: bool,
-    /// A filter of tracing-subscriber.
+    /// A tracing-subscriber filter.
     pub filter: String,
     pub json: bool,
     pub cluster: ClusterLogSettings,
@@ -128,23 +128,23 @@ pub struct ProcessSettings {
     pub user_match_path: Option<PathBuf>,
     pub pid_file: Option<PathBuf>,
     pub admin_socket: Option<PathBuf>,
-    /// For the core and the connections; 0: as suits the machine.
+    /// Threads for the core and the connections; 0 chooses a number that suits the machine.
     pub threads: u8,
     /// See `engine::polling`.
     pub poll_time: Duration,
 }
 
 impl Settings {
-    /// Reads the options. What Ceph's daemons would ignore, because its value is none, gives a warning and keeps its
-    /// default: all members of a cluster may have the same file.
+    /// Parses the options. An invalid value that Ceph's daemons would ignore causes a warning and keeps its
+    /// default, because all members of a cluster may share one file.
     ///
     /// # Errors
-    /// The first value that is not what its option needs.
+    /// The first invalid value.
     pub fn from_options(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
         Self::read_leniently(options, foreground, None)
     }
 
-    /// The settings after options have changed. Host names are not resolved again.
+    /// Parses the settings after options have changed. Host names are not resolved again.
     ///
     /// # Errors
     /// As [`Settings::from_options`].
@@ -152,7 +152,7 @@ impl Settings {
         Self::read_leniently(options, self.process.foreground, Some(&self.whereabouts))
     }
 
-    /// The warnings about invalid values in the config database.
+    /// Returns the warnings about invalid values in the config database.
     pub fn database_warnings(&self) -> impl Iterator<Item = &String> {
         let origin = format!("({})", Source::Database);
         self.warnings.iter().filter(move |warning| warning.contains(&origin))
@@ -242,7 +242,7 @@ impl Settings {
     }
 }
 
-/// The name is part of paths, which it must not lead elsewhere.
+/// Validates the monitor's name. It is used in paths, so it must not escape its directory.
 fn check_name(name: &str) -> Result<(), InvalidOption> {
     if !name.contains(['/', '\0']) && !matches!(name, "" | "." | "..") {
         return Ok(());
@@ -251,11 +251,11 @@ fn check_name(name: &str) -> Result<(), InvalidOption> {
         option: "name".into(),
         value: name.escape_default().to_string(),
         origin: "of this monitor".into(),
-        why: "it goes into paths: choose one without '/' that is not '.' or '..'".into(),
+        why: "the name is used in paths: choose one without '/' that is not '.' or '..'".into(),
     })
 }
 
-/// Ceph takes a list and goes by the first file that is there.
+/// Returns the keyring path. As in Ceph, the option is a list, and the first existing file is used.
 fn keyring(options: &Options) -> Option<PathBuf> {
     let text = options.text(opt::KEYRING)?;
     let paths = || text.split([',', ';']).map(str::trim).filter(|path| !path.is_empty()).map(PathBuf::from);
@@ -315,7 +315,7 @@ fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
     let session_timeout = options.get(opt::MON_SESSION_TIMEOUT);
     let message_bytes_max = options.integer(opt::MON_MESSAGE_BYTES_MAX)?;
     let client = Limits { silence_max: Some(session_timeout), message_bytes_max, ..Limits::client() };
-    // What a client may send must fit when a peon forwards it.
+    // The largest client message must still fit when a peon forwards it.
     let peer = Limits {
         message_bytes_max: Limits::peer().message_bytes_max.max(message_bytes_max),
         ..Limits::peer()
@@ -343,7 +343,7 @@ fn http(options: &Options) -> Result<HttpSettings, InvalidOption> {
     let token_file = options.path(opt::MON_HTTP_TOKEN_FILE);
     let exposed = listen.is_some_and(|addr| !addr.ip().is_loopback());
     if exposed && (tls.is_none() || token_file.is_none()) {
-        let why = "beyond loopback the endpoint needs both mon_http_tls_cert and mon_http_token_file";
+        let why = "a non-loopback endpoint needs both mon_http_tls_cert and mon_http_token_file";
         return Err(options.invalid(opt::MON_HTTP_LISTEN, why));
     }
     Ok(HttpSettings {
@@ -375,7 +375,7 @@ fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSetti
     })
 }
 
-/// The log filter for Ceph's debug levels. Of `N/M` only `N` counts: there is no in-memory log.
+/// Builds the log filter from Ceph's debug levels. Of `N/M` only `N` counts: there is no in-memory log.
 fn debug_filter(options: &Options) -> String {
     let level = |key| {
         options.get::<String>(key).split('/').next().and_then(|level| level.parse::<u8>().ok()).unwrap_or(0)

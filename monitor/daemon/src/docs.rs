@@ -1,4 +1,4 @@
-//! Holds the tables in docs/ to what the code says.
+//! Checks that the generated tables in docs/ match the code.
 #![allow(clippy::unwrap_used, reason = "only tests call this")]
 
 const START: &str = "<!-- generated: start -->\n";

@@ -1,7 +1,7 @@
-//! The event loop: takes events, gives them to the core, and carries out its effects. It decides nothing.
+//! The event loop: passes events to the core and executes its effects. It makes no decisions.
 //!
 //! ```text
-//!  inbox --> Monitor::handle --> effects --> DurabilityQueue --> network, store writer, answers, snapshots
+//!  inbox --> Monitor::handle --> effects --> DurabilityQueue --> network, store writer, replies, snapshots
 //!    ^                                         ^
 //!    +-- Persisted <-- store writer            +-- opens when a write is persisted
 //! ```
@@ -47,7 +47,7 @@ use crate::engine::requests::Requests;
 use crate::engine::storage::Storage;
 use crate::net::NetHandle;
 
-/// The core, and everything that carries out its effects.
+/// The core, and the components that execute its effects.
 pub struct Engine {
     pub monitor: Monitor,
     pub storage: Storage,
@@ -74,7 +74,7 @@ pub struct Outlets {
 }
 
 impl Engine {
-    /// Runs until the core halts. When this returns, all earlier effects are carried out and written.
+    /// Runs until the core halts. When this returns, all earlier effects have been executed and written.
     pub async fn run(mut self, mut events: EventReceiver) -> Halt {
         let halt = self.run_until_halt(&mut events).await;
         drop(self.storage);
@@ -88,7 +88,8 @@ impl Engine {
                 return halt;
             }
             if self.storage.can_show_next() {
-                // A commit mostly comes with the next value. The disk takes that while the services read the commit.
+                // A commit usually arrives with the next proposal. The disk writes that while the services read the
+                // commit.
                 if let Some(event) = events.of_peer() {
                     self.feed(event);
                 }
@@ -97,19 +98,19 @@ impl Engine {
                 }
                 continue;
             }
-            // Connections get their turn also while events keep coming.
+            // Yield to the connection tasks even while events keep arriving.
             tokio::task::consume_budget().await;
-            // These need no look at the deadlines, and on a leader they are the most.
+            // These events need no deadline check, and they are the majority on a leader.
             if let Some(event) = events.urgent() {
                 self.take(event);
                 continue;
             }
-            let of_core = self.monitor.next_deadline().map(|at| self.clock.instant(at));
+            let core_deadline = self.monitor.next_deadline().map(|at| self.clock.instant(at));
             let deadline =
-                [of_core, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
+                [core_deadline, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
             match self.next(events, deadline).await {
                 Some(event) => self.take(event),
-                None if deadline == of_core => self.feed(Event::Deadline),
+                None if deadline == core_deadline => self.feed(Event::Deadline),
                 None => {
                     self.storage.wake_writer();
                     self.outlets.log_file.flush();
@@ -163,22 +164,22 @@ impl Engine {
         }
     }
 
-    /// Compacts the store in the background, and answers at the end.
+    /// Compacts the store in the background, and replies when it is done.
     fn compact(&self, asker: Asker) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
-        info!("compacting the store, as asked");
+        info!("compacting the store on request");
         self.storage.compact(Box::new(move |compacted| {
             if let Err(error) = compacted {
                 let reply = CommandReply {
                     code: -rustix::io::Errno::IO.raw_os_error(),
-                    message: format!("not compacted: {error}"),
+                    message: format!("compaction failed: {error}"),
                     ..CommandReply::default()
                 };
                 return answer(&requests, &net, asker, reply);
             }
             let took = start.elapsed();
             info!(?took, "compacted the store");
-            // As in Ceph: programs look for the number.
+            // Same text as Ceph's, because programs parse the number.
             let output = format!("compacted rocksdb in {:.3} seconds", took.as_secs_f64()).into();
             answer(&requests, &net, asker, CommandReply { output, ..CommandReply::default() });
         }));
@@ -224,7 +225,7 @@ impl Driver for Engine {
             Effect::AdminReply { request, reply } => self.requests.answer_command(request, reply),
             Effect::ProcessCommand { asker, command: process::COMPACT, .. } => self.compact(asker),
             Effect::ProcessCommand { asker, command, arguments } => {
-                // `log flush` and `log reopen` count on it.
+                // `log flush` and `log reopen` rely on this flush.
                 self.outlets.log_file.flush();
                 let readings = self.readings();
                 let reply = self.process.answer(command, &arguments, &readings);
@@ -250,7 +251,7 @@ impl Driver for Engine {
             Effect::Log(Level::Warn, text) => warn!("{text}"),
             Effect::Log(Level::Error, text) => error!("{text}"),
             Effect::KeepCopy => match self.storage.keep_copy() {
-                Ok(path) => warn!("the store as it was is kept as {path}; remove it when nobody needs it"),
+                Ok(path) => warn!("a copy of the previous store is kept as {path}; remove it when it is no longer needed"),
                 Err(error) => self.halt = Some(Halt::StoreDamaged(error)),
             },
             Effect::Halt(halt) => self.halt = Some(halt),

@@ -38,46 +38,46 @@ use access::Access;
 pub use listen::{Listening, serve};
 use metrics::Metrics;
 
-/// Where and how to listen.
+/// The HTTP endpoint's configuration.
 #[derive(Debug, Clone)]
 pub struct HttpConfig {
-    /// The address; port 0 takes any free one.
+    /// Listen address; port 0 picks a free port.
     pub listen: SocketAddr,
-    /// Certificate and key; none for plain HTTP.
+    /// Certificate and key; `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
-    /// A file whose first line is the token that `/v1` asks for.
+    /// File whose first line is the token that `/v1` requires.
     pub token_file: Option<PathBuf>,
-    /// The same for a token that can only read the status.
+    /// File whose first line is a token that can only read the status.
     pub read_token_file: Option<PathBuf>,
-    /// Most connections at a time.
+    /// Maximum number of concurrent connections.
     pub connections_max: usize,
-    /// How long a client may take over a handshake, a request's head, its body, or any part of the answer.
+    /// Client timeout for the handshake, the request headers, the request body, and each part of the response.
     pub patience: Duration,
 }
 
-/// PEM files, read again when they change.
+/// PEM files, which are reloaded when they change.
 #[derive(Debug, Clone)]
 pub struct TlsFiles {
     /// The certificate chain, leaf first.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The certificate's private key.
     pub key: PathBuf,
 }
 
-/// Why the endpoint cannot be opened.
+/// A failure to open the endpoint.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// Reachable from outside without protection.
+    /// A non-loopback address is configured without TLS and a token.
     #[error(
         "the http endpoint may listen on {0} only with both a tls certificate and a token file; configure them, or \
          listen on a loopback address"
     )]
     Unprotected(SocketAddr),
-    /// The address is taken or not ours.
+    /// The address is in use, or is not local.
     #[error("cannot listen for http on {address}: {source}; choose another address or port")]
     Bind {
         address: SocketAddr,
-        /// What the system says.
+        /// The I/O error.
         source: std::io::Error,
     },
     /// A certificate or key that cannot be used.
@@ -87,19 +87,19 @@ pub enum HttpError {
     Tls {
         /// The certificate's file.
         certificate: PathBuf,
-        /// What is wrong with it.
+        /// The load error.
         source: std::io::Error,
     },
     /// A token file that cannot be read or is empty.
     #[error("cannot read a token from {file}: {reason}; put one line of at least 16 characters into it")]
     Token {
         file: PathBuf,
-        /// What is wrong with it.
+        /// The problem with the file.
         reason: String,
     },
 }
 
-/// What the handlers work with.
+/// State shared by the handlers.
 #[derive(Clone)]
 pub struct AppState {
     pub core: CoreHandle,
@@ -109,7 +109,7 @@ pub struct AppState {
 }
 
 impl AppState {
-    /// The state of an endpoint without a store.
+    /// Creates the state of an endpoint without a store.
     pub fn new(core: CoreHandle, metrics: Arc<Metrics>) -> Self {
         Self { core, metrics, history: Arc::default(), backups: None }
     }

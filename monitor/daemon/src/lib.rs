@@ -1,6 +1,6 @@
 //! The monitor daemon: sockets, clock, files and HTTP around the core. The `mon` binary is in `monitor/cli`.
 //!
-//! [`startup::run`] starts a monitor with the options of [`config`]. Its centre is [`engine`], the event loop around the core.
+//! [`startup::run`] starts a monitor with the options of [`config`]. [`engine`] is the event loop around the core.
 //! [`offline`] works on the data directory of a stopped monitor.
 
 mod admin;

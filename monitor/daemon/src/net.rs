@@ -3,7 +3,7 @@
 //! ```text
 //!   listener --> handshake (one task each) --+--> client task: one per client session
 //!                                            +--> peer task:   one per monitor, outlives its connections,
-//!                                                              connects by itself
+//!                                                              reconnects by itself
 //!   msgr1 listener --> login (one task each) --> client task
 //!   mgr task: one per connection to the active manager
 //!   connection tasks --- events (decoded) ---> the core's inbox (peers and clients have queues of their own)
@@ -54,7 +54,7 @@ pub(crate) use config::NetConfig;
 pub(crate) use registry::Counts;
 use registry::Registry;
 
-/// Shared by all tasks of the network.
+/// State shared by all network tasks.
 pub(crate) struct Shared {
     config: NetConfig,
     auth: Arc<ArcSwap<AuthView>>,
@@ -62,7 +62,7 @@ pub(crate) struct Shared {
     requests: Requests,
     clock: Clock,
     global_seq: GlobalSeq,
-    /// How this monitor presents itself. Changes with its rank.
+    /// This monitor's messenger identity, which changes with its rank.
     identity: ArcSwap<Identity>,
     /// The features that the OSD map requires of clients.
     map_features: AtomicU64,
@@ -73,12 +73,12 @@ pub(crate) struct Shared {
     complaints: Complaints,
 }
 
-/// The event loop's access to the network. No call waits or fails: a message that cannot be delivered is lost with its
-/// session, and the core learns that by an event.
+/// The event loop's access to the network. No call blocks or fails: an undeliverable message is lost with its
+/// session, and the core is notified by an event.
 #[derive(Clone)]
 pub struct NetHandle {
     shared: Arc<Shared>,
-    /// Listeners, and what else ends with them.
+    /// The listeners, and other tasks that stop with them.
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
     mgr: Arc<Mutex<Option<mgr::Outbox>>>,
 }
@@ -86,7 +86,7 @@ pub struct NetHandle {
 /// Binds the configured addresses and starts to serve.
 ///
 /// # Errors
-/// When an address cannot be bound; the text names it.
+/// When an address cannot be bound. The message names the address.
 pub(crate) async fn start(
     config: NetConfig,
     auth: Arc<ArcSwap<AuthView>>,
@@ -129,18 +129,18 @@ pub(crate) async fn start(
         match listener::bind(address) {
             Ok(listener) => tasks.push(tokio::spawn(listener::run(listener, shared.clone(), msgr1::serve))),
             Err(error) if shared.config.addrs.legacy().is_some() => tracing::warn!(
-                "cannot listen on {address}, the port of msgr1: {error}; kernel clients without ms_mode cannot use this \
+                "cannot listen on {address}, the msgr1 port: {error}; kernel clients without ms_mode cannot use this \
                  monitor. Free the port and restart, or set ms_bind_msgr1 = false"
             ),
-            // Another monitor on this host may have the port. Clients that may log in do not need it.
+            // Another monitor on this host may have the port. Clients with valid credentials do not need it.
             Err(error) => tracing::info!(
-                "cannot listen on {address}, the port of msgr1: {error}; clients with plain addresses in mon_host that may not \
+                "cannot listen on {address}, the msgr1 port: {error}; clients with plain addresses in mon_host that may not \
                  log in will wait for minutes instead of being refused"
             ),
         }
     }
-    let complaining = shared.clone();
-    tasks.push(tokio::spawn(async move { complaining.complaints.run().await }));
+    let logging = shared.clone();
+    tasks.push(tokio::spawn(async move { logging.complaints.run().await }));
     Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() })
 }
 
@@ -155,7 +155,7 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
 }
 
 impl Shared {
-    /// This monitor's identity towards a client, of which its protocol requires `least`.
+    /// Returns this monitor's identity towards a client whose protocol requires the features `least`.
     fn identity_for_client(&self, least: Features) -> Identity {
         let features_required = least.0 | self.map_features.load(Ordering::Relaxed);
         Identity { features_required, ..Identity::clone(&self.identity.load()) }
@@ -163,7 +163,7 @@ impl Shared {
 }
 
 impl NetHandle {
-    /// The message may wait for `linger`, until the next one takes it along.
+    /// Sends a message to a monitor. It may be delayed by up to `linger`, to be batched with the next one.
     pub fn send(&self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
         peer::send(&self.shared, to, message.into(), linger);
     }
@@ -176,23 +176,23 @@ impl NetHandle {
         self.shared.registry.close_client(session);
     }
 
-    /// Keeps sessions with exactly these monitors, under this rank.
+    /// Sets this monitor's rank, and keeps sessions with exactly these monitors.
     pub fn set_peers(&self, rank: Option<Rank>, peers: &[AddrVec]) {
         self.shared.identity.store(Arc::new(identity(&self.shared.config, rank)));
         peer::set(&self.shared, peers);
     }
 
-    /// Applies to new sessions only, as in Ceph.
+    /// Sets the features required of clients. This applies to new sessions only, as in Ceph.
     pub fn require_features(&self, features: Features) {
         self.shared.map_features.store(features.0, Ordering::Relaxed);
     }
 
-    /// Replaces the session with a monitor, and drops what is queued in it.
+    /// Replaces the session with a monitor, and drops its queued messages.
     pub fn renew_peer(&self, peer: &AddrVec) {
         peer::renew(&self.shared, peer);
     }
 
-    /// Closes the connection to the manager, and opens this one.
+    /// Closes the current mgr connection, and opens one to `to`.
     pub fn set_mgr(&self, to: Option<(ConnectionId, AddrVec)>) {
         let outbox = to.map(|(connection, addrs)| mgr::connect(self.shared.clone(), connection, addrs));
         *self.mgr.lock().unwrap_or_else(PoisonError::into_inner) = outbox;
@@ -209,7 +209,7 @@ impl NetHandle {
         tokio::spawn(probe::run(self.shared.clone(), probe));
     }
 
-    /// Stops listening and closes all sessions. When it returns the addresses are free again.
+    /// Stops listening and closes all sessions. The addresses are free again when this returns.
     pub async fn stop(&self) {
         let tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         for task in tasks {

@@ -1,4 +1,4 @@
-//! A core that answers from a script, for tests of what asks it.
+//! A scripted core, for tests of its callers.
 #![allow(clippy::unwrap_used, reason = "only tests call this")]
 
 use std::collections::BTreeMap;
@@ -25,13 +25,13 @@ use crate::engine::queue::{self, EventReceiver};
 use crate::engine::requests::Requests;
 use crate::http::HttpConfig;
 
-/// Replies by the words of the command; the last command with its input comes back in `asked`.
+/// A core that replies by command prefix, and records each command with its input.
 pub struct Core {
     script: BTreeMap<String, CommandReply>,
     status: Status,
 }
 
-/// A line of the cluster log.
+/// Returns a cluster log entry.
 pub fn log_line(message: impl Into<String>) -> LogEntry {
     LogEntry {
         name: EntityName::new(EntityType::Mon, "a"),
@@ -46,7 +46,7 @@ pub fn log_line(message: impl Into<String>) -> LogEntry {
     }
 }
 
-/// A handle whose questions come out of the receiver.
+/// Returns a handle, and the receiver of its requests.
 pub fn handle() -> (CoreHandle, EventReceiver) {
     let (handle, _, _, receiver) = parts(Status::default());
     (handle, receiver)
@@ -66,32 +66,32 @@ impl Core {
         Self { script: BTreeMap::new(), status: Status::default() }
     }
 
-    /// Answers a command.
+    /// Sets the reply to a command.
     pub fn on(mut self, prefix: &str, code: i32, message: &str, output: &str) -> Self {
         let output = Bytes::copy_from_slice(output.as_bytes());
         self.script.insert(prefix.into(), CommandReply { code, message: message.into(), output });
         self
     }
 
-    /// Shows a status.
+    /// Sets the published status.
     pub fn with_status(mut self, status: Status) -> Self {
         self.status = status;
         self
     }
 
-    /// Starts answering. What is asked is sent to `asked` as text: the JSON, a space, the input.
+    /// Starts the core, and returns its handle.
     pub fn handle(self) -> CoreHandle {
         self.start().0
     }
 
-    /// As `handle`, with the feed of the cluster log.
+    /// Like `handle`, but also returns the feed of the cluster log.
     pub fn with_log(self) -> (CoreHandle, Arc<Feed<LogEntry>>) {
         let handle = self.handle();
         let log = handle.published().log.clone();
         (handle, log)
     }
 
-    /// As `handle`, with what was asked.
+    /// Like `handle`, but also returns the received commands as text: the JSON, a space, and the input.
     pub fn start(self) -> (CoreHandle, watch::Receiver<Vec<String>>) {
         let (handle, requests, status, mut events) = parts(self.status);
         let (asked, receiver) = watch::channel(Vec::new());
@@ -122,7 +122,7 @@ impl Core {
 }
 
 impl Feed<KvVersion> {
-    /// Adds changes that are in the order of their versions.
+    /// Adds changes, which must be sorted by version.
     pub fn push_changes(&self, changes: Vec<KvChange>) {
         let version = |changes: &[KvChange]| {
             let delta =
@@ -133,7 +133,7 @@ impl Feed<KvVersion> {
     }
 }
 
-/// An endpoint on a free loopback port, without TLS or token.
+/// Returns the configuration of an endpoint on a free loopback port, without TLS or token.
 pub fn plain() -> HttpConfig {
     HttpConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
@@ -145,7 +145,7 @@ pub fn plain() -> HttpConfig {
     }
 }
 
-/// Writes a certificate that signs itself, and its key, into `cert.pem` and `key.pem`.
+/// Writes a self-signed certificate and its key to `cert.pem` and `key.pem`.
 pub fn certificate(dir: &std::path::Path, name: &str) -> String {
     let pair = rcgen::generate_simple_self_signed(vec![name.to_owned(), "localhost".to_owned()]).unwrap();
     std::fs::write(dir.join("cert.pem"), pair.cert.pem()).unwrap();

@@ -1,10 +1,10 @@
-//! The admin socket, Ceph's `AdminSocket`: what `ceph daemon PATH COMMAND` talks to.
+//! The admin socket, Ceph's `AdminSocket`: the server side of `ceph daemon PATH COMMAND`.
 //!
 //! ```text
 //! client: JSON {"prefix": ..., arguments ...} or bare words, ended by NUL or newline
 //! daemon: be32 length | output, then closes
 //! ```
-//! Everybody who may open the socket file has full rights, so its mode is the only protection.
+//! Any process that can open the socket has full access, so the file mode is the only protection.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -31,24 +31,24 @@ pub(crate) struct AdminSocket {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AsokError {
-    /// Another process answers on it.
+    /// Another process listens on the socket.
     #[error("another process listens on the admin socket {0}; stop it or choose another path")]
     InUse(PathBuf),
-    /// For example, because its folder is missing.
+    /// The socket cannot be created, for example because its directory is missing.
     #[error(
-        "cannot open the admin socket {path}: {source}; check its folder, or set admin_socket to nothing"
+        "cannot open the admin socket {path}: {source}; check its directory, or set admin_socket to an empty value"
     )]
     Open {
         /// The socket's path.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         source: io::Error,
     },
 }
 
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 const CONNECTIONS_MAX: usize = 32;
-/// How long a client may take to send its request, and to read the answer.
+/// Timeout for a client to send its request, and to read the reply.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Opens the socket and serves it in the background.
@@ -76,9 +76,9 @@ impl Drop for AdminSocket {
 }
 
 async fn accept(listener: UnixListener, core: CoreHandle) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
-        let Ok(place) = places.clone().acquire_owned().await else { return };
+        let Ok(permit) = permits.clone().acquire_owned().await else { return };
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
@@ -90,9 +90,9 @@ async fn accept(listener: UnixListener, core: CoreHandle) {
         let core = core.clone();
         tokio::spawn(async move {
             if let Err(error) = converse(stream, &core).await {
-                tracing::debug!(%error, "admin socket client went away");
+                tracing::debug!(%error, "admin socket client disconnected");
             }
-            drop(place);
+            drop(permit);
         });
     }
 }
@@ -107,7 +107,7 @@ async fn converse(mut stream: UnixStream, core: &CoreHandle) -> io::Result<()> {
     stream.shutdown().await
 }
 
-/// Reads up to the NUL or newline that ends a request.
+/// Reads up to the NUL or newline that terminates a request.
 async fn read_request(stream: &mut UnixStream) -> io::Result<Vec<u8>> {
     let mut request = Vec::new();
     loop {
@@ -116,7 +116,7 @@ async fn read_request(stream: &mut UnixStream) -> io::Result<Vec<u8>> {
             byte => request.push(byte),
         }
         if request.len() > REQUEST_BYTES_MAX {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "request without an end"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "request is too long"));
         }
     }
 }
@@ -124,7 +124,7 @@ async fn read_request(stream: &mut UnixStream) -> io::Result<Vec<u8>> {
 /// Runs a request. Failures are text, as the protocol has no result code.
 async fn answer(request: &[u8], core: &CoreHandle) -> Bytes {
     let Some((words, arguments)) = parse(request) else {
-        return failure(-22, "a request is JSON with a prefix, or the words of a command");
+        return failure(-22, "invalid request: expected JSON with a prefix, or a plain command");
     };
     match core.socket(&words, arguments).await {
         Ok(CommandReply { code, message, output }) if code < 0 => {
@@ -149,7 +149,7 @@ fn parse(request: &[u8]) -> Option<(String, BTreeMap<String, Value>)> {
     Some((words, arguments))
 }
 
-/// In Ceph's form: `ERROR: (22) Invalid argument`, then the reason.
+/// Formats an error as Ceph does: `ERROR: (22) Invalid argument`, then the reason.
 fn failure(code: i32, reason: &str) -> Bytes {
     let text = io::Error::from_raw_os_error(-code).to_string();
     let text = text.split(" (os error").next().unwrap_or_default();
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_left_over_file_is_replaced_and_a_living_socket_is_not() {
+    async fn stale_socket_file_is_replaced_and_a_live_one_is_not() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
@@ -213,12 +213,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_endless_request_is_cut_off() {
+    async fn oversized_request_closes_the_connection() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
         let _socket = serve(&path, Core::new().handle()).await.unwrap();
         let mut stream = UnixStream::connect(&path).await.unwrap();
-        // The write may fail half-way, when the daemon has closed already.
+        // The write may fail partway, if the daemon has already closed the connection.
         let _ = stream.write_all(&vec![b'x'; REQUEST_BYTES_MAX + 2]).await;
         let mut output = Vec::new();
         let _ = stream.read_to_end(&mut output).await;

@@ -27,7 +27,7 @@ pub struct Average {
     pub count: u64,
 }
 
-/// The values are Ceph's bits.
+/// Counter types. The values are Ceph's type bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Gauge = 2,
@@ -46,7 +46,7 @@ pub(crate) struct Counter {
     pub priority: u8,
     /// Nanoseconds for a latency.
     pub value: u64,
-    /// The samples of a latency.
+    /// The number of samples of a latency.
     pub count: u64,
 }
 
@@ -86,7 +86,7 @@ impl Counter {
     }
 }
 
-/// The counters as `perf reset` has left them.
+/// The counters, relative to the last `perf reset`.
 #[derive(Default)]
 pub(crate) struct Counters {
     /// Value and count at the last reset, by path.
@@ -129,8 +129,8 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
     let gauge = |logger, name, help, value| new(Kind::Gauge, logger, name, help, value);
     let size =
         |logger, name, help, size: usize| gauge(logger, name, help, u64::try_from(size).unwrap_or(u64::MAX));
-    let count = |logger, name, ours: &str, help| {
-        new(Kind::Monotonic, logger, name, help, status.counters.get(ours).copied().unwrap_or(0))
+    let count = |logger, name, source: &str, help| {
+        new(Kind::Monotonic, logger, name, help, status.counters.get(source).copied().unwrap_or(0))
     };
     let latency = |logger, name, help, of: &Average| Counter {
         count: of.count,
@@ -148,34 +148,34 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
         count("mon", "session_add", "session_add", "client sessions opened").shown("sadd", INTERESTING),
         count("mon", "session_rm", "session_rm", "client sessions closed").shown("srm", INTERESTING),
         count("mon", "session_trim", "session_trim", "client sessions that timed out").shown("strm", USEFUL),
-        count("mon", "num_elections", "election_call", "elections that we took part in")
+        count("mon", "num_elections", "election_call", "elections participated in")
             .shown("ecnt", USEFUL),
-        count("mon", "election_call", "election_call", "elections that we took part in")
+        count("mon", "election_call", "election_call", "elections participated in")
             .shown("estt", INTERESTING),
-        count("mon", "election_win", "election_win", "elections that we won").shown("ewon", INTERESTING),
-        count("mon", "election_lose", "election_lose", "elections that another won")
+        count("mon", "election_win", "election_win", "elections won").shown("ewon", INTERESTING),
+        count("mon", "election_lose", "election_lose", "elections lost")
             .shown("elst", INTERESTING),
         count("paxos", "start_leader", "election_win", "terms as the leader"),
         count("paxos", "start_peon", "election_lose", "terms as a peon"),
-        gauge("paxos", "first_committed", "the oldest value kept", paxos.first_committed.0),
+        gauge("paxos", "first_committed", "oldest retained Paxos version", paxos.first_committed.0),
         new(
             Kind::Monotonic,
             "paxos",
             "commit",
-            "values committed in the cluster's life",
+            "Paxos commits since the cluster was created",
             paxos.last_committed.0,
         )
         .shown("cmt", USEFUL),
-        latency("paxos", "commit_latency", "from a proposal to its commit, on the leader", commit)
+        latency("paxos", "commit_latency", "latency from proposal to commit, on the leader", commit)
             .shown("clat", USEFUL),
-        latency("rocksdb", "submit_sync_latency", "until a synchronous write is durable", sync),
-        gauge("store", "bytes", "what the store takes", disk.bytes_store),
-        gauge("store", "disk_bytes_available", "what is free under the store", disk.bytes_available),
-        gauge("store", "disk_bytes_total", "the file system under the store", disk.bytes_total),
+        latency("rocksdb", "submit_sync_latency", "latency of synchronous writes", sync),
+        gauge("store", "bytes", "store size in bytes", disk.bytes_store),
+        gauge("store", "disk_bytes_available", "free bytes on the store's file system", disk.bytes_available),
+        gauge("store", "disk_bytes_total", "total bytes of the store's file system", disk.bytes_total),
     ]
 }
 
-/// Counters by logger and name. Arguments may select one logger or one counter.
+/// Groups counters by logger and name. Arguments may select one logger or one counter.
 pub(crate) fn select(
     counters: &[Counter],
     arguments: &BTreeMap<String, Value>,
@@ -193,7 +193,7 @@ pub(crate) fn select(
     json!(out)
 }
 
-/// The form for counters with labels. There are none here.
+/// Formats counters in the layout for labelled counters. moncluster has no labels.
 pub(crate) fn labelled(counters: &[Counter], show: fn(&Counter) -> Value) -> Value {
     let Value::Object(all) = select(counters, &BTreeMap::new(), show) else { return json!({}) };
     let wrapped =

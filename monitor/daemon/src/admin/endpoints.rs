@@ -20,7 +20,7 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
     let missing = folders(settings).into_iter().find(|folder| !folder.is_dir());
     if let Some(folder) = missing {
         tracing::warn!(
-            "there is no folder {0}, so there is no admin socket, and `mon status` and its like need --url; make {0} for \
+            "directory {0} does not exist: the admin socket is disabled, and `mon status` etc. need --url; create {0} for \
              this user, or set run_dir",
             folder.display()
         );
@@ -31,7 +31,7 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
         match asok::serve(path, state.core.clone()).await {
             Ok(open) => socket = Some(open),
             Err(error @ AsokError::InUse(_)) => return Err(Failed::new(Exit::AddressInUse, error)),
-            // Stock monitors run without it, too: it is for people, not for the cluster.
+            // ceph-mon also runs without it: only administrators need it, the cluster does not.
             Err(error @ AsokError::Open { .. }) => tracing::warn!("{error}"),
         }
     }
@@ -53,7 +53,7 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
                 Ok(written) => address_file = Some(written),
                 // The file only helps to find the endpoint, which works without it.
                 Err(error) => tracing::warn!(
-                    "cannot write {}: {error}; `mon status` and its like need --url. Let this user write there, or set \
+                    "cannot write {}: {error}; `mon status` etc. need --url. Make the directory writable, or set \
                      mon_http_address_file",
                     path.display()
                 ),
@@ -64,7 +64,7 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
     Ok(Endpoints { _socket: socket, http: listening, _address_file: address_file })
 }
 
-/// Folders of the admin socket and the address file; usually the same.
+/// Returns the directories of the admin socket and the address file, which are usually the same.
 pub(crate) fn folders(settings: &Settings) -> Vec<&Path> {
     let mut folders: Vec<&Path> = [&settings.process.admin_socket, &settings.http.address_file]
         .into_iter()

@@ -9,7 +9,7 @@ use mon_types::message::{MMgrOpen, MMgrReport};
 
 use super::counters::{Counter, Kind};
 
-/// What the manager has been sent on the present connection.
+/// The state already sent to the mgr on the current connection.
 #[derive(Default)]
 pub(crate) struct MgrReporter {
     declared: BTreeSet<String>,
@@ -19,7 +19,7 @@ pub(crate) struct MgrReporter {
 const UNIT_NONE: u8 = 1;
 
 impl MgrReporter {
-    /// The first message of a connection.
+    /// Builds the first message of a connection.
     pub(crate) fn open(
         &mut self,
         name: String,
@@ -35,7 +35,7 @@ impl MgrReporter {
         }
     }
 
-    /// A report of the counters of at least this priority.
+    /// Builds a report of the counters with at least `priority_min`.
     pub(crate) fn report(
         &mut self,
         name: String,

@@ -29,7 +29,7 @@ const ENOENT: i32 = -2;
 const EINVAL: i32 = -22;
 const ERANGE: i32 = -34;
 
-/// Why an option was not changed.
+/// The reason for rejecting an option change.
 struct Rejected {
     code: i32,
     why: String,
@@ -63,7 +63,7 @@ impl OptionCommands {
         &self.settings.options
     }
 
-    /// Answers the commands that change nothing.
+    /// Runs the read-only commands.
     pub(crate) fn show(
         &self,
         command: &str,
@@ -103,7 +103,7 @@ impl OptionCommands {
         })
     }
 
-    /// Runs the commands that change something. Returns the output, and a text for stderr.
+    /// Runs the commands that change options. Returns the output, and a text for stderr.
     pub(crate) fn change(
         &mut self,
         command: &str,
@@ -127,7 +127,7 @@ impl OptionCommands {
         Ok((json!({ "success": self.set(&name, &value, Source::Override).map_err(failed)? }), String::new()))
     }
 
-    /// As in Ceph, the known options are set even if other arguments are not understood.
+    /// Runs `injectargs`. As in Ceph, known options are set even if other arguments cannot be parsed.
     fn inject(&mut self, arguments: &str) -> Result<String, CommandReply> {
         let mut words: VecDeque<_> = arguments.split_whitespace().map(str::to_owned).collect();
         let (mut changed, mut unknown) = (String::new(), Vec::new());
@@ -156,7 +156,7 @@ impl OptionCommands {
         }
     }
 
-    /// Returns the text for the reply.
+    /// Sets an option, and returns the text for the reply.
     fn set(&mut self, name: &str, value: &str, source: Source) -> Result<String, Rejected> {
         let (support, before) = (mon_options::support(name), &self.settings.options);
         if support == Support::Unknown {
@@ -190,7 +190,7 @@ impl OptionCommands {
                 no_effect_notice(name, "only other daemons or clients read it")
             }
         };
-        // Without the value, which may be another daemon's secret.
+        // Do not log the value, which may be another daemon's secret.
         tracing::warn!("{notice}");
         Ok(format!("{name} = '{shown}' ({notice}) "))
     }
@@ -217,7 +217,7 @@ impl OptionCommands {
 }
 
 impl Rejected {
-    /// Ceph's message, followed by the reason.
+    /// Builds a reply with Ceph's message, followed by the reason.
     fn reply(self, action: &str) -> CommandReply {
         let why = if self.why.is_empty() { String::new() } else { format!(": {}", self.why) };
         refused(self.code, format!("{action}: {}{why}", errno_text(self.code)))
@@ -233,7 +233,7 @@ fn errno_text(code: i32) -> &'static str {
     }
 }
 
-/// An argument that comes as one string or as a list of words.
+/// Returns an argument that is given as one string or as a list of words.
 fn text(arguments: &BTreeMap<String, Value>, name: &str) -> Option<String> {
     match arguments.get(name)? {
         Value::Array(words) => {

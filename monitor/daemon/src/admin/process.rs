@@ -21,13 +21,13 @@ pub struct Process {
     reporter: MgrReporter,
 }
 
-/// The event loop answers this one, as it has the store.
+/// The event loop handles this command, because it owns the store.
 pub(crate) const COMPACT: &str = "compact";
 
 const EINVAL: i32 = -22;
 
 impl Process {
-    /// With these options in effect.
+    /// Creates the handler with the options in effect.
     pub fn new(options: OptionCommands, logs: Logs) -> Self {
         Self { options, logs, counters: Counters::default(), reporter: MgrReporter::default() }
     }
@@ -37,7 +37,7 @@ impl Process {
         self.options.apply_database(stored);
     }
 
-    /// The first message to a manager.
+    /// Builds the first message to a mgr.
     pub fn mgr_open(&mut self, name: String) -> MMgrOpen {
         self.reporter.open(name, self.daemon_config(), &self.options.options().defaults())
     }
@@ -53,7 +53,7 @@ impl Process {
         DaemonConfig { values: set.collect(), ignored: options.ignored_database() }
     }
 
-    /// Answers a command of the kind `About::Process`.
+    /// Handles a command of the kind `About::Process`.
     pub fn answer(
         &mut self,
         command: &str,
@@ -64,8 +64,8 @@ impl Process {
         let mut message = String::new();
         let found = match command {
             "config set" | "config unset" | "injectargs" => {
-                self.options.change(command, arguments).map(|(value, told)| {
-                    message = told;
+                self.options.change(command, arguments).map(|(value, notice)| {
+                    message = notice;
                     value
                 })
             }
@@ -105,7 +105,7 @@ impl Process {
     }
 }
 
-/// A failure with its reason.
+/// Builds an error reply.
 pub(crate) fn refused(code: i32, message: String) -> CommandReply {
     CommandReply { code, message, ..CommandReply::default() }
 }

@@ -12,7 +12,7 @@ use super::BackupError;
 /// The prefix and key under which a backup has the monitor's keyring file. The store does not have the key of `mon.`.
 pub const KEYRING: (&str, &str) = ("file", "keyring");
 
-/// Few, because a value can be an OSD map of several megabytes.
+/// Keys per scan. Small, because a value can be an OSD map of several megabytes.
 const PAGE_KEYS: usize = 16;
 const TRANSACTION_BYTES: u64 = 1 << 20;
 

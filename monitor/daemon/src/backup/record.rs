@@ -1,4 +1,4 @@
-//! How the backups of this monitor went, for metrics and the status page.
+//! Results of this monitor's backups, for metrics and the status page.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -12,13 +12,13 @@ pub struct Record(Mutex<RecordView>);
 
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RecordView {
-    /// 0 without a schedule.
+    /// Interval of scheduled backups; 0 if there is no schedule.
     pub interval_seconds: f64,
     /// The path or URL of the last good backup.
     pub path: Option<String>,
-    /// When it was taken, in seconds of Unix time.
+    /// Time of the last good backup, in Unix seconds.
     pub time: Option<f64>,
-    /// Why the last attempt failed, if it did.
+    /// The error of the last attempt, if it failed.
     pub error: Option<String>,
     pub failures: u64,
 }
@@ -32,7 +32,7 @@ impl Record {
         self.lock().clone()
     }
 
-    /// An older backup does not replace a newer one.
+    /// Records an existing backup found in the target, unless a newer one is already recorded.
     pub(super) fn found(&self, path: String, created_ms: i64) {
         let mut view = self.lock();
         if view.time.is_none() {
@@ -58,7 +58,7 @@ impl Record {
 }
 
 impl RecordView {
-    /// Seconds since the last good backup. It is negative if the clock was set back.
+    /// Returns the seconds since the last good backup. Negative if the clock was set back.
     pub fn age(&self) -> Option<f64> {
         Some(jiff::Timestamp::now().as_millisecond() as f64 / 1e3 - self.time?)
     }
@@ -67,7 +67,7 @@ impl RecordView {
         let mut gauge = |name, help, value: f64| registry.register(name, help, ConstGauge::new(value));
         gauge(
             "moncluster_backup_interval_seconds",
-            "Interval of scheduled backups; 0 without",
+            "Interval of scheduled backups; 0 if disabled",
             self.interval_seconds,
         );
         // With a schedule and no backup the age is that of the Unix epoch, so one alert rule covers both cases.

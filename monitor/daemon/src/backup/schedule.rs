@@ -27,7 +27,7 @@ pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
     let mut delay = age.map_or(Duration::ZERO, |age| interval.saturating_sub(age));
     loop {
         sleep(delay).await;
-        // Backups of a monitor that is cut off would push good ones out of the retention.
+        // Backups of a monitor outside the quorum would push good ones out of the retention.
         if status.wait_for(|status| status.ready && !status.health.status.is_empty()).await.is_err() {
             return;
         }

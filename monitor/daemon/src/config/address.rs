@@ -7,12 +7,12 @@ use mon_options::hosts;
 pub use mon_options::hosts::{BadAddress, default_addrs};
 use mon_types::addr::AddrVec;
 
-/// The addresses of one monitor.
+/// Parses the addresses of one monitor.
 pub fn parse_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
     hosts::parse_addrs(text, with_msgr1, &resolve)
 }
 
-/// The addresses of several monitors.
+/// Parses the addresses of several monitors.
 pub fn parse_list(text: &str, with_msgr1: bool) -> Result<Vec<AddrVec>, BadAddress> {
     hosts::parse_list(text, with_msgr1, &resolve)
 }

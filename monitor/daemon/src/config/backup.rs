@@ -10,7 +10,7 @@ use mon_options::{InvalidOption, Options, opt};
 pub struct BackupSettings {
     /// A directory or `s3://BUCKET/PREFIX`.
     pub path: String,
-    /// Zero: no scheduled backups.
+    /// Interval of scheduled backups; zero disables them.
     pub interval: Duration,
     pub retention: Retention,
     pub available_percent_min: u8,

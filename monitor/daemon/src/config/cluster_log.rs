@@ -7,7 +7,7 @@ use mon_options::{InvalidOption, Key, Options, opt};
 use mon_types::log::Priority;
 use mon_types::release::Release;
 
-/// Where each channel of the cluster log goes.
+/// The outputs of the cluster log, per channel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterLogSettings {
     /// File names, which may contain `$channel`.
@@ -20,7 +20,7 @@ pub struct ClusterLogSettings {
     to_journald: PerChannel<bool>,
     pub syslog_socket: PathBuf,
     pub journald_socket: PathBuf,
-    /// The size at which log files are rotated, the daemon's too; 0: never.
+    /// Size in bytes at which log files are rotated, including the daemon log; 0 disables rotation.
     pub rotate_bytes: u64,
 }
 
@@ -30,16 +30,16 @@ pub struct ChannelSettings {
     pub file: Option<PathBuf>,
     /// The threshold for the file, stderr and journald.
     pub level: Severity,
-    /// Threshold and facility.
+    /// Syslog threshold and facility.
     pub syslog: Option<(Severity, u8)>,
     pub to_journald: bool,
 }
 
-/// A syslog severity: the lower, the more severe. Ceph filters by these, so a security entry passes every threshold.
+/// A syslog severity; lower is more severe. Ceph filters by these, so a security entry passes every threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Severity(pub u8);
 
-/// Values by channel; the key `default` is for all others.
+/// Values by channel. The key `default` applies to all other channels.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct PerChannel<T>(BTreeMap<String, T>);
 
@@ -68,7 +68,7 @@ impl ClusterLogSettings {
         })
     }
 
-    /// The caller must have checked that `channel` is safe in a file name.
+    /// Returns the outputs of a channel. The caller must have checked that `channel` is safe in a file name.
     pub fn channel(&self, channel: &str) -> ChannelSettings {
         let file = self.files.get(channel).filter(|path| !path.is_empty());
         let syslog = (
@@ -117,7 +117,7 @@ fn parse_bool(word: &str) -> Result<bool, &'static str> {
     mon_options::value::boolean(word).ok_or("use true or false")
 }
 
-/// The numbers are those of RFC 5424.
+/// Parses a syslog facility into its RFC 5424 code.
 fn parse_facility(word: &str) -> Result<u8, &'static str> {
     const NAMES: [&str; 12] = [
         "kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp",

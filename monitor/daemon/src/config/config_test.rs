@@ -1,4 +1,4 @@
-//! What the options come to.
+//! Tests of parsing options into settings.
 
 use mon_options::Who;
 
@@ -13,7 +13,7 @@ fn settings(given: &[(&str, &str)]) -> Result<Settings, InvalidOption> {
 }
 
 #[test]
-fn defaults_are_those_of_the_parts() {
+fn option_defaults_match_component_defaults() {
     let settings = settings(&[]).unwrap();
     assert_eq!(settings.core, CoreConfig { follows_release: true, ..CoreConfig::default() });
     assert_eq!(settings.limits.peer, Limits::peer());
@@ -24,7 +24,7 @@ fn defaults_are_those_of_the_parts() {
 }
 
 #[test]
-fn a_monitor_that_mon_host_names_twice_is_one() {
+fn mon_host_duplicates_are_merged() {
     let hosts = |text: &str| -> Vec<String> {
         settings(&[("mon_host", text)])
             .unwrap()
@@ -47,7 +47,7 @@ fn a_monitor_that_mon_host_names_twice_is_one() {
 }
 
 #[test]
-fn who_speaks_msgr1_alone_is_named() {
+fn msgr1_only_monitor_causes_a_warning() {
     let settings = settings(&[("mon_host", "10.0.0.1,10.0.0.2:6789,v1:10.0.0.3:6790")]).unwrap();
     let hosts: Vec<_> = settings.whereabouts.mon_host.iter().map(ToString::to_string).collect();
     assert_eq!(hosts, ["[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]);
@@ -80,9 +80,9 @@ fn values_are_checked() {
     assert!(!settings(&[("key", "AQhush")]).unwrap_err().to_string().contains("AQhush"));
 }
 
-/// Stock 16, 18 and 20 start with every one of these files.
+/// ceph-mon 16, 18 and 20 start with every one of these files.
 #[test]
-fn what_ceph_ignores_in_a_file_ends_nothing() {
+fn invalid_values_that_ceph_ignores_are_not_fatal() {
     let read = |text: &str| {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
@@ -102,7 +102,7 @@ fn what_ceph_ignores_in_a_file_ends_nothing() {
     assert_eq!((settings.core.paxos_min, settings.auth.service_cephx), (1000, true));
     assert_eq!(settings.warnings.len(), 5, "{:?}", settings.warnings);
     assert!(settings.warnings[0].contains("line "), "{:?}", settings.warnings);
-    // What cannot be guessed is still wanted, and ours is strict.
+    // Values without a usable default are still fatal, and moncluster's own options are strict.
     for wanted in
         ["fsid = x", "mon host = 1.2.3.4:x", "public addr = 1.2.3.4:port", "mon heartbeat interval = x"]
     {
@@ -135,11 +135,11 @@ fn monitors_are_found_in_their_sections_too() {
         read(&[]),
         ["a [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "b [v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]
     );
-    assert_eq!(read(&[("mon_host", "10.0.0.9")]), Vec::<String>::new(), "mon_host goes before them");
+    assert_eq!(read(&[("mon_host", "10.0.0.9")]), Vec::<String>::new(), "mon_host takes precedence");
 }
 
 #[test]
-fn the_old_option_of_authentication_goes_over_the_new_ones() {
+fn auth_supported_overrides_the_newer_options() {
     let cephx = |given: &[(&str, &str)]| {
         let auth = settings(given).unwrap().auth;
         (auth.cluster_cephx, auth.service_cephx)
@@ -150,9 +150,9 @@ fn the_old_option_of_authentication_goes_over_the_new_ones() {
     assert_eq!(cephx(&[("auth_cluster_required", "none")]), (false, true));
 }
 
-/// It is part of paths.
+/// The name is used in paths.
 #[test]
-fn a_name_must_not_lead_elsewhere() {
+fn name_must_not_escape_its_directory() {
     let named = |id: &str| {
         let options = Options::new(Who { id: id.into(), cluster: "ceph".into() });
         Settings::from_options(&options, true).map(drop).map_err(|error| error.option)
@@ -166,7 +166,7 @@ fn a_name_must_not_lead_elsewhere() {
 }
 
 #[test]
-fn what_is_dangerous_is_said() {
+fn disabling_cephx_causes_a_warning() {
     let settings = settings(&[("auth_service_required", "none")]).unwrap();
     assert!(settings.warnings[0].contains("auth_service_required"), "{:?}", settings.warnings);
     assert!(!settings.auth.service_cephx);

@@ -1,4 +1,4 @@
-//! Networks as `public_network` has them: `10.0.0.0/8, fd00::/64`.
+//! Networks in the syntax of `public_network`: `10.0.0.0/8, fd00::/64`.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -10,7 +10,7 @@ pub struct Network {
     prefix: u8,
 }
 
-/// The networks in a list, in order.
+/// Parses a list of networks, keeping their order.
 pub(crate) fn parse_networks(text: &str) -> Result<Vec<Network>, String> {
     super::words::list(Some(text.into())).iter().map(|network| network.parse()).collect()
 }
@@ -18,11 +18,11 @@ pub(crate) fn parse_networks(text: &str) -> Result<Vec<Network>, String> {
 impl Network {
     pub fn contains(&self, ip: IpAddr) -> bool {
         match (self.ip, ip) {
-            (IpAddr::V4(ours), IpAddr::V4(other)) => {
-                (ours.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix.into()
+            (IpAddr::V4(network), IpAddr::V4(other)) => {
+                (network.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix.into()
             }
-            (IpAddr::V6(ours), IpAddr::V6(other)) => {
-                (ours.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix.into()
+            (IpAddr::V6(network), IpAddr::V6(other)) => {
+                (network.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix.into()
             }
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
         }
@@ -32,9 +32,9 @@ impl Network {
 impl FromStr for Network {
     type Err = String;
 
-    /// Any address in it names it.
+    /// Parses `IP/PREFIX`. The IP may be any address in the network.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || format!("'{text}' is no network: use IP/PREFIX, such as 10.0.0.0/24 or fd00::/64");
+        let bad = || format!("'{text}' is not a valid network: use IP/PREFIX, such as 10.0.0.0/24 or fd00::/64");
         let (ip, prefix) = text.split_once('/').ok_or_else(bad)?;
         let ip: IpAddr = ip.trim_matches(['[', ']']).parse().map_err(|_| bad())?;
         let prefix: u8 = prefix.parse().map_err(|_| bad())?;
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_a_network() {
+    fn contains_matches_by_prefix() {
         let contains = |network: &str, ip: &str| {
             parse_networks(network).unwrap().iter().any(|network| network.contains(ip.parse().unwrap()))
         };

@@ -1,4 +1,4 @@
-//! Where this monitor and the others are, as far as the options say.
+//! Address options of this monitor and its peers.
 
 use std::net::SocketAddr;
 
@@ -9,27 +9,27 @@ use crate::config::address::{BadAddress, parse_addrs, parse_list};
 use crate::config::network::{Network, parse_networks};
 use crate::config::words::list;
 
-/// Addresses, and what they can be found by.
+/// The configured addresses, and the networks and interfaces to choose an address from.
 #[derive(Debug, Clone, Default)]
 pub struct Whereabouts {
-    /// Own addresses, if given; the monmap goes before them for a member.
+    /// This monitor's addresses, if configured. For a member, the monmap takes precedence.
     pub public_addrs: Option<AddrVec>,
-    /// Where to listen, if elsewhere than at the own addresses.
+    /// Bind address, if it differs from the public address.
     pub bind_addr: Option<SocketAddr>,
-    /// Whether to answer at the port of msgr1, too.
+    /// Whether to also listen on the msgr1 port.
     pub bind_msgr1: bool,
-    /// The networks of which the own address is one, where none is given.
+    /// Networks from which the public address is chosen if none is configured.
     pub public_networks: Vec<Network>,
-    /// The interfaces that may have it; none: any.
+    /// Interfaces from which the public address may be chosen; empty means any.
     pub public_interfaces: Vec<String>,
-    /// Monitors to ask at first.
+    /// Monitors to contact first.
     pub mon_host: Vec<AddrVec>,
-    /// The same by name, from the sections of a ceph.conf; only where `mon_host` is not given.
+    /// Monitors by name, from the `[mon.NAME]` sections of ceph.conf. Only used if `mon_host` is unset.
     pub named: Vec<(String, AddrVec)>,
 }
 
 impl Whereabouts {
-    /// Reads the options; what is odd about them goes to the warnings.
+    /// Parses the options, and adds a warning for each questionable setting.
     pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, InvalidOption> {
         let bind_msgr1 = options.get(opt::MS_BIND_MSGR1);
         let own_addrs = |text: &str| own_addrs(text, bind_msgr1);
@@ -58,7 +58,7 @@ impl Whereabouts {
             }
             None => {
                 warnings.push(format!(
-                    "mon_host: {addrs} speaks msgr1 alone and is not looked for; give its msgr2 address (port 3300)"
+                    "mon_host: {addrs} is msgr1-only and is ignored; specify its msgr2 address (port 3300)"
                 ));
                 false
             }
@@ -68,7 +68,7 @@ impl Whereabouts {
         named.retain_mut(|(_, addrs)| speaks_msgr2(addrs));
         if mon_host.is_empty() && named.is_empty() && options.is_set(opt::MON_INITIAL_MEMBERS) {
             warnings.push(
-                "mon_initial_members without mon_host: the addresses of the others are not known".into(),
+                "mon_initial_members without mon_host: the other monitors' addresses are unknown".into(),
             );
         }
         Ok(Self {
@@ -85,7 +85,7 @@ impl Whereabouts {
     }
 }
 
-/// A monitor that is written twice is one, such as `IP:3300,IP:6789` without brackets.
+/// Merges entries that name the same monitor, such as `IP:3300,IP:6789` without brackets.
 fn each_once(listed: Vec<AddrVec>) -> Vec<AddrVec> {
     let mut monitors: Vec<AddrVec> = Vec::new();
     for addrs in listed {
@@ -98,12 +98,13 @@ fn each_once(listed: Vec<AddrVec>) -> Vec<AddrVec> {
     monitors
 }
 
-/// The addresses with that of msgr2, if it is listed or can be told.
+/// Returns the addresses including a msgr2 address, if one is listed or can be derived.
 fn reached(addrs: &AddrVec) -> Option<AddrVec> {
     addrs.with_msgr2().or_else(|| addrs.msgr2_socket().map(|_| addrs.clone()))
 }
 
-/// Monitors have no nonces, and one that is told its msgr1 port listens at that of msgr2.
+/// Parses this monitor's addresses. Monitors have no nonces, and one that is given its msgr1 port listens on the
+/// msgr2 port.
 fn own_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
     let addrs = parse_addrs(text, with_msgr1)?;
     let addrs = AddrVec(addrs.0.iter().map(|addr| EntityAddr { nonce: 0, ..*addr }).collect());

@@ -1,4 +1,4 @@
-//! The words that options take, and what to write where others are found.
+//! Parsers for option values. Their errors list the valid values.
 
 use mon_types::crypto_key::CryptoKind;
 use mon_types::monmap::CipherPolicy;
@@ -17,7 +17,8 @@ pub(super) fn parse_pairs(text: &str) -> Result<Vec<(String, String)>, &'static 
     list(Some(text.into())).into_iter().map(pair).collect()
 }
 
-/// Several methods may be listed; cephx among them means cephx, as clients of ours always have it.
+/// Returns whether cephx is required. A list of methods that includes cephx means cephx, because moncluster's
+/// clients always have it.
 pub(super) fn parse_auth_method(text: &str) -> Result<bool, &'static str> {
     let methods = list(Some(text.into()));
     match methods.iter().find(|method| !matches!(method.as_str(), "cephx" | "none")) {

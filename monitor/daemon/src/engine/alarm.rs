@@ -1,37 +1,38 @@
-//! A timer for loops whose deadline moves on with nearly every turn.
+//! A timer for loops whose deadline moves on almost every iteration.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 use tokio::time::{Instant, Sleep};
 
-/// Setting and clearing one of tokio's timers costs as much as a small message. This one stays set when the deadline
-/// becomes later, and finds that out when it rings.
+/// A lazily reset timer. Setting and clearing a tokio timer costs as much as a small message. This one stays armed
+/// when the deadline moves later, and is rearmed only when it fires.
 #[derive(Debug, Default)]
 pub(crate) struct Alarm {
     sleep: Option<Pin<Box<Sleep>>>,
-    /// When it rings, and whom it wakes then. Asking the timer would fetch it from memory, for each message.
+    /// The armed deadline and its waker. Reading them from the timer would cost a cache miss per message.
     set: Option<(Instant, Waker)>,
 }
 
 impl Alarm {
-    /// Waits for the deadline; for ever without one. Nothing is lost when the future is dropped.
+    /// Waits for the deadline, or forever if there is none. Cancel safe.
     pub(crate) async fn until(&mut self, deadline: Option<Instant>) {
         std::future::poll_fn(|cx| deadline.map_or(Poll::Pending, |deadline| self.poll(cx, deadline))).await;
     }
 
     fn poll(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
-        let rings_in_time = |(at, waker): &(Instant, Waker)| {
+        let fires_in_time = |(at, waker): &(Instant, Waker)| {
             *at <= deadline && waker.will_wake(cx.waker()) && Instant::now() < *at
         };
-        if self.set.as_ref().is_some_and(rings_in_time) {
+        if self.set.as_ref().is_some_and(fires_in_time) {
             return Poll::Pending;
         }
         let sleep = self.sleep.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
         if sleep.deadline() != deadline {
             sleep.as_mut().reset(deadline);
         }
-        // A task that has used up its budget would get `Pending` from a timer that has not noted the waker.
+        // A task that has exhausted its coop budget would get `Pending` from a timer that has not registered the
+        // waker.
         let polled = Pin::new(&mut tokio::task::coop::unconstrained(sleep)).poll(cx);
         self.set = polled.is_pending().then(|| (deadline, cx.waker().clone()));
         polled
@@ -45,7 +46,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn it_rings_at_the_last_deadline_that_it_was_given() {
+    async fn fires_at_the_most_recently_set_deadline() {
         let seconds = Duration::from_secs;
         for (first, second) in [(5, 9), (9, 5), (5, 5), (5, 0)] {
             let (mut alarm, start) = (Alarm::default(), Instant::now());
@@ -59,14 +60,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_wakes_the_task_that_waits_now() {
+    async fn wakes_the_currently_waiting_task() {
         let (mut alarm, deadline) = (Alarm::default(), Instant::now() + Duration::from_secs(5));
         assert!(alarm.poll(&mut Context::from_waker(Waker::noop()), deadline).is_pending());
         assert_rings(async move { alarm.until(Some(deadline)).await }, deadline).await;
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_rings_if_it_was_set_by_a_task_that_had_to_give_way() {
+    async fn fires_if_set_by_a_task_without_coop_budget() {
         let deadline = Instant::now() + Duration::from_secs(5);
         let busy = async move {
             while tokio::task::coop::has_budget_remaining() {

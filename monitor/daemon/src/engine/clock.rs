@@ -1,4 +1,4 @@
-//! The host's clocks, the only place that reads them for the core.
+//! The host's clocks. This is the only place that reads them for the core.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -24,12 +24,12 @@ impl Clock {
         Now { mono: self.mono(), wall: UTime::from_duration(wall) }
     }
 
-    /// The monotonic reading alone.
+    /// Returns the monotonic time only.
     pub fn mono(&self) -> Duration {
         self.start.elapsed()
     }
 
-    /// The instant of a monotonic reading.
+    /// Converts a monotonic time to an `Instant`.
     pub fn instant(&self, mono: Duration) -> Instant {
         self.start + mono
     }

@@ -1,4 +1,5 @@
-//! Entries of the cluster log on their way to its outputs. Those of many commits share a write, and no answer waits for it.
+//! Buffering of cluster log entries for their outputs. Entries of many commits are batched into one write, and no
+//! reply waits for it.
 
 mod datagrams;
 mod format;
@@ -12,11 +13,12 @@ use tokio::time::Instant;
 pub(crate) use self::outputs::Outputs;
 use crate::startup::logging::Logs;
 
-/// What a killed process had not written is missing in the file. The store has it.
+/// Maximum buffering time. Entries still buffered when the process is killed are missing from the file, but are in
+/// the store.
 const LINGER: Duration = Duration::from_millis(10);
 const WAITING_BYTES_MAX: usize = 64 << 10;
 
-/// Dropping it writes what waits.
+/// A buffer of cluster log entries, which is flushed on drop.
 pub struct ClusterLogQueue {
     logs: Logs,
     waiting: Vec<StoredLog>,
@@ -39,7 +41,7 @@ impl ClusterLogQueue {
         }
     }
 
-    /// When [`ClusterLogQueue::flush`] is due.
+    /// Returns when [`ClusterLogQueue::flush`] is due.
     pub fn due(&self) -> Option<Instant> {
         self.due
     }

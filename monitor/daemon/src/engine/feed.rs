@@ -1,8 +1,8 @@
-//! Recent changes with numbers, for watchers that may return after a pause.
+//! A bounded buffer of recent changes with sequence numbers, so that watchers can resume.
 //!
-//! A feed keeps the newest entries, up to a limit in number and bytes. A reader gives the last number that it has. It
-//! gets everything after that, or learns that it has missed something and must start with a new list. Slow readers cost
-//! nothing, as there is no queue for each.
+//! A feed keeps the newest entries, up to a count and a byte limit. A reader passes the last sequence number that
+//! it has. It gets all later entries, or an error if it has missed some and must list again. Slow readers cost
+//! nothing, because there is no per-reader queue.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,23 +19,23 @@ pub struct Feed<T> {
     bytes_max: usize,
 }
 
-/// An entry with its number.
+/// An entry with its sequence number.
 pub(crate) type Numbered<T> = (u64, Arc<T>);
 
-/// The feed no longer has everything after the requested number.
+/// The feed no longer has all entries after the requested sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("what came after {after} is no longer kept; list anew and watch from {newest}")]
+#[error("changes after {after} are no longer retained; list again and watch from {newest}")]
 pub struct Gone {
-    /// The number that was asked for.
+    /// The requested sequence number.
     pub after: u64,
-    /// The newest number.
+    /// The newest sequence number.
     pub newest: u64,
 }
 
 struct Kept<T> {
     entries: VecDeque<(Numbered<T>, usize)>,
     bytes: usize,
-    /// All entries after this number are there; none before the first entry.
+    /// All entries after this sequence number are retained. `None` until the first entry is added.
     complete_after: Option<u64>,
 }
 
@@ -45,9 +45,9 @@ impl<T> Feed<T> {
         Self { kept: Mutex::new(kept), newest: watch::Sender::new(0), entries_max, bytes_max }
     }
 
-    /// Adds entries as (number, bytes, entry). Numbers must rise.
-    /// If a number is skipped, this process has missed it, too (because of a sync). Then everything before is dropped,
-    /// so that readers learn of the gap.
+    /// Adds entries as (sequence number, bytes, entry). Sequence numbers must increase. A skipped number means that
+    /// this process missed it too, because of a sync. All earlier entries are then dropped, so that readers detect
+    /// the gap.
     pub fn push(&self, entries: impl IntoIterator<Item = (u64, usize, impl Into<Arc<T>>)>) {
         let mut kept = self.kept();
         let mut newest = *self.newest.borrow();
@@ -73,15 +73,15 @@ impl<T> Feed<T> {
         self.newest.send_replace(newest);
     }
 
-    /// The newest number.
+    /// Returns the newest sequence number.
     pub fn newest(&self) -> u64 {
         *self.newest.borrow()
     }
 
-    /// The entries after a number, until there are so many entries or bytes.
+    /// Returns the entries after sequence number `after`, until `entries_max` or `bytes_max` is reached.
     pub fn after(&self, after: u64, entries_max: usize, bytes_max: usize) -> Result<Vec<Numbered<T>>, Gone> {
         let kept = self.kept();
-        // A future number is fine: another monitor may be ahead of this one.
+        // A future sequence number is valid: another monitor may be ahead of this one.
         if kept.complete_after.is_some_and(|from| from > after) {
             return Err(Gone { after, newest: self.newest() });
         }
@@ -97,12 +97,12 @@ impl<T> Feed<T> {
         Ok(taken)
     }
 
-    /// Waits until something is added.
+    /// Returns a receiver that is notified when entries are added.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.newest.subscribe()
     }
 
-    /// Consistent between any two statements that change it.
+    /// Locks the entries. Poisoning is ignored, because they are consistent between any two statements.
     fn kept(&self) -> MutexGuard<'_, Kept<T>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -116,7 +116,8 @@ impl Feed<KvVersion> {
 }
 
 impl Feed<LogEntry> {
-    /// Adds log lines under the next numbers, if anybody reads them: a reader of the log never asks for earlier ones.
+    /// Adds log lines with the next sequence numbers, but only if there is a reader: log readers never request
+    /// earlier lines.
     pub fn push_lines(&self, entries: &StoredLog) {
         if self.newest.receiver_count() > 0 {
             let numbered = (self.newest() + 1..).zip(entries.iter());
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_kept_only_while_somebody_reads() {
+    fn log_lines_are_kept_only_while_there_is_a_reader() {
         let (feed, line) =
             (Feed::new(10, 10_000), |text| StoredLog::from(vec![crate::testing::log_line(text)]));
         feed.push_lines(&line("unread"));
@@ -172,12 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_missed_something_learns_it() {
+    fn reader_that_missed_entries_gets_an_error() {
         let feed = Feed::<&'static str>::new(2, 1000);
         feed.push([(3, 1, "a"), (4, 1, "b"), (5, 1, "c")]);
         assert_eq!(numbers(&feed, 2, 9), Err(Gone { after: 2, newest: 5 }));
         assert_eq!(numbers(&feed, 3, 9), Ok(vec![(4, "b"), (5, "c")]));
-        assert_eq!(numbers(&feed, 6, 9), Ok(vec![]), "we may be behind");
+        assert_eq!(numbers(&feed, 6, 9), Ok(vec![]), "this monitor may be behind");
         feed.push([(6, 5000, "huge")]);
         assert_eq!(numbers(&feed, 5, 9), Err(Gone { after: 5, newest: 6 }));
         feed.push([(9, 1, "after a gap")]);

@@ -19,7 +19,7 @@ use crate::engine::requests::Requests;
 #[derive(Clone)]
 pub struct CoreHandle {
     requests: Requests,
-    /// Limit of waiting requests; others are refused.
+    /// Limits the number of pending requests; further ones are rejected.
     places: Arc<Semaphore>,
     published: Published,
     /// The HTTP client that the audit log names for commands.
@@ -33,46 +33,46 @@ pub struct Published {
     pub status: watch::Receiver<Arc<Status>>,
     /// Committed changes of config keys by service version, from `Effect::KvChanged`.
     pub kv: Arc<Feed<KvVersion>>,
-    /// Committed entries of the cluster log from `Effect::ClusterLog`, with numbers of this process.
+    /// Committed cluster log entries from `Effect::ClusterLog`, with sequence numbers local to this process.
     pub log: Arc<Feed<LogEntry>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoAnswer {
-    /// The monitor is ending.
+    /// The monitor is shutting down.
     #[error("the monitor is stopping")]
     Stopping,
-    /// Probably there is no quorum, and the request waits for one.
-    #[error("no answer in time; the monitor may have no quorum")]
+    /// The request timed out, probably while waiting for a quorum.
+    #[error("request timed out; the monitor may have no quorum")]
     TimedOut,
-    /// Too many requests wait already.
-    #[error("too many requests wait for an answer; try again later")]
+    /// Too many requests are pending.
+    #[error("too many pending requests; try again later")]
     Busy,
 }
 
-/// Requests that may wait at a time.
+/// Maximum number of pending requests.
 const WAITING_MAX: usize = 1024;
-/// How long a request may wait for its answer.
+/// Timeout for the core's reply.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 impl CoreHandle {
-    /// Asks through `requests`.
+    /// Creates a handle that sends through `requests`.
     pub fn new(requests: Requests, published: Published) -> Self {
         Self { requests, places: Arc::new(Semaphore::new(WAITING_MAX)), published, caller: None }
     }
 
-    /// A handle whose commands are attributed to an HTTP client.
+    /// Returns a handle whose commands are attributed to an HTTP client.
     pub fn on_behalf_of(&self, caller: Caller) -> Self {
         Self { caller: Some(caller), ..self.clone() }
     }
 
-    /// Runs a monitor command, with full rights.
+    /// Runs a monitor command with full caps.
     pub async fn command(&self, command: serde_json::Value, input: Bytes) -> Result<CommandReply, NoAnswer> {
         let (command, caller) = (command.to_string(), self.caller.clone());
         self.ask(AdminCommand::Monitor { command, input, caller }, ANSWER_WITHIN).await
     }
 
-    /// Runs a command of the admin socket.
+    /// Runs an admin socket command.
     pub async fn socket(
         &self,
         prefix: &str,
@@ -81,25 +81,25 @@ impl CoreHandle {
         self.ask(AdminCommand::Socket { prefix: prefix.into(), arguments }, ANSWER_WITHIN).await
     }
 
-    /// Whether the core answers within `patience`.
-    pub async fn is_alive(&self, patience: Duration) -> bool {
+    /// Returns whether the core replies within `timeout`.
+    pub async fn is_alive(&self, timeout: Duration) -> bool {
         let command = AdminCommand::Socket { prefix: "mon_status".into(), arguments: BTreeMap::new() };
-        self.ask(command, patience).await.is_ok()
+        self.ask(command, timeout).await.is_ok()
     }
 
-    /// What the core published.
+    /// Returns the state that the core has published.
     pub fn published(&self) -> &Published {
         &self.published
     }
 
-    /// The status that the core published last.
+    /// Returns the most recently published status.
     pub fn status(&self) -> Arc<Status> {
         self.published.status.borrow().clone()
     }
 
-    async fn ask(&self, command: AdminCommand, patience: Duration) -> Result<CommandReply, NoAnswer> {
-        let _place = self.places.try_acquire().map_err(|_| NoAnswer::Busy)?;
-        match tokio::time::timeout(patience, self.requests.command(command)).await {
+    async fn ask(&self, command: AdminCommand, timeout: Duration) -> Result<CommandReply, NoAnswer> {
+        let _permit = self.places.try_acquire().map_err(|_| NoAnswer::Busy)?;
+        match tokio::time::timeout(timeout, self.requests.command(command)).await {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(Stopping)) => Err(NoAnswer::Stopping),
             Err(_) => Err(NoAnswer::TimedOut),
@@ -113,7 +113,7 @@ mod tests {
     use crate::testing::Core;
 
     #[tokio::test]
-    async fn an_answer_reaches_who_asked() {
+    async fn reply_reaches_the_caller() {
         let core = Core::new().on("config-key get", 0, "there", "value");
         let reply =
             core.handle().command(serde_json::json!({"prefix": "config-key get"}), Bytes::new()).await;
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_engine_that_is_gone_or_silent_is_told_apart() {
+    async fn stopped_and_unresponsive_engines_give_different_errors() {
         let (handle, receiver) = crate::testing::handle();
         assert_eq!(handle.socket("ops", BTreeMap::new()).await, Err(NoAnswer::TimedOut));
         drop(receiver);

@@ -7,11 +7,11 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 use crate::engine::queue::EventSender;
 use crate::startup::exit::{Exit, Failed};
 
-/// Most jobs give way to the quorum's heartbeats and writes.
+/// Nice value of the job threads, so that most jobs yield to the quorum's heartbeats and writes.
 const NICENESS: i32 = 10;
 
 pub struct Jobs {
-    /// A thread for each CPU.
+    /// Low-priority pool, with one thread per CPU.
     gentle: ThreadPool,
     urgent: ThreadPool,
     events: EventSender,
@@ -21,7 +21,7 @@ impl Jobs {
     pub fn start(events: EventSender) -> Result<Self, Failed> {
         let threads = || ThreadPoolBuilder::new().thread_name(|_| "mon-job".into());
         let failed = |error| Failed::new(Exit::Failure, format!("cannot start threads: {error}"));
-        // On Linux it is that of a thread. It fails where the process is nicer already.
+        // On Linux the nice value is per thread. Setting it fails if the process is already nicer.
         let gentle = threads().start_handler(|_| _ = rustix::process::setpriority_process(None, NICENESS));
         Ok(Self {
             gentle: gentle.build().map_err(failed)?,

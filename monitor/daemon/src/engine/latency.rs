@@ -1,4 +1,4 @@
-//! Measures how long commands take to be answered, and values to be committed.
+//! Measurement of command and commit latency.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,21 +10,21 @@ use tokio::time::Instant;
 
 use crate::http::metrics::Metrics;
 
-/// Commands that wait for their answer, and the value that waits for being chosen.
+/// Start times of the pending commands and of the proposal in flight.
 pub struct Latencies {
     metrics: Arc<Metrics>,
     waiting: BTreeMap<(SessionId, u64), Instant>,
-    /// Its version, and since when it is proposed.
+    /// The version in flight, and when it was proposed.
     proposal: Option<(Version, Instant)>,
-    /// The start or the end of the core's last turn. The clock is not read again for each of its answers.
+    /// The start or end time of the core's last turn, cached so that the clock is not read for each reply.
     now: Instant,
 }
 
-/// More are not measured; without a quorum commands can wait for long.
+/// Maximum number of commands measured at once. Without a quorum, commands can wait for a long time.
 const WAITING_MAX: usize = 4096;
 
 impl Latencies {
-    /// Measures into these metrics.
+    /// Creates a tracker that records into `metrics`.
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self { metrics, waiting: BTreeMap::new(), proposal: None, now: Instant::now() }
     }
@@ -33,7 +33,7 @@ impl Latencies {
         &self.metrics
     }
 
-    /// An event is about to reach the core.
+    /// Records an event just before the core handles it.
     pub fn heard(&mut self, now: Instant, event: &Event) {
         self.now = now;
         if let Event::ClientMessage { session, message } | Event::ClientCommand { session, message, .. } =
@@ -52,12 +52,12 @@ impl Latencies {
         }
     }
 
-    /// The core is done with the event.
+    /// Records that the core has finished handling the event.
     pub fn turn(&mut self, now: Instant) {
         self.metrics.observe_turn(now - std::mem::replace(&mut self.now, now));
     }
 
-    /// A reply is about to leave.
+    /// Records a reply just before it is sent.
     pub fn said(&mut self, session: SessionId, reply: &Envelope) {
         if let Envelope { tid, message: Message::MonCommandAck(_) } = reply
             && let Some(since) = self.waiting.remove(&(session, *tid))
@@ -66,15 +66,15 @@ impl Latencies {
         }
     }
 
-    /// The value that the leader offers to its quorum, and the newest that is committed, after an event.
+    /// Records the leader's proposal in flight and the last committed version, after an event.
     pub fn paxos(&mut self, in_flight: Option<Version>, last_committed: Version) {
         if let Some((version, since)) = self.proposal
             && version <= last_committed
         {
             self.metrics.observe_commit(since.elapsed());
         }
-        // One that is not in flight any more and was not committed ended with its term: whether it is chosen is
-        // another's to say.
+        // A proposal that is neither in flight nor committed ended with its term. The next leader decides whether
+        // it is chosen.
         let known = self.proposal.take().filter(|(version, _)| in_flight == Some(*version));
         self.proposal = known.or_else(|| in_flight.map(|version| (version, Instant::now())));
     }
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_is_measured_once_and_an_ended_session_is_forgotten() {
+    async fn reply_is_measured_once_and_closed_sessions_are_dropped() {
         let metrics = Arc::new(Metrics::default());
         let mut latencies = Latencies::new(metrics.clone());
         let command = |session, tid| Event::ClientMessage {
@@ -120,13 +120,13 @@ mod tests {
         wait(20).await;
         latencies.paxos(None, Version(5));
         wait(500).await;
-        // One is chosen and the next proposed within one event.
+        // One value is committed and the next is proposed within one event.
         latencies.paxos(Some(Version(6)), Version(5));
         wait(10).await;
         latencies.paxos(Some(Version(7)), Version(6));
         wait(30).await;
         latencies.paxos(None, Version(7));
-        // Lost with its leader, and chosen by another.
+        // The leader loses its term, and another leader commits the value.
         latencies.paxos(Some(Version(8)), Version(7));
         wait(700).await;
         latencies.paxos(None, Version(7));

@@ -1,40 +1,41 @@
-//! Keeps the event loop awake between the steps of a write, while writes follow each other closely.
+//! Busy polling: keeps the event loop awake between the steps of a write, while writes follow each other closely.
 //!
-//! A write passes from thread to thread about ten times. A processor that has gone to sleep meanwhile takes as long to wake
-//! as the work that it is woken for, most of all in a virtual machine.
+//! A write is handed between threads about ten times. Waking an idle CPU takes as long as the work that it is woken
+//! for, especially in a virtual machine.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Learns from the last waits whether the next is worth staying awake for.
+/// Uses recent wait times to decide whether to busy-poll during the next wait.
 #[derive(Debug)]
 pub struct Polling {
-    /// Zero: never.
+    /// Maximum polling time per wait; zero disables polling.
     longest: Duration,
     /// Rises with each short wait, and falls with each long one.
     credit: u32,
     last_sync: Option<Instant>,
-    /// The end and the length of the last pause.
+    /// The end and the length of the last backoff.
     pause: Option<(Instant, Duration)>,
-    /// How often the processor came back quickly since then.
+    /// Number of yields that returned quickly since the last backoff.
     quick_returns: u32,
 }
 
-/// Only so long after a write: reads and the reports of daemons are not worth a processor.
+/// Polling is limited to this time after a synced write. Reads and daemon reports are not worth a CPU.
 const AFTER_SYNC: Duration = Duration::from_millis(20);
-/// A quorum that writes now and then never has so many short waits in a row.
+/// Minimum credit for polling. A quorum that writes only occasionally never has this many short waits in a row.
 const CREDIT_MIN: u32 = 16;
 const CREDIT_MAX: u32 = 64;
 const LONG_WAIT_COST: u32 = 4;
-/// Who keeps the processor for so long has work for a whole turn. A thread that sleeps would have interrupted it.
+/// A yield that takes this long means that another thread used a whole time slice. A sleeping thread would have
+/// preempted it.
 const BUSY_TURN: Duration = Duration::from_micros(2500);
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// After so many quick returns a slow one is an exception.
+/// After this many quick yields, a slow one counts as an exception and the backoff restarts at its minimum.
 const QUICK_RETURNS: u32 = 32;
 
-/// Whether a cgroup quota allows fewer CPUs than the process may run on. Polling would use up the quota, and the kernel would
+/// Returns whether a cgroup quota allows fewer CPUs than the process may run on. Polling would use up the quota, and the kernel would
 /// then throttle the whole monitor for the rest of the period.
 pub(crate) fn has_cpu_quota() -> bool {
     let allowed = std::thread::available_parallelism().map_or(usize::MAX, std::num::NonZero::get);
@@ -46,12 +47,12 @@ impl Polling {
         Self { longest, credit: 0, last_sync: None, pause: None, quick_returns: 0 }
     }
 
-    /// A write is on its way to the disk.
+    /// Records that a synced write was queued.
     pub fn syncs(&mut self, now: Instant) {
         self.last_sync = Some(now);
     }
 
-    /// Returns when there is something to do, or when it is better to sleep. Other tasks and threads go first.
+    /// Polls until `is_ready` is true, or until sleeping is the better choice. Yields to other tasks and threads.
     pub async fn until(&mut self, start: Instant, is_ready: impl Fn() -> bool) {
         let mut now = start;
         while self.is_worthwhile(start, now) {
@@ -66,7 +67,7 @@ impl Polling {
         }
     }
 
-    /// There was nothing to do for so long.
+    /// Records how long the event loop was idle.
     pub fn waited(&mut self, time: Duration) {
         self.credit = match time < self.longest {
             true => CREDIT_MAX.min(self.credit + 1),
@@ -81,7 +82,8 @@ impl Polling {
             && self.pause.is_none_or(|(end, _)| end <= now)
     }
 
-    /// Beside busy programs, polling without these pauses made writes twenty times as slow.
+    /// Records how long a yield took, and backs off after a slow one. Next to busy programs, polling without
+    /// backoff made writes twenty times slower.
     fn gave_way(&mut self, time: Duration, now: Instant) {
         if time < BUSY_TURN {
             self.quick_returns = self.quick_returns.saturating_add(1);
@@ -108,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn it_polls_for_a_moment_and_only_after_writes() {
+    fn polls_briefly_and_only_after_writes() {
         let now = Instant::now();
         let polling = writing(LONGEST, now);
         assert!(polling.is_worthwhile(now, now + SHORT));
@@ -118,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_disk_or_a_quiet_cluster_is_slept_through() {
+    fn does_not_poll_with_a_slow_disk_or_an_idle_cluster() {
         let now = Instant::now();
         let mut polling = writing(LONGEST, now);
         for round in 0..200 {
@@ -129,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_grow_beside_a_busy_program_and_shrink_when_it_has_ended() {
+    fn backoff_grows_under_cpu_contention_and_resets_afterwards() {
         let mut now = Instant::now();
         let mut polling = writing(LONGEST, now);
         for (quick, millis) in

@@ -1,8 +1,8 @@
 //! The core's inbox: three queues, so that clients never delay the quorum.
 //!
-//! Events of the process itself (finished writes, timers, admin requests) come first, then those of other monitors,
-//! then those of clients. Connections of monitors and clients wait while their queue is full, in number or in bytes. So
-//! a flood of messages only slows down its own connections.
+//! Internal events (finished writes, timers, admin requests) come first, then events of other monitors, then those
+//! of clients. Monitor and client connections wait while their queue is full, by count or by bytes. A flood of
+//! messages therefore only slows down its own connections.
 
 use std::sync::Arc;
 
@@ -20,11 +20,11 @@ pub struct EventSender {
     clients: Lane,
 }
 
-/// A queue that is bounded in bytes, and so in events: each counts for its share at least.
+/// A queue bounded in bytes. Each event has a minimum weight, which also bounds the number of events.
 #[derive(Debug, Clone)]
 struct Lane {
     events: mpsc::UnboundedSender<Weighed>,
-    /// One permit for each byte that may wait.
+    /// One permit for each byte of free capacity.
     room: Arc<Semaphore>,
     weight_min: u32,
 }
@@ -44,17 +44,17 @@ pub struct EventReceiver {
     alarm: Alarm,
 }
 
-/// An event with its part of the bytes that may wait.
+/// An event with its weight in bytes.
 type Weighed = (Event, u32);
 
-/// Bytes of messages that may wait in a queue; one message may exceed it.
+/// Capacity of a queue in bytes. A single message may exceed it.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("the monitor is stopping")]
 pub struct Stopping;
 
-/// Makes an inbox with these limits of waiting events.
+/// Creates an inbox with the given limits on queued events.
 pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventReceiver) {
     let (internal_tx, internal) = mpsc::unbounded_channel();
     let (peers_tx, peers) = Lane::new(peers_max);
@@ -73,7 +73,7 @@ impl Lane {
         (Self { events, room, weight_min: QUEUE_BYTES_MAX / events_max }, end)
     }
 
-    /// Waits until there is room for so many bytes.
+    /// Queues an event, waiting until `bytes` of capacity are free.
     async fn put(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         let weight = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(self.weight_min, QUEUE_BYTES_MAX);
         self.room.acquire_many(weight).await.map_err(|_| Stopping)?.forget();
@@ -87,7 +87,7 @@ impl LaneEnd {
         Some(self.release(weighed))
     }
 
-    /// The core has its own limits.
+    /// Frees the event's capacity. From here on the core's own limits apply.
     fn release(&self, (event, weight): Weighed) -> Event {
         self.room.add_permits(weight as usize);
         event
@@ -101,10 +101,10 @@ impl Drop for LaneEnd {
 }
 
 impl EventSender {
-    /// Sends an event of the process itself. Their number is limited by what the core has started.
+    /// Sends an internal event. Their number is bounded by the work that the core has started.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub fn internal(&self, event: Event) -> Result<(), Stopping> {
         self.internal.send(event).map_err(|_| Stopping)
     }
@@ -112,15 +112,15 @@ impl EventSender {
     /// Sends an event of another monitor. Waits while the queue is full.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn peer(&self, event: Event) -> Result<(), Stopping> {
         self.peers.put(event, 0).await
     }
 
-    /// As [`EventSender::peer`], for a message of so many bytes: waits until there is room for them.
+    /// Like [`EventSender::peer`], but waits until `bytes` of capacity are free.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn peer_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         self.peers.put(event, bytes).await
     }
@@ -128,43 +128,43 @@ impl EventSender {
     /// Sends an event of a client. Waits while the queue is full.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn client(&self, event: Event) -> Result<(), Stopping> {
         self.clients.put(event, 0).await
     }
 
-    /// As [`EventSender::client`], for a message of so many bytes: waits until there is room for them.
+    /// Like [`EventSender::client`], but waits until `bytes` of capacity are free.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn client_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         self.clients.put(event, bytes).await
     }
 }
 
 impl EventReceiver {
-    /// Whether no event waits.
+    /// Returns whether all queues are empty.
     pub fn is_empty(&self) -> bool {
         self.internal.is_empty() && self.peers.events.is_empty() && self.clients.events.is_empty()
     }
 
-    /// An event of another monitor that waits already.
+    /// Returns a queued event of another monitor, without waiting.
     pub fn of_peer(&mut self) -> Option<Event> {
         self.peers.take_now()
     }
 
-    /// An event that waits already, and comes before any deadline. This costs less than [`EventReceiver::next`], as nothing is
-    /// prepared for waiting.
+    /// Returns a queued internal or peer event, which takes priority over any deadline. Cheaper than
+    /// [`EventReceiver::next`], because it sets up no wait.
     pub fn urgent(&mut self) -> Option<Event> {
         self.internal.try_recv().ok().or_else(|| self.of_peer())
     }
 
-    /// An event of a client that waits already, unless the deadline has come.
+    /// Returns a queued client event without waiting, unless the deadline has passed.
     pub fn of_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
         if deadline.is_some_and(|at| at <= now) { None } else { self.clients.take_now() }
     }
 
-    /// The next event in order of priority; none if the deadline comes first.
+    /// Waits for the next event in priority order. Returns `None` if the deadline comes first.
     pub async fn next(&mut self, deadline: Option<Instant>) -> Option<Event> {
         tokio::select! {
             biased;
@@ -183,7 +183,7 @@ mod tests {
 
     use super::*;
 
-    /// Sent in the reverse of their priority.
+    /// Queues one event of each kind, in reverse order of priority.
     async fn with_one_of_each() -> EventReceiver {
         let (sender, receiver) = channel(4, 4);
         sender.client(Event::ClientClosed { session: SessionId(1) }).await.unwrap();
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn own_reports_come_before_peers_and_peers_before_clients() {
+    async fn internal_events_come_before_peers_and_peers_before_clients() {
         let mut receiver = with_one_of_each().await;
         assert!(matches!(receiver.next(None).await, Some(Event::Persisted(WriteId(7)))));
         assert!(matches!(receiver.next(None).await, Some(Event::PeerDown { .. })));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn events_wait_for_room_in_number_until_the_engine_ends() {
+    async fn senders_block_at_the_count_limit_until_the_engine_stops() {
         let (sender, mut receiver) = channel(2, 2);
         let alive = || Box::pin(sender.client(Event::ClientAlive { session: SessionId(1) }));
         assert!(alive().await.is_ok() && alive().await.is_ok());
@@ -228,22 +228,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn messages_wait_for_room_in_bytes() {
+    async fn senders_block_at_the_byte_limit() {
         let (sender, mut receiver) = channel(100, 100);
         let half = QUEUE_BYTES_MAX as usize / 2;
         let alive = || Event::ClientAlive { session: SessionId(1) };
         let down = || Event::PeerDown { peer: Default::default(), refused: false };
         sender.client_message(alive(), half).await.unwrap();
-        // Larger than everything that may wait: it goes alone.
+        // A message larger than the whole capacity is queued alone.
         let mut huge = Box::pin(sender.client_message(alive(), usize::MAX));
         assert!(poll_once(&mut huge).await.is_none(), "there is no room");
-        // Peers have room of their own, and as much of it.
+        // Peers have a separate queue of the same capacity.
         sender.peer_message(down(), half).await.unwrap();
         let mut huge_peer = Box::pin(sender.peer_message(down(), usize::MAX));
         assert!(poll_once(&mut huge_peer).await.is_none(), "there is no room");
         assert!(matches!(receiver.next(None).await, Some(Event::PeerDown { .. })));
         assert!(poll_once(&mut huge_peer).await.is_some());
-        assert!(poll_once(&mut huge).await.is_none(), "a peer's room is no client's");
+        assert!(poll_once(&mut huge).await.is_none(), "freeing peer capacity must not unblock a client");
         assert!(matches!(receiver.next(None).await, Some(Event::PeerDown { .. })));
         assert!(matches!(receiver.next(None).await, Some(Event::ClientAlive { .. })));
         assert!(poll_once(&mut huge).await.is_some());
@@ -251,7 +251,7 @@ mod tests {
         assert!(poll_once(&mut small).await.is_none());
     }
 
-    /// What a future gives if it is asked just once.
+    /// Polls a future exactly once.
     async fn poll_once<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
         std::future::poll_fn(|cx| match std::pin::Pin::new(&mut *future).poll(cx) {
             std::task::Poll::Ready(value) => std::task::Poll::Ready(Some(value)),

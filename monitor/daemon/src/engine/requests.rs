@@ -1,4 +1,4 @@
-//! Requests to the core from inside the process, and the tasks that wait for the answers.
+//! In-process requests to the core, and the tasks that wait for their replies.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::engine::queue::{EventSender, Stopping};
 
-/// Cheap to clone.
+/// Sends requests to the core and routes its replies. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Requests {
     events: EventSender,
@@ -31,32 +31,32 @@ struct Waiting {
 }
 
 impl Requests {
-    /// Asks through this inbox.
+    /// Creates a sender for the inbox `events`.
     pub fn new(events: EventSender) -> Self {
         Self { events, shared: Arc::default() }
     }
 
-    /// Runs a command with full rights and waits for its reply.
+    /// Runs a command with full caps and waits for its reply.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn command(&self, command: AdminCommand) -> Result<CommandReply, Stopping> {
         let (sender, receiver) = oneshot::channel();
-        let place = self.place();
-        let request = place.request;
+        let pending = self.place();
+        let request = pending.request;
         self.waiting(|waiting| waiting.commands.insert(request, sender));
         self.events.client(Event::Admin { request, command }).await?;
         receiver.await.map_err(|_| Stopping)
     }
 
-    /// Requests a new global id; none if there is none now.
+    /// Requests a new global ID. Returns `None` if none is available now.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// When the engine has stopped.
     pub async fn global_id(&self) -> Result<Option<GlobalId>, Stopping> {
         let (sender, receiver) = oneshot::channel();
-        let place = self.place();
-        let request = place.request;
+        let pending = self.place();
+        let request = pending.request;
         self.waiting(|waiting| waiting.global_ids.insert(request, sender));
         self.events.client(Event::GlobalIdWanted { request }).await?;
         receiver.await.map_err(|_| Stopping)
@@ -69,25 +69,25 @@ impl Requests {
         }
     }
 
-    /// Passes a global id to the waiting handshake.
+    /// Passes a global ID to the waiting handshake.
     pub fn answer_global_id(&self, request: RequestId, id: Option<GlobalId>) {
         if let Some(waiter) = self.waiting(|waiting| waiting.global_ids.remove(&request)) {
             let _gone = waiter.send(id);
         }
     }
 
-    /// Makes a number for a request. It is removed when its task ends, answered or not.
+    /// Allocates a request ID. Its entry is removed when the task ends, with or without a reply.
     fn place(&self) -> Place<'_> {
         Place { requests: self, request: RequestId(self.shared.last.fetch_add(1, Ordering::Relaxed) + 1) }
     }
 
     fn waiting<T>(&self, access: impl FnOnce(&mut Waiting) -> T) -> T {
-        // Insertions and removals leave the maps whole even if a holder panicked.
+        // Insertions and removals leave the maps consistent even if a lock holder panicked.
         access(&mut self.shared.waiting.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-/// A waiting task. If it gives up, nothing of it remains.
+/// A guard that removes a request's entry on drop, so that a cancelled request leaks nothing.
 struct Place<'a> {
     requests: &'a Requests,
     request: RequestId,
@@ -110,16 +110,16 @@ mod tests {
     use crate::engine::queue;
 
     #[tokio::test(start_paused = true)]
-    async fn who_gives_up_is_forgotten() {
+    async fn cancelled_requests_are_removed() {
         let (events, mut inbox) = queue::channel(4, 4);
         let requests = Requests::new(events);
         let command = || AdminCommand::Socket { prefix: "ops".into(), arguments: Default::default() };
-        let patience = Duration::from_secs(1);
-        assert!(tokio::time::timeout(patience, requests.command(command())).await.is_err());
-        assert!(tokio::time::timeout(patience, requests.global_id()).await.is_err());
+        let timeout = Duration::from_secs(1);
+        assert!(tokio::time::timeout(timeout, requests.command(command())).await.is_err());
+        assert!(tokio::time::timeout(timeout, requests.global_id()).await.is_err());
         let left = requests.waiting(|waiting| (waiting.commands.len(), waiting.global_ids.len()));
         assert_eq!(left, (0, 0));
-        // The answer comes when nobody waits any more.
+        // The reply arrives after the caller has timed out.
         let Some(Event::Admin { request, .. }) = inbox.next(None).await else { panic!() };
         requests.answer_command(request, CommandReply::default());
     }

@@ -1,4 +1,5 @@
-//! The event loop's side of the store: writes go to the writer's thread, and can be read when the core is told of them.
+//! The event loop's side of the store. Writes go to the writer thread, and become readable when the core is
+//! notified of them.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
@@ -16,7 +17,7 @@ use crate::engine::queue::EventSender;
 use crate::http::metrics::Metrics;
 use crate::startup::exit::{Exit, Failed};
 
-/// Dropping it finishes all writes.
+/// The store and its writer thread. Dropping it finishes all writes.
 pub struct Storage {
     writer: Writer,
     store: Arc<RocksStore>,
@@ -28,12 +29,12 @@ pub struct Storage {
     wake_at: Option<Instant>,
 }
 
-/// How long a write without a sync waits for one with a sync. Together they cost little more than one alone.
+/// How long an unsynced write waits to be batched with a synced one. Together they cost little more than one alone.
 const LINGER: Duration = Duration::from_millis(10);
 
 impl Storage {
-    /// A failed write ends the process at once: it is unknown what reached the disk, and nothing that depends on it may be
-    /// sent.
+    /// Starts the writer thread. A failed write exits the process immediately: it is unknown what reached the disk,
+    /// and nothing that depends on it may be sent.
     pub fn start(store: Arc<RocksStore>, events: EventSender, metrics: Arc<Metrics>) -> Result<Self, Failed> {
         let (sender, recorded) = channel();
         let report = move |round: Result<Round, WriteFailed>| match round {
@@ -42,7 +43,7 @@ impl Storage {
                 if round.synced {
                     metrics.observe_fsync(round.took);
                 }
-                // The engine has ended when this fails, and waits for nothing any more.
+                // This only fails if the engine has stopped, and then nothing waits for the event.
                 let _ended = events.internal(Event::Persisted(WriteId(round.last)));
             }
             Err(failed) => {
@@ -69,13 +70,13 @@ impl Storage {
         if sync || self.view.is_full() {
             self.writer.wake();
         } else {
-            // Left standing when a synced write comes first: to move a timer for each write costs more.
+            // The timer stays set if a synced write comes first, because resetting it for each write costs more.
             self.wake_at.get_or_insert_with(|| Instant::now() + LINGER);
         }
         self.view.note_write(id.0, transaction, sync);
     }
 
-    /// When [`Storage::wake_writer`] is due.
+    /// Returns when [`Storage::wake_writer`] is due.
     pub fn wake_at(&self) -> Option<Instant> {
         self.wake_at
     }
@@ -85,28 +86,29 @@ impl Storage {
         self.writer.wake();
     }
 
-    /// Whether [`Storage::show_next`] has a write.
+    /// Returns whether [`Storage::show_next`] would return a write.
     pub fn can_show_next(&self) -> bool {
         self.view.can_show_next()
     }
 
-    /// The next write that counts as persisted without the writer. The core must be told before it reads again.
+    /// Returns the next write that counts as persisted without the writer. The core must be notified before it
+    /// reads again.
     pub fn show_next(&mut self) -> Option<WriteId> {
         self.view.show_next().map(WriteId)
     }
 
-    /// Takes the round that an event of the writer reports. Returns whether that is news to the core.
+    /// Records the round that the writer has reported. Returns whether the core still has to be notified of it.
     pub fn advance(&mut self, last: WriteId) -> bool {
         self.last_stored = self.recorded.try_iter().last().unwrap_or(self.last_stored);
         self.view.advance(last.0)
     }
 
-    /// Waits for all writes, then does [`KvStore::keep_copy`].
+    /// Waits for all writes, then calls [`KvStore::keep_copy`].
     pub fn keep_copy(&mut self) -> Result<String, StoreError> {
         self.wake_writer();
         while self.last_stored < self.last_queued {
             let next = self.recorded.recv();
-            self.last_stored = next.map_err(|_| StoreError::Backend("its writer has ended".into()))?;
+            self.last_stored = next.map_err(|_| StoreError::Backend("the writer thread has exited".into()))?;
         }
         self.store.keep_copy()
     }
@@ -135,6 +137,6 @@ mod tests {
         std::fs::rename(storage.keep_copy().unwrap(), other.path().join("store.db")).unwrap();
         let copy = mon_rocksdb::open(other.path(), TableFormat::Reef).unwrap();
         assert_eq!(copy.read_u64("p", "k"), Ok(Some(7)));
-        assert!(!storage.advance(WriteId(1)), "the core hears of a write once");
+        assert!(!storage.advance(WriteId(1)), "the core is notified of a write only once");
     }
 }

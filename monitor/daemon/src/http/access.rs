@@ -1,8 +1,8 @@
-//! Decides who may use `/v1`.
+//! Authorization for `/v1`.
 //!
 //! With a token file, clients must send the token. Without one, they must connect over loopback, which the listener
-//! ensures, and run as root or as the monitor's user, as for the admin socket. Web pages in a browser of these users are
-//! kept out by checking `Host` and `Origin`, which pages cannot forge.
+//! ensures, and run as root or as the monitor's user, as for the admin socket. Web pages in these users' browsers
+//! are rejected by checking `Host` and `Origin`, which pages cannot forge.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -22,28 +22,28 @@ use super::peer::Peer;
 use super::problem::Problem;
 use super::{AppState, HttpError};
 
-/// What `/v1` requires.
+/// The credentials that `/v1` requires.
 pub enum Access {
     Token(TokenFile),
     /// A process of root or of the monitor's user, over loopback.
     Loopback,
-    /// Also a token for [`READABLE`]. Other requests need what `admin` requires.
+    /// Also accepts a read-only token for [`READABLE`]. Other requests need what `admin` requires.
     WithReader {
         reader: TokenFile,
         admin: Box<Self>,
     },
 }
 
-/// The state for a handler whose commands run in the name of the client that [`check`] has admitted.
+/// Handler state whose commands are attributed to the client that [`check`] has authorized.
 pub(super) struct Authorized(pub(super) AppState);
 
-/// A token, read again when its file changes.
+/// A token that is reloaded when its file changes.
 pub struct TokenFile {
     file: PathBuf,
     read: Mutex<(Option<SystemTime>, Zeroizing<String>)>,
 }
 
-/// What the read-only token may GET. Keys, backups and the audit log contain secrets.
+/// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
 const READABLE: [&str; 9] = [
     "/v1/overview",
     "/v1/status",
@@ -56,13 +56,13 @@ const READABLE: [&str; 9] = [
     "/v1/openapi.json",
 ];
 
-/// A token that can be guessed protects nothing.
+/// Minimum token length, because a guessable token protects nothing.
 const TOKEN_LEN_MIN: usize = 16;
 /// Minimum time between two warnings about rejected requests, which any client can cause.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Access {
-    /// As configured.
+    /// Requires the token in `token_file`, or a local client if there is no file.
     pub fn new(token_file: Option<&Path>) -> Result<Self, HttpError> {
         match token_file {
             None => Ok(Self::Loopback),
@@ -77,7 +77,7 @@ impl Access {
         }
     }
 
-    /// Decides on a request that has the read-only token; none for any other request.
+    /// Authorizes a request that has the read-only token. Returns `None` for any other request.
     fn authorize_reader(&self, request: &Request, peer: &Peer) -> Option<Result<Caller, Problem>> {
         let Self::WithReader { reader, .. } = self else { return None };
         let is_readable = request.method() == Method::GET && READABLE.contains(&request.uri().path());
@@ -95,17 +95,17 @@ impl Access {
             Self::Token(token) if token.is_shown(headers) => Ok(()),
             Self::Token(_) => Err(Problem::new(
                 StatusCode::UNAUTHORIZED,
-                "show the token of the monitor's token file as 'Authorization: Bearer TOKEN'",
+                "send the token from the monitor's token file as 'Authorization: Bearer TOKEN'",
             )),
             Self::Loopback if is_local(headers) => Ok(()),
             Self::Loopback => Err(Problem::new(
                 StatusCode::FORBIDDEN,
-                "without a token only programs on this machine are served",
+                "without a token only local programs are allowed",
             )),
         }
     }
 
-    /// Returns the client's name for the audit log, if it may pass.
+    /// Authorizes the client, and returns its name for the audit log.
     async fn authorize(&self, headers: &HeaderMap, peer: &Peer) -> Result<Caller, Problem> {
         self.admits(headers)?;
         let name = match self {
@@ -131,7 +131,7 @@ async fn privileged_uid(peer: &Peer) -> Result<u32, Problem> {
     Err(Problem::new(StatusCode::FORBIDDEN, detail))
 }
 
-/// Lets a request pass, or refuses it.
+/// Middleware that authorizes or rejects a request.
 pub(crate) async fn check(
     State(access): State<Arc<Access>>,
     mut request: Request,
@@ -175,21 +175,21 @@ impl TokenFile {
     }
 
     fn is_shown(&self, headers: &HeaderMap) -> bool {
-        let shown = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-        let Some((scheme, shown)) = shown.and_then(|value| value.split_once(' ')) else { return false };
+        let sent = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+        let Some((scheme, sent)) = sent.and_then(|value| value.split_once(' ')) else { return false };
         // RFC 9110, 11.1: schemes are compared without regard to case.
         if !scheme.eq_ignore_ascii_case("Bearer") {
             return false;
         }
         let mut known = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         let stamp = modified(&self.file);
-        // An unreadable or empty file leaves the token that was: nobody gets in by emptying it half-way.
+        // An unreadable or empty file keeps the previous token, so that a half-written file grants no access.
         if stamp != known.0
             && let Ok(token) = read(&self.file)
         {
             *known = (stamp, token);
         }
-        known.1.as_bytes().ct_eq(shown.trim().as_bytes()).into()
+        known.1.as_bytes().ct_eq(sent.trim().as_bytes()).into()
     }
 }
 
@@ -197,7 +197,7 @@ fn read(file: &Path) -> Result<Zeroizing<String>, String> {
     let text = Zeroizing::new(std::fs::read_to_string(file).map_err(|error| error.to_string())?);
     let token = text.lines().next().unwrap_or_default().trim();
     match token.len() {
-        length if length < TOKEN_LEN_MIN => Err(format!("it holds {length} characters")),
+        length if length < TOKEN_LEN_MIN => Err(format!("the token has only {length} characters")),
         _ => Ok(Zeroizing::new(token.into())),
     }
 }
@@ -206,7 +206,7 @@ fn modified(file: &Path) -> Option<SystemTime> {
     std::fs::metadata(file).and_then(|about| about.modified()).ok()
 }
 
-/// Whether the request names this machine and comes from no web page.
+/// Returns whether `Host` is a loopback name and the request does not come from a web page.
 fn is_local(headers: &HeaderMap) -> bool {
     let host = headers.get(header::HOST).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let name = match host.strip_prefix('[') {
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_token_is_asked_for_and_read_again_when_it_changes() {
+    fn token_is_required_and_reloaded_when_it_changes() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("token");
         assert!(matches!(Access::new(Some(&file)), Err(HttpError::Token { .. })));

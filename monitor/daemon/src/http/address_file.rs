@@ -1,25 +1,25 @@
-//! A file that says where the endpoint is, for programs on the same machine: the port may be any free one.
+//! A file with the endpoint's URL, so that local programs can find it even if the port is chosen at run time.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-/// What such files' names end with.
+/// The file name extension of address files.
 pub const ENDING: &str = "http";
 
-/// The file of a running monitor; it goes with the process, unless that is killed.
+/// A running monitor's address file. It is removed at exit, unless the process is killed.
 #[derive(Debug)]
 pub struct AddressFile(PathBuf);
 
 impl AddressFile {
-    /// Writes the URL. Whoever reads the file sees all of it or the one before.
+    /// Writes the URL atomically.
     pub fn write(path: &Path, address: SocketAddr, has_tls: bool) -> io::Result<Self> {
-        let half_made = path.with_extension(format!("{ENDING}.{}", std::process::id()));
+        let temporary = path.with_extension(format!("{ENDING}.{}", std::process::id()));
         let scheme = if has_tls { "https" } else { "http" };
-        std::fs::write(&half_made, format!("{scheme}://{}\n", reachable(address)))?;
-        std::fs::rename(&half_made, path).inspect_err(|_| {
-            // The error to report is the rename's.
-            let _ = std::fs::remove_file(&half_made);
+        std::fs::write(&temporary, format!("{scheme}://{}\n", reachable(address)))?;
+        std::fs::rename(&temporary, path).inspect_err(|_| {
+            // Report the rename's error, not this one.
+            let _ = std::fs::remove_file(&temporary);
         })?;
         Ok(Self(path.into()))
     }
@@ -27,12 +27,12 @@ impl AddressFile {
 
 impl Drop for AddressFile {
     fn drop(&mut self) {
-        // Gone already is as good.
+        // The file may have been removed already.
         let _ = std::fs::remove_file(&self.0);
     }
 }
 
-/// Where the own machine reaches what listens on every address.
+/// Replaces a wildcard address with loopback.
 fn reachable(address: SocketAddr) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_file_holds_the_url_as_long_as_it_is_true() {
+    fn file_contains_the_url_and_is_removed_on_drop() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ceph-mon.a.http");
         let file = AddressFile::write(&path, "0.0.0.0:9283".parse().unwrap(), true).unwrap();

@@ -1,8 +1,8 @@
-//! When a certificate ends: the one fact about it that people must know in time.
+//! Certificate expiry, which administrators need to know in advance.
 
 use rustls::pki_types::CertificateDer;
 
-/// `notAfter` in seconds since 1970; none for what is no certificate.
+/// Returns `notAfter` in Unix seconds, or `None` if the certificate is invalid.
 pub(super) fn end(certificate: &CertificateDer<'_>) -> Option<i64> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     Some(certificate.validity().not_after.timestamp())
@@ -15,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ends_before_and_after_2050() {
+    fn parses_expiry_before_and_after_2050() {
         for (year, wanted) in [(1999, 946_598_400), (2031, 1_956_441_600), (2061, 2_903_212_800)] {
             let mut params = CertificateParams::new(vec!["mon".to_owned()]).unwrap();
             params.not_before = date_time_ymd(1990, 1, 1);

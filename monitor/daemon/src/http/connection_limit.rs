@@ -1,12 +1,12 @@
-//! Limits the number of connections and how long each may take: silent and slow clients make room for others.
+//! Connection limit and timeouts: idle and slow clients are disconnected to make room for others.
 //!
 //! ```text
-//!   connect --> handshake, head of a request --> answer --> (the next head)
-//!               |<- must come within the timeout,   |<- the request's body and every part of the answer
-//!               |   and goes first when it is crowded    that the client takes: the same timeout each
+//!   connect --> handshake, request headers --> response --> (next request)
+//!               |<- must arrive within the      |<- the request body and each part of the
+//!               |   timeout; evicted first          response: the same timeout each
 //! ```
-//! If there are too many connections, the oldest idle one is cut, so that a probe succeeds however many connections are
-//! held open. Requests for `/v1`, which may be endless streams, never take all slots.
+//! At the connection limit the oldest idle connection is closed, so that a probe succeeds however many connections
+//! are held open. Requests for `/v1`, which may be endless streams, never take all slots.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -28,7 +28,7 @@ use tower::Service;
 
 use super::problem::Problem;
 
-/// Accepts connections through another acceptor, and watches them.
+/// Wraps another acceptor, and enforces the limit and the timeouts on its connections.
 #[derive(Clone)]
 pub(super) struct ConnectionLimit<A> {
     inside: A,
@@ -45,27 +45,27 @@ struct Connections {
 #[derive(Default)]
 struct State {
     last: u64,
-    /// By age.
+    /// Open connections, oldest first.
     open: BTreeMap<u64, Connection>,
-    /// Requests for `/v1` that are being answered.
+    /// Number of `/v1` requests in progress.
     v1: usize,
     warned: Option<Instant>,
 }
 
 struct Connection {
-    /// Requests that are being answered.
+    /// Number of requests in progress.
     requests: usize,
     /// When the last request began or ended, or the connection was accepted.
     changed: Instant,
-    /// Dropped to cut the connection.
+    /// Dropped to close the connection.
     _stay: oneshot::Sender<()>,
 }
 
-/// Pause between warnings about too many connections.
+/// Minimum interval between warnings about too many connections.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
 impl<A> ConnectionLimit<A> {
-    /// Allows `connections_max` connections at a time, and waits for none longer than `timeout`.
+    /// Allows `connections_max` concurrent connections, and waits for each at most `timeout`.
     pub(super) fn new(inside: A, connections_max: usize, timeout: Duration) -> Self {
         Self {
             inside,
@@ -80,7 +80,7 @@ impl Connections {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A slot for another connection; none if all are being answered.
+    /// Allocates a slot for a new connection. Returns `None` if every connection has a request in progress.
     fn enter(self: &Arc<Self>) -> Option<Slot> {
         let mut state = self.state();
         if state.open.len() >= self.connections_max {
@@ -89,7 +89,7 @@ impl Connections {
                 state.warned = Some(now);
                 tracing::warn!(
                     connections = state.open.len(),
-                    "the http endpoint is crowded, idle connections are cut; see mon_http_connections_max"
+                    "http connection limit reached, closing idle connections; see mon_http_connections_max"
                 );
             }
             let idle = state.open.iter().find(|(_, one)| one.requests == 0).map(|(number, _)| *number);
@@ -102,14 +102,14 @@ impl Connections {
         Some(Slot { connections: self.clone(), number, cut })
     }
 
-    /// When the next request must have arrived; none while one is being answered.
+    /// Returns the deadline for the next request, or `None` while one is in progress.
     fn due(&self, number: u64) -> Option<Instant> {
         let state = self.state();
         let one = state.open.get(&number)?;
         (one.requests == 0).then(|| one.changed + self.timeout)
     }
 
-    /// A request has arrived. None if there are too many for `/v1`.
+    /// Registers a new request. Returns `None` if too many `/v1` requests are in progress.
     fn begin(self: &Arc<Self>, number: u64, is_v1: bool) -> Option<Answering> {
         let mut state = self.state();
         let v1_max = self.connections_max - self.connections_max.div_ceil(4);
@@ -138,7 +138,7 @@ impl Drop for Slot {
     }
 }
 
-/// A request that is being answered, until the last byte of the answer.
+/// A request in progress, until the last byte of the response.
 struct Answering {
     connections: Arc<Connections>,
     number: u64,
@@ -161,7 +161,7 @@ fn crowded() -> io::Error {
 }
 
 fn silent() -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, "the client takes too long")
+    io::Error::new(io::ErrorKind::TimedOut, "the client timed out")
 }
 
 impl<A, I, S> Accept<I, S> for ConnectionLimit<A>
@@ -199,7 +199,7 @@ pub(super) struct Watched<S> {
     slot: Slot,
     is_cut: bool,
     reading: Pin<Box<Sleep>>,
-    /// Runs while the client reads nothing.
+    /// Write timeout, which runs while the client reads nothing.
     writing: Option<Pin<Box<Sleep>>>,
 }
 
@@ -219,7 +219,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
             if due.is_some_and(|due| due <= now) {
                 return Poll::Ready(Err(silent()));
             }
-            // While an answer is being sent, this is checked again from time to time.
+            // While a response is being sent, the deadline is rechecked periodically.
             this.reading.as_mut().reset(due.unwrap_or(now + this.slot.connections.timeout));
             ready!(this.reading.as_mut().poll(cx));
         }
@@ -227,7 +227,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
 }
 
 impl<S> Watched<S> {
-    /// The result of a write, or an error if the client reads nothing for too long.
+    /// Returns the result of a write, or an error if the client reads nothing for too long.
     fn timed<T>(&mut self, cx: &mut Context<'_>, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if result.is_ready() {
             self.writing = None;
@@ -274,7 +274,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
     }
 }
 
-/// The service of one connection. It counts the requests that are being answered.
+/// The service of one connection, which counts its requests in progress.
 #[derive(Clone)]
 pub(super) struct Counted<S> {
     inside: S,
@@ -301,21 +301,21 @@ where
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let is_v1 = request.uri().path().starts_with("/v1");
         let Some(answering) = self.connections.begin(self.number, is_v1) else {
-            let detail = "too many requests are being answered; try again later";
+            let detail = "too many requests in progress; try again later";
             let refusal = Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
             return Box::pin(std::future::ready(Ok(refusal)));
         };
         let timeout = self.connections.timeout;
         let timed = |body| Body::new(TimedBody { body: Box::pin(body), timer: Box::pin(sleep(timeout)) });
-        let answer = self.inside.call(request.map(timed));
+        let responding = self.inside.call(request.map(timed));
         Box::pin(async move {
-            let response = answer.await?;
+            let response = responding.await?;
             Ok(response.map(|body| Body::new(AnsweredBody { body, _answering: answering })))
         })
     }
 }
 
-/// A request's body, which must arrive in time.
+/// A request body with a timeout.
 struct TimedBody<B> {
     body: Pin<Box<B>>,
     timer: Pin<Box<Sleep>>,
@@ -350,7 +350,7 @@ where
     }
 }
 
-/// An answer's body. The request ends with it.
+/// A response body, which keeps its request in progress until it is dropped.
 struct AnsweredBody {
     body: Body,
     _answering: Answering,

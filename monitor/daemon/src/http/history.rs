@@ -1,4 +1,4 @@
-//! Keeps the recent past for the status page: quorum changes, latency samples and cluster log entries. It is in memory only.
+//! In-memory history for the status page: quorum changes, latency samples and cluster log entries.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,10 +27,10 @@ pub(super) struct Past {
 
 #[derive(Clone, Serialize)]
 struct QuorumChange {
-    /// Seconds of Unix time, here and below.
+    /// Unix time in seconds, as are the other times in this file.
     time: f64,
     epoch: u32,
-    /// None when the quorum was lost.
+    /// `None` if the quorum was lost.
     leader: Option<String>,
     quorum: Vec<String>,
     cause: String,
@@ -41,7 +41,7 @@ struct QuorumChange {
 struct Sample {
     time: f64,
     commits_per_second: f32,
-    /// Only the leader measures it.
+    /// Commit latency in milliseconds; only the leader measures it.
     commit_ms: Option<f32>,
     sync_ms: Option<f32>,
 }

@@ -1,4 +1,4 @@
-//! The endpoint over a scripted core, and over real sockets where it is about them.
+//! Tests of the endpoint with a scripted core, and over real sockets where sockets matter.
 
 mod command;
 mod kv;
@@ -28,7 +28,7 @@ pub(crate) fn state(core: CoreHandle) -> AppState {
     AppState::new(core, Arc::new(Metrics::default()))
 }
 
-/// An endpoint on any port of loopback, without TLS.
+/// Returns the status of a leader with two of three monitors in the quorum.
 fn leader() -> Status {
     let member = |name: &str, rank, in_quorum| Member {
         name: name.into(),
@@ -87,7 +87,7 @@ async fn get(core: &CoreHandle, path: &str) -> Reply {
 }
 
 #[tokio::test]
-async fn probes_tell_life_from_readiness() {
+async fn probes_distinguish_liveness_from_readiness() {
     let lost = Status { state: Role::Electing, ready: false, ..leader() };
     let core = Core::new().on("mon_status", 0, "", "{}").with_status(lost).handle();
     assert_eq!(get(&core, "/livez").await.text(), "ok");
@@ -104,7 +104,7 @@ async fn probes_tell_life_from_readiness() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_core_is_not_alive() {
+async fn unresponsive_core_fails_livez() {
     let (core, _events) = crate::testing::handle();
     let reply = get(&core, "/livez").await;
     assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE);
@@ -112,7 +112,7 @@ async fn a_silent_core_is_not_alive() {
 }
 
 #[tokio::test]
-async fn metrics_carry_our_names_and_the_mixins() {
+async fn metrics_include_moncluster_and_ceph_mixin_names() {
     let health = Health {
         status: "HEALTH_WARN".into(),
         checks: [("MON_DOWN".into(), "1/3 mons down, quorum a,b".into())].into(),
@@ -143,7 +143,7 @@ async fn metrics_carry_our_names_and_the_mixins() {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
     assert!(text.ends_with("# EOF\n"));
-    // What is about the cluster comes once, whoever is scraped: alerts count it.
+    // Only the leader exports cluster-wide metrics, because alerts count the series.
     let text = metrics.render(&Status { state: Role::Peon, ..core.status().as_ref().clone() });
     for name in ["ceph_mon_quorum_status", "ceph_mon_metadata", "ceph_health_status", "ceph_health_detail"] {
         assert!(!text.contains(name), "{name} is in\n{text}");
@@ -166,7 +166,7 @@ async fn status_and_quorum_come_from_the_snapshot() {
 }
 
 #[tokio::test]
-async fn what_the_monitor_refuses_becomes_a_problem() {
+async fn monitor_errors_become_problem_json() {
     let core = Core::new().on("mon dump", -13, "access denied", "").handle();
     let reply = get(&core, "/v1/monmap").await;
     assert_eq!(reply.status, StatusCode::FORBIDDEN);
@@ -179,7 +179,7 @@ async fn what_the_monitor_refuses_becomes_a_problem() {
 }
 
 #[tokio::test]
-async fn what_the_framework_refuses_becomes_a_problem() {
+async fn framework_rejections_become_problem_json() {
     let core = Core::new().handle();
     let json_body = ("content-type", "application/json");
     let too_long = "x".repeat(3 << 20);
@@ -202,18 +202,18 @@ async fn what_the_framework_refuses_becomes_a_problem() {
         assert_eq!(problem["status"], status, "{what}");
         assert!(problem["detail"].as_str().is_some_and(|detail| !detail.is_empty()), "{what}: {problem}");
         assert_eq!(reply.headers.contains_key("allow"), status == 405, "{what}");
-        // The length is that of the problem, not of what stood there before.
+        // `Content-Length` is that of the problem, not of the replaced body.
         let length = reply.headers.get("content-length").map(|text| text.to_str().unwrap().parse());
         assert!(length.is_none_or(|length| length == Ok(reply.body.len())), "{what}");
     }
-    // A probe's answer stays text.
+    // A probe's response stays plain text.
     let reply = get(&core, "/readyz").await;
     assert_eq!(reply.status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(reply.text().starts_with("[-]quorum failed"), "{}", reply.text());
 }
 
 #[tokio::test]
-async fn however_much_is_asked_for_there_is_a_bound() {
+async fn list_limits_are_capped() {
     let (core, asked) = Core::new().on("log last", 0, "", "[]").start();
     for (query, lines) in [("", 20), ("?lines=1", 1), ("?lines=10000", 10_000), ("?lines=4294967295", 10_000)]
     {
@@ -274,7 +274,7 @@ async fn membership_changes_carry_their_guards() {
 }
 
 #[tokio::test]
-async fn a_misspelt_guard_is_refused_and_nothing_is_asked() {
+async fn misspelt_guard_is_rejected_before_any_command() {
     let (core, asked) = Core::new().start();
     let json_body = [("content-type", "application/json")];
     for (path, body) in [

@@ -1,4 +1,4 @@
-//! The listening socket: plain or TLS. Certificates are read again when they change.
+//! The HTTP listener, plain or TLS. Certificates are reloaded when they change.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -18,26 +18,26 @@ use super::{AppState, HttpConfig, HttpError, TlsFiles, certificate, router};
 
 /// An open endpoint.
 pub struct Listening {
-    /// Where it is; of use when the port was left to the system.
+    /// The bound address, including the port if the system chose it.
     pub address: SocketAddr,
     handle: Handle<SocketAddr>,
 }
 
 impl Listening {
-    /// Stops listening and ends connections that are idle; streams are cut.
+    /// Stops listening and closes idle connections. Streams are cut off.
     pub fn stop(&self) {
         self.handle.graceful_shutdown(Some(GRACE));
     }
 }
 
-/// How long requests in flight may take to end when the process stops.
+/// Time for requests in flight to finish at shutdown.
 const GRACE: Duration = Duration::from_millis(500);
-/// How often certificates are looked at.
+/// Interval of the checks for changed certificate files.
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
 pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
-    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, patience } = config;
+    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, patience: timeout } = config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));
     }
@@ -56,16 +56,16 @@ pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, Ht
             tokio::spawn(reload(files.clone(), certificates.clone(), metrics));
             let server =
                 axum_server::from_tcp_rustls(listener, certificates).map_err(bind)?.handle(handle.clone());
-            // Under the encryption: handshakes are watched, too.
+            // The limit wraps the socket below TLS, so that it also covers handshakes.
             let server = server
-                .map(|tls| tls.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *patience)))
+                .map(|tls| tls.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *timeout)))
                 .http1_only();
             tokio::spawn(async move { report(server.serve(service).await) });
         }
         None => {
             let server = axum_server::from_tcp(listener).map_err(bind)?.handle(handle.clone());
             let server =
-                server.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *patience)).http1_only();
+                server.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *timeout)).http1_only();
             tokio::spawn(async move { report(server.serve(service).await) });
         }
     }
@@ -74,7 +74,7 @@ pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, Ht
 
 fn report(ended: std::io::Result<()>) {
     if let Err(error) = ended {
-        tracing::error!(%error, "http endpoint ended");
+        tracing::error!(%error, "http endpoint failed");
     }
 }
 
@@ -86,8 +86,8 @@ async fn load(files: &TlsFiles) -> Result<RustlsConfig, HttpError> {
     Ok(RustlsConfig::from_config(read.map_err(source)?))
 }
 
-/// Only HTTP/1.1: a connection of HTTP/2 may have hundreds of streams. The socket does not show which of their readers
-/// are slow, and the limit counts and watches connections.
+/// Builds the TLS configuration, for HTTP/1.1 only. An HTTP/2 connection may have hundreds of streams, the socket
+/// does not show which of their readers are slow, and the limits apply per connection.
 async fn read(files: &TlsFiles) -> std::io::Result<Arc<ServerConfig>> {
     let loaded = RustlsConfig::from_pem_file(&files.certificate, &files.key).await?;
     let mut config = ServerConfig::clone(&loaded.get_inner());
@@ -95,7 +95,7 @@ async fn read(files: &TlsFiles) -> std::io::Result<Arc<ServerConfig>> {
     Ok(Arc::new(config))
 }
 
-/// When the certificate ends that is shown to clients.
+/// Returns the expiry time of the leaf certificate.
 fn end(files: &TlsFiles) -> Option<i64> {
     let leaf = CertificateDer::pem_file_iter(&files.certificate).ok()?.next()?;
     certificate::end(&leaf.ok()?)
@@ -117,8 +117,8 @@ async fn reload(files: TlsFiles, certificates: RustlsConfig, metrics: Arc<Metric
                 tracing::info!("tls certificate reloaded");
                 loaded = present;
             }
-            // Certificate and key are two files: the other one may follow in a moment.
-            Err(error) => tracing::warn!(%error, "tls certificate not reloaded, the previous one stays"),
+            // Certificate and key are separate files, so the other one may be updated shortly.
+            Err(error) => tracing::warn!(%error, "cannot reload the tls certificate, keeping the previous one"),
         }
     }
 }

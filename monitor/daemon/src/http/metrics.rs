@@ -1,8 +1,9 @@
 //! `/metrics`, in the OpenMetrics text format.
 //!
-//! Two families: `moncluster_*`, complete and with units, and the names that the ceph-mixin dashboards and
-//! alerts look for (`ceph_mon_*`, `ceph_health_*`), as far as a monitor knows them. ceph-mgr exports counters without
-//! the `_total` that OpenMetrics wants of them; under its names their type is therefore unknown.
+//! There are two families: `moncluster_*`, which is complete and has units, and the names that the ceph-mixin
+//! dashboards and alerts use (`ceph_mon_*`, `ceph_health_*`), as far as a monitor knows them. ceph-mgr exports
+//! counters without the `_total` suffix that OpenMetrics requires, so counters under its names have the type
+//! `unknown`.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -23,20 +24,20 @@ use prometheus_client::registry::{Registry, Unit};
 use super::AppState;
 use crate::admin::counters::Average;
 
-/// What is measured as it happens; everything else is read from the status when somebody looks.
+/// Metrics that are recorded as events happen. All others are read from the status at scrape time.
 #[derive(Debug)]
 pub struct Metrics {
-    /// From a write's submission to the store to its being durable.
+    /// Latency from submitting a write to the store until it is durable.
     fsync: Histogram,
-    /// From the arrival of a client's command to its answer.
+    /// Latency from the arrival of a client's command to its reply.
     command: Histogram,
-    /// From a value's proposal to its commit, at the leader.
+    /// Latency from a proposal to its commit, on the leader.
     commit: Histogram,
-    /// What the core takes for one event.
+    /// Time that the core spends on one event.
     turn: Histogram,
-    /// When the certificate of the endpoint ends, in seconds since 1970; 0 without one.
+    /// Expiry of the endpoint's certificate in Unix seconds; 0 without a certificate.
     certificate: Gauge,
-    /// `commit` and `fsync` again, as perf counters: a histogram cannot be read back.
+    /// `commit` and `fsync` again, for the perf counters, because a histogram cannot be read back.
     commit_total: Total,
     fsync_total: Total,
 }
@@ -78,39 +79,39 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// A synced write took so long.
+    /// Records the latency of a synced write.
     pub fn observe_fsync(&self, took: Duration) {
         self.fsync.observe(took.as_secs_f64());
         self.fsync_total.add(took);
     }
 
-    /// A client's command took so long from arrival to answer.
+    /// Records the latency of a client's command, from arrival to reply.
     pub fn observe_command(&self, took: Duration) {
         self.command.observe(took.as_secs_f64());
     }
 
-    /// A value took so long from its proposal to its commit.
+    /// Records the latency from a proposal to its commit.
     pub fn observe_commit(&self, took: Duration) {
         self.commit.observe(took.as_secs_f64());
         self.commit_total.add(took);
     }
 
-    /// The latencies of commits and of synced writes.
+    /// Returns the latency totals of commits and of synced writes.
     pub fn averages(&self) -> (Average, Average) {
         (self.commit_total.average(), self.fsync_total.average())
     }
 
-    /// The core took so long for one event.
+    /// Records the time that the core spent on one event.
     pub fn observe_turn(&self, took: Duration) {
         self.turn.observe(took.as_secs_f64());
     }
 
-    /// The endpoint shows a certificate that ends then.
+    /// Sets the expiry time of the endpoint's certificate.
     pub(super) fn show_certificate(&self, end: Option<i64>) {
         self.certificate.set(end.unwrap_or(0));
     }
 
-    /// The whole text.
+    /// Renders all metrics as text.
     pub fn render(&self, status: &Status) -> String {
         self.render_with(Registry::default(), status)
     }
@@ -119,7 +120,7 @@ impl Metrics {
         let seconds = Unit::Seconds;
         registry.register_with_unit(
             "moncluster_turn",
-            "Time that the monitor takes for one event, while all others wait",
+            "Time the event loop spends on one event, during which all others wait",
             seconds.clone(),
             self.turn.clone(),
         );
@@ -131,20 +132,20 @@ impl Metrics {
         );
         registry.register_with_unit(
             "moncluster_command",
-            "Time from a client's command to its answer",
+            "Time from a client's command to its reply",
             seconds.clone(),
             self.command.clone(),
         );
         registry.register_with_unit(
             "moncluster_commit",
-            "Time from a value's proposal to its commit, at the leader",
+            "Time from a proposal to its commit, on the leader",
             seconds,
             self.commit.clone(),
         );
         if self.certificate.get() != 0 {
             registry.register(
                 "moncluster_certificate_expiry_timestamp_seconds",
-                "When the certificate of this endpoint ends",
+                "Expiry time of this endpoint's certificate",
                 self.certificate.clone(),
             );
         }
@@ -152,13 +153,13 @@ impl Metrics {
         let mut text = String::new();
         match encode(&mut text, &registry) {
             Ok(()) => text,
-            // Writing to a string cannot fail; should a metric refuse to encode, the others are gone too.
+            // Writing to a string cannot fail. If one metric fails to encode, the others are lost too.
             Err(error) => format!("# {error}\n# EOF\n"),
         }
     }
 }
 
-/// Answers a scrape.
+/// Handles a scrape.
 pub(super) async fn show(State(state): State<AppState>) -> Response {
     let mut registry = Registry::default();
     if let Some(backups) = &state.backups {
@@ -169,7 +170,7 @@ pub(super) async fn show(State(state): State<AppState>) -> Response {
     ([(header::CONTENT_TYPE, kind)], text).into_response()
 }
 
-/// A status as metrics.
+/// Exports a status snapshot as metrics.
 #[derive(Debug)]
 struct Snapshot(Status);
 
@@ -203,7 +204,7 @@ impl Collector for Snapshot {
         let mut out = Out { encoder: &mut encoder };
         out.gauge(
             "moncluster_ready",
-            "Whether the monitor is in quorum and serves",
+            "Whether the monitor is in quorum and serving",
             u64::from(status.ready),
         )?;
         out.gauge("moncluster_quorum_size", "Monitors in quorum", status.quorum.len() as u64)?;
@@ -212,20 +213,21 @@ impl Collector for Snapshot {
         out.gauge("moncluster_learners", "Learners", (status.members.len() - voters) as u64)?;
         out.gauge("moncluster_election_epoch", "Election epoch", status.election_epoch.0.into())?;
         out.gauge("moncluster_monmap_epoch", "Monmap epoch", status.monmap_epoch.0.into())?;
-        out.gauge("moncluster_paxos_first_committed", "Oldest value kept", status.paxos.first_committed.0)?;
-        out.gauge("moncluster_paxos_last_committed", "Newest value", status.paxos.last_committed.0)?;
+        out.gauge("moncluster_paxos_first_committed", "Oldest retained Paxos version", status.paxos.first_committed.0)?;
+        out.gauge("moncluster_paxos_last_committed", "Newest committed Paxos version", status.paxos.last_committed.0)?;
         out.gauge("moncluster_sessions", "Open client sessions", status.sessions)?;
         out.gauge("moncluster_sessions_msgr1", "Open client sessions over msgr1", status.sessions_msgr1)?;
-        out.gauge("moncluster_store_size_bytes", "What the store takes", status.disk.bytes_store)?;
-        out.gauge("moncluster_disk_size_bytes", "File system under the store", status.disk.bytes_total)?;
-        out.gauge("moncluster_disk_available_bytes", "Free for the store", status.disk.bytes_available)?;
+        out.gauge("moncluster_store_size_bytes", "Size of the store", status.disk.bytes_store)?;
+        out.gauge("moncluster_disk_size_bytes", "Size of the store's file system", status.disk.bytes_total)?;
+        out.gauge("moncluster_disk_available_bytes", "Free space for the store", status.disk.bytes_available)?;
         let state = InState { state: status.state.as_str() };
-        out.family("moncluster_state", "What the monitor is doing", MetricType::Gauge, &[(state, 1)])?;
+        out.family("moncluster_state", "State of the monitor", MetricType::Gauge, &[(state, 1)])?;
         for (name, count) in &status.counters {
             out.counter(&format!("moncluster_{name}"), "Count since the process started", *count)?;
         }
 
-        // What is said about the cluster, one monitor says, as ceph-mgr would: alerts count these series and join them.
+        // Only the leader exports cluster-wide metrics, as ceph-mgr would, because alerts count and join these
+        // series.
         if status.state == Role::Leader {
             cluster(status, &mut out)?;
         }
@@ -238,20 +240,20 @@ impl Collector for Snapshot {
             &[(own(), status.election_epoch.0.into())],
         )?;
         let commits = [(own(), status.paxos.last_committed.0)];
-        out.family("ceph_paxos_commit", "As ceph-mon counts it", MetricType::Unknown, &commits)?;
-        for (theirs, ours) in [
+        out.family("ceph_paxos_commit", "Same as the ceph-mon perf counter", MetricType::Unknown, &commits)?;
+        for (ceph_name, counter) in [
             ("ceph_mon_num_elections", "election_call"),
             ("ceph_mon_election_win", "election_win"),
             ("ceph_mon_election_lose", "election_lose"),
         ] {
-            let count = status.counters.get(ours).copied().unwrap_or(0);
-            out.family(theirs, "As ceph-mon counts it", MetricType::Unknown, &[(own(), count)])?;
+            let count = status.counters.get(counter).copied().unwrap_or(0);
+            out.family(ceph_name, "Same as the ceph-mon perf counter", MetricType::Unknown, &[(own(), count)])?;
         }
         Ok(())
     }
 }
 
-/// What ceph-mgr exports about the cluster.
+/// Encodes the cluster-wide metrics that ceph-mgr exports.
 fn cluster(status: &Status, out: &mut Out<'_, '_>) -> std::fmt::Result {
     let in_quorum: Vec<_> = status
         .members
@@ -273,7 +275,7 @@ fn cluster(status: &Status, out: &mut Out<'_, '_>) -> std::fmt::Result {
             Some((labels, 1))
         })
         .collect();
-    out.family("ceph_mon_metadata", "What the monitors are", MetricType::Gauge, &metadata)?;
+    out.family("ceph_mon_metadata", "Monitor metadata", MetricType::Gauge, &metadata)?;
     let health = match status.health.status.as_str() {
         "HEALTH_OK" => 0,
         "HEALTH_WARN" => 1,
@@ -283,7 +285,7 @@ fn cluster(status: &Status, out: &mut Out<'_, '_>) -> std::fmt::Result {
     let checks: Vec<_> = (status.health.severities.iter())
         .map(|(name, severity)| (Check { name: name.clone(), severity }, 1))
         .collect();
-    out.family("ceph_health_detail", "Health checks that fail", MetricType::Gauge, &checks)
+    out.family("ceph_health_detail", "Failing health checks", MetricType::Gauge, &checks)
 }
 
 struct Out<'a, 'e> {

@@ -73,7 +73,7 @@ impl Peer {
         Ok(Self { connection, uid: OnceCell::new() })
     }
 
-    /// A connection that no socket table lists, with or without a known owner.
+    /// Returns a connection that no socket table lists, with or without a known owner.
     #[cfg(test)]
     pub(super) fn with_uid(uid: Option<u32>) -> Arc<Self> {
         let address = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -85,7 +85,7 @@ impl Peer {
         self.connection.client.ip()
     }
 
-    /// The uid that owns the client's socket.
+    /// Returns the uid that owns the client's socket.
     ///
     /// # Errors
     /// When the owner cannot be established beyond doubt.
@@ -117,7 +117,8 @@ impl Endpoints {
     }
 }
 
-/// The one uid that owns these sockets. A closed socket has no inode, and the kernel may list it with uid 0.
+/// Returns the single uid that owns these sockets. A closed socket has no inode, and the kernel may list it with
+/// uid 0.
 fn owner(rows: &[Row]) -> Option<u32> {
     let uid = rows.first()?.uid;
     let is_open = |row: &Row| row.inode != 0 && CONNECTED_STATES.contains(&row.state);
@@ -135,7 +136,7 @@ fn check_mapped(uid: u32) -> io::Result<u32> {
     Err(io::Error::other("the client may be a user from outside the monitor's user namespace"))
 }
 
-/// Both tables count, because an IPv6 socket reaches an IPv4 listener through a mapped address.
+/// Searches both socket tables, because an IPv6 socket reaches an IPv4 listener through a mapped address.
 fn find_rows(local: SocketAddr, remote: SocketAddr) -> io::Result<Vec<Row>> {
     let mut rows = Vec::new();
     for path in ["/proc/self/net/tcp", "/proc/self/net/tcp6"] {
@@ -230,7 +231,7 @@ mod tests {
     async fn a_later_connection_from_the_same_port_is_not_the_client() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = listener.local_addr().unwrap();
-        // An address of its own: on 127.0.0.1, other tests' connections may share the port.
+        // Use a separate address: on 127.0.0.1, other tests' connections may share the port.
         let first = TcpSocket::new_v4().unwrap();
         first.bind(([127, 0, 77, 9], 0).into()).unwrap();
         let first = first.connect(server).await.unwrap();

@@ -1,10 +1,10 @@
-//! What the kubelet asks. The paths and the text are those of Kubernetes' own components.
+//! Kubernetes probes. The paths and the output match those of Kubernetes' own components.
 //!
 //! | path | fails when | then the kubelet |
 //! |---|---|---|
-//! | `/livez` | the core does not answer | restarts the container: never because of lost quorum |
-//! | `/startupz` | the core has not started | waits before it asks the others |
-//! | `/readyz` | not in quorum, or not able to serve | takes the pod out of services |
+//! | `/livez` | the core does not reply | restarts the container: never because of lost quorum |
+//! | `/startupz` | the core has not started | delays the other probes |
+//! | `/readyz` | not in quorum, or not able to serve | removes the pod from Service endpoints |
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -16,16 +16,16 @@ use axum::response::{IntoResponse, Response};
 use super::AppState;
 use super::view::why_not_ready;
 
-/// How long the core may take to answer. A slow disk can hold it up for seconds; that is no reason to
-/// restart it, which would make the disk no faster.
+/// Timeout for the core's reply. A slow disk can block the core for seconds, and a restart would not make the disk
+/// faster.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// One thing that is looked at; the reason when it is not well.
+/// A check's name, and the reason if it fails.
 type Check = (&'static str, Option<String>);
 
 pub(super) async fn livez(State(state): State<AppState>, RawQuery(query): RawQuery) -> Response {
     let core = if state.core.is_alive(PATIENCE).await { None } else { Some("no answer".into()) };
-    // A failed write stops the process, so a core that answers has a store that works.
+    // A failed write exits the process, so a core that replies has a working store.
     answer("livez", query.as_deref(), &[("core", core.clone()), ("store", core)])
 }
 
@@ -42,10 +42,10 @@ pub(super) async fn readyz(State(state): State<AppState>, RawQuery(query): RawQu
 }
 
 fn answer(name: &str, query: Option<&str>, checks: &[Check]) -> Response {
-    let is_well = checks.iter().all(|(_, failure)| failure.is_none());
+    let is_healthy = checks.iter().all(|(_, failure)| failure.is_none());
     let is_verbose =
         query.is_some_and(|query| query.split('&').any(|word| word.split('=').next() == Some("verbose")));
-    if is_well && !is_verbose {
+    if is_healthy && !is_verbose {
         return "ok".into_response();
     }
     let mut text = String::new();
@@ -56,8 +56,8 @@ fn answer(name: &str, query: Option<&str>, checks: &[Check]) -> Response {
             Some(reason) => writeln!(text, "[-]{check} failed: {reason}"),
         };
     }
-    let verdict = if is_well { "passed" } else { "failed" };
+    let verdict = if is_healthy { "passed" } else { "failed" };
     let _ = writeln!(text, "{name} check {verdict}");
-    let status = if is_well { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let status = if is_healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, text).into_response()
 }

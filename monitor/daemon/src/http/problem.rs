@@ -13,28 +13,28 @@ use utoipa::{IntoResponses, ToSchema};
 
 use crate::engine::handle::NoAnswer;
 
-/// What went wrong.
+/// An error response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Problem {
     /// The HTTP status.
     pub status: u16,
-    /// The kind of problem in a few words, always the same for a kind.
+    /// Short summary, the same for every problem of this kind.
     pub title: String,
-    /// This problem in a sentence.
+    /// Explanation of this particular problem.
     pub detail: String,
-    /// The monitor's result: a negative errno; absent when the monitor was not asked.
+    /// The command's result, a negative errno; absent if no monitor command was run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<i32>,
 }
 
 impl Problem {
-    /// A problem that the endpoint itself found.
+    /// Creates a problem that the endpoint itself detected.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or("Error").to_lowercase();
         Self { status: status.as_u16(), title, detail: detail.into(), code: None }
     }
 
-    /// A command that the monitor refused.
+    /// Creates the problem for a failed monitor command.
     pub fn refused(reply: &CommandReply) -> Self {
         let status = status_of(-reply.code);
         let detail = if reply.message.is_empty() {
@@ -46,16 +46,16 @@ impl Problem {
     }
 }
 
-/// The reply when it says success.
+/// Returns the reply if it is a success, and a problem otherwise.
 pub fn accepted(reply: CommandReply) -> Result<CommandReply, Problem> {
     if reply.code < 0 { Err(Problem::refused(&reply)) } else { Ok(reply) }
 }
 
-/// Longest refusal of the framework's that is passed on.
+/// Maximum size of a framework rejection message that is passed on.
 const REFUSAL_BYTES_MAX: usize = 16 << 10;
 
-/// Makes a problem of what the framework refuses by itself (a body that does not parse, a method that a path does not
-/// take), and leaves all other answers alone.
+/// Converts the framework's own rejections (an unparsable body, an unsupported method) into problems. Other
+/// responses pass unchanged.
 pub async fn refusals(response: Response) -> Response {
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);
@@ -67,9 +67,9 @@ pub async fn refusals(response: Response) -> Response {
     let detail = match std::str::from_utf8(&text) {
         Ok(text) if !text.trim().is_empty() => text.trim().to_owned(),
         _ if status == StatusCode::METHOD_NOT_ALLOWED => {
-            "the path does not take this method; see the header Allow, and /v1/openapi.json".into()
+            "method not allowed for this path; see the Allow header and /v1/openapi.json".into()
         }
-        _ => "the request cannot be answered; see /v1/openapi.json".into(),
+        _ => "invalid request; see /v1/openapi.json".into(),
     };
     let mut response = Problem::new(status, detail).into_response();
     if let Some(methods) = head.headers.get(header::ALLOW) {
@@ -82,12 +82,12 @@ pub async fn refusals(response: Response) -> Response {
 const KIND: HeaderValue = HeaderValue::from_static(MEDIA_TYPE);
 const MEDIA_TYPE: &str = "application/problem+json";
 
-/// Answers paths that are none of ours.
+/// Handles unknown paths.
 pub async fn not_found(uri: Uri) -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, format!("nothing is at {}; see /v1/openapi.json", uri.path()))
+    Problem::new(StatusCode::NOT_FOUND, format!("no such path: {}; see /v1/openapi.json", uri.path()))
 }
 
-/// Linux error numbers and what they mean to a client of HTTP.
+/// Maps a Linux errno to an HTTP status.
 fn status_of(errno: i32) -> StatusCode {
     match errno {
         1 | 13 => StatusCode::FORBIDDEN,
@@ -98,7 +98,7 @@ fn status_of(errno: i32) -> StatusCode {
         22 => StatusCode::BAD_REQUEST,
         28 => StatusCode::INSUFFICIENT_STORAGE,
         95 => StatusCode::NOT_IMPLEMENTED,
-        // ECANCELED: a compare-and-swap that found something else.
+        // ECANCELED: a compare-and-swap found another revision.
         125 => StatusCode::PRECONDITION_FAILED,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
     }
@@ -114,14 +114,14 @@ impl From<NoAnswer> for Problem {
     }
 }
 
-/// How every operation says that it fails, in the OpenAPI document.
+/// The error response of every operation, in the OpenAPI document.
 impl IntoResponses for Problem {
     fn responses() -> BTreeMap<String, RefOr<Described>> {
-        BTreeMap::from([described::<Self>("default", "Why it is not done.", MEDIA_TYPE)])
+        BTreeMap::from([described::<Self>("default", "The request failed.", MEDIA_TYPE)])
     }
 }
 
-/// A response as the OpenAPI document has it.
+/// Builds a response description for the OpenAPI document.
 pub fn described<T: ToSchema>(
     status: &str,
     description: &str,

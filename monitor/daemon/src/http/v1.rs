@@ -1,5 +1,5 @@
-//! `/v1`: the cluster for programs. Each request becomes a monitor command with full rights (`access.rs`
-//! decides who may send it), so what HTTP changes goes through the same checks and Paxos rounds as `ceph` commands.
+//! `/v1`: the HTTP API. Each request becomes a monitor command with full caps (`access.rs` authorizes it), so
+//! changes over HTTP go through the same checks and Paxos rounds as `ceph` commands.
 
 #![allow(unused_qualifications, reason = "utoipa's macro repeats type names")]
 
@@ -27,13 +27,13 @@ use utoipa_axum::routes;
 use super::AppState;
 use super::problem::{Problem, accepted, described};
 
-/// The head of the OpenAPI document; paths and schemas come from the router.
+/// The header of the OpenAPI document. Paths and schemas come from the router.
 #[derive(OpenApi)]
 #[openapi(
     info(title = "moncluster monitor", description = "Status, membership, keys and log of a Ceph monitor cluster."),
     tags(
-        (name = "cluster", description = "What the cluster is and does."),
-        (name = "members", description = "Who votes and who follows."),
+        (name = "cluster", description = "Cluster status, monmap, log and commands."),
+        (name = "members", description = "Monitor membership: voters and learners."),
         (name = "backup", description = "Backups, and the import of OSD maps after a restore."),
         (name = "kv", description = "Ceph's config keys, with compare-and-swap and watches."),
     ),
@@ -41,25 +41,25 @@ use super::problem::{Problem, accepted, described};
 )]
 struct Document;
 
-/// All routes below `/v1`, with the document that describes them.
+/// Returns all routes below `/v1`, including the OpenAPI document.
 pub(super) fn router() -> Router<AppState> {
     let (router, document) = parts();
     router.route("/v1/openapi.json", get(async move || Json(document)))
 }
 
-/// The routes, and the document in the words of OpenAPI: axum marks a parameter that may hold slashes by a `*`, which
-/// OpenAPI does not know.
+/// Returns the routes and their OpenAPI document. axum marks a parameter that may contain slashes with `*`, which
+/// is removed because OpenAPI does not support it.
 fn parts() -> (Router<AppState>, utoipa::openapi::OpenApi) {
     let (router, mut document) = routes().split_for_parts();
     let paths = std::mem::take(&mut document.paths.paths);
     document.paths.paths = paths.into_iter().map(|(path, item)| (path.replace("{*", "{"), item)).collect();
     let scheme = Http::builder()
         .scheme(HttpAuthScheme::Bearer)
-        .description(Some("The first line of the monitor's token file, where it has one."))
+        .description(Some("The first line of the monitor's token file, if one is configured."))
         .build();
     let components = document.components.get_or_insert_default();
     components.add_security_scheme(TOKEN, SecurityScheme::Http(scheme));
-    // The second: nothing, on loopback without a token file.
+    // The empty alternative covers loopback access without a token file.
     let none: [&str; 0] = [];
     document.security = Some(vec![SecurityRequirement::new(TOKEN, none), SecurityRequirement::default()]);
     (router, document)
@@ -93,22 +93,22 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(kv::get, kv::put, kv::delete))
 }
 
-/// Runs a command that answers in JSON.
+/// Runs a command, and parses its JSON output.
 async fn command_json(state: &AppState, mut command: Value) -> Result<Value, Problem> {
     command["format"] = "json".into();
     let reply = command_bytes(state, command, Bytes::new()).await?;
     serde_json::from_slice(&reply.output).map_err(|error| {
-        let detail = format!("the monitor's answer is not json: {error}");
+        let detail = format!("the monitor's reply is not valid JSON: {error}");
         Problem::new(axum::http::StatusCode::INTERNAL_SERVER_ERROR, detail)
     })
 }
 
-/// Runs a command; a result below 0 is a problem.
+/// Runs a command. A negative result becomes a problem.
 async fn command_bytes(state: &AppState, command: Value, input: Bytes) -> Result<CommandReply, Problem> {
     accepted(state.core.command(command, input).await?)
 }
 
-/// Runs a command that changes something and answers in a line for people.
+/// Runs a command that makes a change and replies with a human-readable message.
 async fn command_done(state: &AppState, command: Value) -> Result<Json<Done>, Problem> {
     let reply = command_bytes(state, command, Bytes::new()).await?;
     Ok(Json(Done { message: reply.message }))
@@ -117,15 +117,15 @@ async fn command_done(state: &AppState, command: Value) -> Result<Json<Done>, Pr
 /// A change that was committed.
 #[derive(Debug, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
 struct Done {
-    /// What was done, for people.
+    /// Human-readable description of the change.
     message: String,
 }
 
-/// How every operation that changes something ends, in the OpenAPI document.
+/// The responses of every operation that makes a change, in the OpenAPI document.
 impl IntoResponses for Done {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         let mut all = Problem::responses();
-        all.extend([described::<Self>("200", "It is done.", "application/json")]);
+        all.extend([described::<Self>("200", "The change was committed.", "application/json")]);
         all
     }
 }
@@ -134,9 +134,9 @@ impl IntoResponses for Done {
 mod tests {
     use super::*;
 
-    /// Whoever changes the interface sees the change in the document that is checked in.
+    /// Any change to the API must show up in the checked-in document.
     #[test]
-    fn the_document_is_the_one_in_docs() {
+    fn openapi_json_is_up_to_date() {
         let text = parts().1.to_pretty_json().unwrap() + "\n";
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
         if std::env::var_os("UPDATE_OPENAPI").is_some() {
@@ -145,7 +145,7 @@ mod tests {
         let known = std::fs::read_to_string(file).unwrap_or_default();
         assert!(
             known == text,
-            "openapi.json is out of date; run the test with UPDATE_OPENAPI=1 and look at the difference"
+            "openapi.json is out of date; run the test with UPDATE_OPENAPI=1 and review the diff"
         );
     }
 
@@ -158,8 +158,8 @@ mod tests {
             for (method, operation) in operations.as_object().unwrap() {
                 assert!(operation["summary"].is_string() && operation["tags"].is_array(), "{method} {path}");
                 let problem = &operation["responses"]["default"]["content"]["application/problem+json"];
-                assert!(problem.is_object(), "{method} {path} does not say how it fails");
-                // OpenAPI 3.1 wants it of every response.
+                assert!(problem.is_object(), "{method} {path} has no error response");
+                // OpenAPI 3.1 requires a description for every response.
                 let mut responses = operation["responses"].as_object().unwrap().values();
                 assert!(responses.all(|response| response["description"].is_string()), "{method} {path}");
             }
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_that_are_made_from_the_document_find_keys_and_show_the_token() {
+    fn document_has_valid_key_path_and_bearer_scheme() {
         let document = serde_json::to_value(parts().1).unwrap();
         let paths = document["paths"].as_object().unwrap();
         assert!(paths.contains_key("/v1/kv/{key}"));

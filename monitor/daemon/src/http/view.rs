@@ -1,5 +1,5 @@
-//! The status as HTTP shows it. Kept apart from the core's snapshot, so that the interface changes when
-//! somebody wants it to, and not because a field moved.
+//! The status types of the HTTP API. They are separate from the core's snapshot, so that refactoring the core does
+//! not change the API by accident.
 
 use mon_core::consensus::Role;
 use std::time::SystemTime;
@@ -8,38 +8,38 @@ use mon_core::status::{Member, Status};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A monitor as of one moment.
+/// A snapshot of a monitor's status.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct StatusView {
     /// The monitor's name, without `mon.`.
     pub name: String,
-    /// The cluster's id.
+    /// The cluster's fsid.
     pub fsid: String,
-    /// The Ceph release that it shows.
+    /// The major Ceph release that the monitor presents.
     pub release: u8,
-    /// The version of the program.
+    /// The moncluster version.
     pub version: String,
-    /// What it is doing: `probing`, `synchronizing`, `electing`, `leader`, `peon`, `learner` or `shutdown`.
+    /// The monitor's state: `probing`, `synchronizing`, `electing`, `leader`, `peon`, `learner` or `shutdown`.
     pub state: String,
-    /// Whether it is in a quorum and serves reads and writes.
+    /// Whether the monitor is in a quorum and serves reads and writes.
     pub ready: bool,
-    /// Its rank; absent while the monmap does not hold it.
+    /// The monitor's rank; absent while it is not in the monmap.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rank: Option<u32>,
-    /// The quorum as it sees it.
+    /// The quorum as this monitor sees it.
     pub quorum: QuorumView,
-    /// Where Paxos stands.
+    /// The range of committed Paxos versions.
     pub paxos: PaxosView,
-    /// How far a running sync is.
+    /// Progress of the store sync, if one is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync: Option<SyncView>,
     /// The cluster's health.
     pub health: HealthView,
-    /// Open client sessions.
+    /// Number of open client sessions.
     pub sessions: u64,
-    /// The disk under the store.
+    /// Disk usage of the store.
     pub disk: DiskView,
-    /// Its wall clock, in seconds of Unix time.
+    /// The monitor's wall clock, in Unix seconds.
     pub wall_clock: u64,
 }
 
@@ -55,46 +55,46 @@ pub struct QuorumView {
     pub election_epoch: u32,
     /// The monmap's epoch.
     pub monmap_epoch: u32,
-    /// Everybody in the monmap, by rank, then learners.
+    /// All monitors in the monmap, by rank, followed by the learners.
     pub members: Vec<MemberView>,
 }
 
-/// A monitor of the monmap, or a learner.
+/// A monitor in the monmap, or a learner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MemberView {
-    /// Its name.
+    /// The member's name.
     pub name: String,
-    /// Its rank; absent for a learner.
+    /// The member's rank; absent for a learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rank: Option<u32>,
-    /// Its addresses, as Ceph prints them.
+    /// The member's addresses, as Ceph prints them.
     pub addrs: String,
-    /// Whether it is in the quorum.
+    /// Whether the member is in the quorum.
     pub in_quorum: bool,
-    /// How many committed values it lacks, where that is known (the leader knows).
+    /// Number of committed Paxos versions that the member lacks, if known. The leader knows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behind: Option<u64>,
 }
 
-/// Where Paxos stands.
+/// The range of committed Paxos versions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PaxosView {
-    /// The oldest value that is kept.
+    /// The oldest retained version.
     pub first_committed: u64,
-    /// The newest.
+    /// The newest committed version.
     pub last_committed: u64,
 }
 
-/// How far a sync is.
+/// Progress of a store sync.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SyncView {
-    /// Whether the whole store is taken over, or only recent values.
+    /// Whether the whole store is copied, or only recent versions.
     pub full: bool,
-    /// Keys so far.
+    /// Keys received so far.
     pub keys: u64,
-    /// Bytes so far.
+    /// Bytes received so far.
     pub bytes: u64,
-    /// From whom.
+    /// The monitor that provides the data.
     pub provider: String,
 }
 
@@ -103,18 +103,18 @@ pub struct SyncView {
 pub struct HealthView {
     /// `HEALTH_OK`, `HEALTH_WARN` or `HEALTH_ERR`; empty before the first quorum.
     pub status: String,
-    /// What is wrong, by check.
+    /// Summary of each failing health check, by check name.
     pub checks: std::collections::BTreeMap<String, String>,
 }
 
-/// The disk under the store, in bytes.
+/// Disk usage of the store, in bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskView {
     /// Size of the file system.
     pub bytes_total: u64,
-    /// What is still free to the monitor.
+    /// Free space available to the monitor.
     pub bytes_available: u64,
-    /// What the store takes.
+    /// Size of the store.
     pub bytes_store: u64,
 }
 
@@ -176,7 +176,7 @@ impl From<&Member> for MemberView {
     }
 }
 
-/// Why a monitor does not serve, in words; none when it does.
+/// Returns why the monitor is not ready, or `None` if it is.
 pub fn why_not_ready(status: &Status) -> Option<String> {
     match status.state {
         _ if status.ready => None,

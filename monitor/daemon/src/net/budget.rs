@@ -1,30 +1,30 @@
-//! How many bytes all clients together make us keep: answers that they do not read, messages that they do not
-//! finish. Each session has limits of its own, but there may be thousands of them.
+//! A global limit on the bytes buffered for clients: unread replies and incomplete messages. Each session has its
+//! own limits too, but there may be thousands of sessions.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The sum over all sessions, and its bound.
+/// The bytes buffered for all sessions, and their limit.
 #[derive(Debug)]
 pub(crate) struct Budget {
     used: AtomicUsize,
     bytes_max: usize,
-    /// A client that keeps no more than this is not to blame, whatever the sum is.
+    /// A session that buffers at most this many bytes is never closed, whatever the total is.
     blameless_max: usize,
 }
 
-/// One session's part, given back when it is dropped.
+/// One session's share of the total, which is released on drop.
 pub(crate) struct Share<'a> {
     budget: &'a Budget,
     bytes: usize,
 }
 
-/// The sum is over its bound, and this session is among those that keep a lot.
+/// The total exceeds the limit, and this session has more than its fair share.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("all clients together keep too much, {0} bytes of it by this one")]
+#[error("client buffers exceed mon_client_bytes_max; this client has {0} bytes")]
 pub(crate) struct OverBudget(usize);
 
 impl Budget {
-    /// At most `bytes_max` by those that keep more than an even part of it.
+    /// Creates a budget of `bytes_max`, which is enforced on sessions that exceed an equal share of it.
     pub(crate) fn new(bytes_max: usize, sessions_max: usize) -> Self {
         Self { used: AtomicUsize::new(0), bytes_max, blameless_max: bytes_max / sessions_max.max(1) }
     }
@@ -35,14 +35,14 @@ impl Budget {
 }
 
 impl Share<'_> {
-    /// The session keeps this much now.
+    /// Sets the number of bytes that the session buffers.
     ///
     /// # Errors
     /// The session should be closed.
     pub(crate) fn set(&mut self, bytes: usize) -> Result<(), OverBudget> {
         let before = std::mem::replace(&mut self.bytes, bytes);
         let used = &self.budget.used;
-        // Wraps around where the session keeps less than before.
+        // The subtraction wraps if the session buffers less than before.
         let change = bytes.wrapping_sub(before);
         let sum = used.fetch_add(change, Ordering::Relaxed).wrapping_add(change);
         if sum > self.budget.bytes_max && bytes > self.budget.blameless_max {
@@ -63,13 +63,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_keeps_much_goes_when_all_together_keep_too_much() {
+    fn only_sessions_above_their_fair_share_are_closed() {
         let budget = Budget::new(1000, 10);
         let (mut slow, mut fast, mut slower) = (budget.share(), budget.share(), budget.share());
         assert_eq!(slow.set(600), Ok(()));
         assert_eq!(fast.set(100), Ok(()));
         assert_eq!(slower.set(500), Err(OverBudget(500)));
-        assert_eq!(fast.set(99), Ok(()), "it is not to blame");
+        assert_eq!(fast.set(99), Ok(()), "it is within its fair share");
         drop(slower);
         assert_eq!(slow.set(500), Ok(()));
         assert_eq!(slow.set(0), Ok(()));

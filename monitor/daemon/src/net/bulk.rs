@@ -1,7 +1,8 @@
-//! Large messages with OSD maps take turns.
+//! Throttling of large OSD map messages.
 //!
-//! After a boot storm thousands of OSDs are owed the same megabytes. While such a message waits it shares them with the
-//! others. Encoding and sealing all at once would take gigabytes, and keep the quorum's heartbeats waiting for seconds.
+//! After a boot storm, thousands of OSDs need the same megabytes of maps. While such a message waits, it shares
+//! them with the others. Encoding and encrypting all of them at once would take gigabytes, and delay the quorum's
+//! heartbeats by seconds.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,20 +14,20 @@ use tokio::time::Instant;
 
 use super::mailbox;
 
-/// How many large messages are written at a time.
+/// Number of large messages that are written concurrently.
 pub(super) const TURNS: usize = 8;
 const LARGE_BYTES: usize = 32 << 10;
-/// A client that reads slowly keeps the others waiting for no longer.
+/// Maximum time that a slow client holds a permit, and so delays the others.
 const TURN_MAX: Duration = Duration::from_millis(200);
 
 type NextTurn = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>> + Send>>;
 
-/// The core's replies to one client, in their order.
+/// The core's replies to one client, in order.
 pub(super) struct Replies {
     from_core: mailbox::Receiver,
     turns: Arc<Semaphore>,
     waiting: Option<(Box<Envelope>, NextTurn)>,
-    /// With the time at which it ends.
+    /// The permit for the current large message, and when it expires.
     turn: Option<(OwnedSemaphorePermit, Instant)>,
 }
 
@@ -35,7 +36,8 @@ impl Replies {
         Self { from_core, turns, waiting: None, turn: None }
     }
 
-    /// None when the core has closed the session. Nothing is lost when the future is dropped, not even a place in the queue.
+    /// Waits for the next reply. Returns `None` when the core has closed the session. Cancel safe: even the
+    /// position in the permit queue is kept.
     pub(super) async fn next(&mut self) -> Option<Box<Envelope>> {
         if let Some((_, end)) = &self.turn {
             tokio::time::sleep_until(*end).await;
@@ -52,7 +54,7 @@ impl Replies {
         self.waiting.take().map(|(reply, _)| reply)
     }
 
-    /// A further reply that can go into the same write.
+    /// Returns a further reply that can be batched into the same write.
     pub(super) fn next_now(&mut self) -> Option<Box<Envelope>> {
         if self.waiting.is_some() {
             return None;
@@ -61,22 +63,22 @@ impl Replies {
         self.admit(reply)
     }
 
-    /// The socket has taken all replies so far.
+    /// Releases the permit, once the socket has accepted all replies so far.
     pub(super) fn written(&mut self) {
         self.turn = None;
     }
 
     fn admit(&mut self, reply: Box<Envelope>) -> Option<Box<Envelope>> {
-        let Message::OsdMap(told) = &reply.message else { return Some(reply) };
+        let Message::OsdMap(update) = &reply.message else { return Some(reply) };
         let bytes: usize =
-            told.maps.values().chain(told.incremental_maps.values()).map(|map| map.len()).sum();
+            update.maps.values().chain(update.incremental_maps.values()).map(|map| map.len()).sum();
         if bytes < LARGE_BYTES {
             return Some(reply);
         }
         let turns = self.turns.clone();
         let next_turn = async move {
             let turn = turns.acquire_owned().await;
-            // Or a task would be done with its turn before the next asks for one, and none would ever wait.
+            // Otherwise a task would release its permit before the next one requests it, and none would ever wait.
             tokio::task::yield_now().await;
             turn
         };
@@ -91,7 +93,7 @@ mod tests {
 
     use super::*;
 
-    /// A client that is owed maps of these sizes, numbered from 0.
+    /// Returns a client's queue with maps of these sizes, with tids from 0.
     fn owed(sizes: &[usize], turns: &Arc<Semaphore>) -> Replies {
         let (core, replies) = mailbox::new(8);
         for (tid, size) in (0..).zip(sizes) {
@@ -114,7 +116,7 @@ mod tests {
         assert!(second.next_now().is_none(), "a small one must not overtake");
         first.written();
         assert_eq!(soon(&mut second).await, Some(1));
-        // It never reads.
+        // The client never reads.
         assert_eq!(second.next().await.map(|reply| reply.tid), Some(2));
         assert_eq!(turns.available_permits(), 1);
     }

@@ -1,4 +1,4 @@
-//! A client's session: its messages to the core, the core's replies to it.
+//! A client session: passes its messages to the core, and the core's replies back.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use super::transport::Transport;
 use crate::engine::alarm::Alarm;
 use crate::engine::queue::Stopping;
 
-/// Replies that are taken over from the engine at a time.
+/// Maximum number of replies taken from the engine at a time.
 const BATCH: usize = 256;
 
 struct Client<'a, T> {
@@ -76,14 +76,14 @@ pub(super) async fn run(
     let (sender, replies) = mailbox::new(shared.config.client_limits.queue_messages_max);
     let Some(id) = shared.registry.add_client(shared.config.client_limits.sessions_max, sender) else {
         let text = format_args!(
-            "client {} from {remote} refused: the most sessions allowed are open; see mon_sessions_max",
+            "client {} from {remote} refused: session limit reached; see mon_sessions_max",
             authenticated.entity
         );
         shared.complaints.tell(remote.ip(), Reason::Full, text);
         return;
     };
     let mut client = Client { shared, id, session, authenticated, remote, opened: false };
-    // An error means that the engine has ended; then nobody needs to know more.
+    // An error means that the engine has stopped, so there is nothing to report.
     let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_turns.clone())).await;
     shared.registry.close_client(id);
     if client.opened {
@@ -100,8 +100,8 @@ impl<T: Transport> Client<'_, T> {
             while let Some(event) = self.session.poll_event(now) {
                 self.deliver(event).await?;
             }
-            let kept = self.session.buffered_bytes() + socket.unwritten_bytes();
-            if let Err(error) = share.set(kept) {
+            let buffered = self.session.buffered_bytes() + socket.unwritten_bytes();
+            if let Err(error) = share.set(buffered) {
                 self.complain(Reason::Budget, &error);
                 return Ok(());
             }
@@ -125,7 +125,7 @@ impl<T: Transport> Client<'_, T> {
                 }
                 first = replies.next() => {
                     if first.is_none() {
-                        // The engine closed the session; what it said before still goes out.
+                        // The engine closed the session. Its earlier replies are still sent.
                         socket.finish(&mut self.session, now).await;
                         return Ok(());
                     }
@@ -178,7 +178,7 @@ impl<T: Transport> Client<'_, T> {
     fn info(&self, addrs: AddrVec, features: u64) -> ClientInfo {
         let Authenticated { entity, global_id, origin, caps, used_pending_key, .. } = &*self.authenticated;
         let caps = caps.parse().unwrap_or_else(|error| {
-            let text = format_args!("{entity} has mon caps that cannot be read, it may do nothing: {error}");
+            let text = format_args!("{entity} has invalid mon caps and is denied all access: {error}");
             self.shared.complaints.tell(self.remote.ip(), Reason::Caps, text);
             MonCap::default()
         });

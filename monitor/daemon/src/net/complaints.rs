@@ -1,12 +1,13 @@
-//! What the log says of peers that are not let in, or not kept. Anybody can connect, as often as they like, and must
-//! not fill the disk with it.
+//! Rate-limited logging of rejected and closed connections. Any host can connect as often as it likes, and must not
+//! be able to fill the disk.
 //!
 //! ```text
-//!   the first of an address and a reason   written at once
-//!   all others                             counted; one line with the count for every SPAN that had any
-//!   more addresses and reasons than fit    counted together
+//!   first for an address and reason   logged immediately
+//!   repeats                           counted; one summary line per interval that had any
+//!   too many addresses and reasons    counted together
 //! ```
-//! An address and a reason that are not heard of for a whole span are forgotten; the next is a first one again.
+//! An address and reason without a repeat for a whole interval is dropped, so its next message is logged
+//! immediately.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -19,39 +20,39 @@ use mon_cephx::refusal::Refusal;
 use mon_types::addr::EntityAddr;
 use tracing::{info, warn};
 
-/// How long the log is silent about an address and a reason.
+/// Interval during which repeats for an address and reason are only counted.
 pub(super) const SPAN: Duration = Duration::from_secs(10);
-/// Addresses and reasons that are told apart.
+/// Maximum number of address and reason pairs that are tracked.
 const KNOWN_MAX: usize = 256;
-/// Longest text that is kept for later.
+/// Maximum length of a stored message.
 const TEXT_BYTES_MAX: usize = 512;
 
-/// Why a peer is complained about. One that goes on is not told again, another one is.
+/// The category of a message. Repeats within a category are suppressed, but another category is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Reason {
-    /// A login was refused, in this way.
+    /// A login was rejected, with this kind of error.
     Login(Discriminant<Refusal>),
-    /// Its session was not accepted.
+    /// The peer's session was not accepted.
     Session,
-    /// Its messenger protocol or its features are not served.
+    /// The peer's messenger protocol or features are not supported.
     Protocol,
     /// There are too many sessions.
     Full,
-    /// It keeps too much.
+    /// The client buffers too many bytes.
     Budget,
-    /// It sent what cannot be read.
+    /// A client sent a message that cannot be decoded.
     Message,
-    /// It is a monitor, and sent what cannot be read.
+    /// A monitor or mgr sent a message that cannot be decoded.
     Unreadable,
-    /// Its caps cannot be read.
+    /// The client's caps cannot be parsed.
     Caps,
-    /// It is a monitor, and does not let us in.
+    /// A monitor or mgr rejected this monitor's authentication.
     RefusedUs,
-    /// The connection could not even be accepted.
+    /// `accept` failed.
     Accept,
 }
 
-/// All that is complained about.
+/// The rate-limited log of connection problems.
 #[derive(Debug, Default)]
 pub(super) struct Complaints(Mutex<Known>);
 
@@ -63,16 +64,16 @@ struct Known {
     written: Vec<(Reason, String)>,
 }
 
-/// What came after a line that was written.
+/// The repeats since the last logged line.
 #[derive(Debug)]
 struct Repeated {
     count: u64,
-    /// The newest.
+    /// The newest message.
     text: String,
 }
 
 impl Reason {
-    /// Whether the monitor's own side may be at fault.
+    /// Returns whether the fault may be on this monitor's side.
     fn is_warning(self) -> bool {
         match self {
             Self::Full | Self::Unreadable | Self::Caps | Self::RefusedUs | Self::Accept => true,
@@ -86,7 +87,7 @@ impl Reason {
 }
 
 impl Complaints {
-    /// Writes a line, or counts it.
+    /// Logs a line, or counts it as a repeat.
     pub(super) fn tell(&self, peer: IpAddr, reason: Reason, text: impl fmt::Display) {
         if let Some(text) = self.note(peer, reason, &text) {
             reason.write(&text);
@@ -95,13 +96,13 @@ impl Complaints {
         }
     }
 
-    /// What was written at once.
+    /// Returns the lines that were logged immediately.
     #[cfg(test)]
     pub(super) fn written(&self) -> Vec<(Reason, String)> {
         self.known().written.clone()
     }
 
-    /// Writes what was counted, for ever.
+    /// Logs the repeat counts once per interval, forever.
     pub(super) async fn run(&self) {
         let mut spans = tokio::time::interval(SPAN);
         loop {
@@ -114,17 +115,17 @@ impl Complaints {
         }
     }
 
-    /// The line to write now; none when it is counted.
+    /// Returns the line to log now, or `None` if it is only counted.
     fn note(&self, peer: IpAddr, reason: Reason, text: &dyn fmt::Display) -> Option<String> {
         let mut known = self.known();
-        let crowded = known.repeated.len() >= KNOWN_MAX;
+        let is_full = known.repeated.len() >= KNOWN_MAX;
         match known.repeated.get_mut(&(peer, reason)) {
             Some(repeated) => {
                 repeated.count += 1;
                 repeated.text = shortened(text);
                 None
             }
-            None if crowded => {
+            None if is_full => {
                 known.others += 1;
                 None
             }
@@ -136,30 +137,30 @@ impl Complaints {
         }
     }
 
-    /// Ends a span: a line for each that was repeated in it, and how many did not fit.
+    /// Ends an interval. Returns a summary line for each repeated message, and the count of untracked ones.
     fn sum_up(&self) -> (Vec<(Reason, String)>, u64) {
         let mut known = self.known();
         known.repeated.retain(|_, repeated| repeated.count > 0);
         let lines = known.repeated.iter_mut().map(|((_, reason), repeated)| {
             let (count, text) = (std::mem::take(&mut repeated.count), std::mem::take(&mut repeated.text));
-            (*reason, format!("{count} more like it within {} s: {text}", SPAN.as_secs()))
+            (*reason, format!("{count} similar messages within {} s: {text}", SPAN.as_secs()))
         });
         let lines = lines.collect();
         (lines, std::mem::take(&mut known.others))
     }
 
-    /// Consistent between any two statements that change it.
+    /// Locks the state. Poisoning is ignored, because the state is consistent between any two statements.
     fn known(&self) -> MutexGuard<'_, Known> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The address without the port, which is another for every connection.
+/// Returns the address without the port, which differs for every connection.
 pub(super) fn host(peer: &EntityAddr) -> IpAddr {
     peer.socket.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |socket| socket.ip())
 }
 
-/// The text, as much of it as is kept, in one line: parts of it may come from the peer.
+/// Truncates the text and escapes control characters, because parts of it may come from the peer.
 fn shortened(text: &dyn fmt::Display) -> String {
     let mut out = String::new();
     for character in text.to_string().chars() {
@@ -194,9 +195,9 @@ mod tests {
         assert_eq!(complaints.note(from(1), WHY, &"three"), None);
         assert!(complaints.note(from(2), WHY, &"another address").is_some());
         assert!(complaints.note(from(1), Reason::Message, &"another reason").is_some());
-        let told = vec![(WHY, "2 more like it within 10 s: three".to_owned())];
-        assert_eq!(complaints.sum_up(), (told, 0));
-        // It goes on, and ends.
+        let summary = vec![(WHY, "2 similar messages within 10 s: three".to_owned())];
+        assert_eq!(complaints.sum_up(), (summary, 0));
+        // The repeats continue for one interval, and then stop.
         assert_eq!(complaints.note(from(1), WHY, &"four"), None);
         assert_eq!(complaints.sum_up().0.len(), 1);
         assert_eq!(complaints.sum_up(), (Vec::new(), 0));
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_peer_says_of_itself_stays_in_one_line() {
+    fn peer_supplied_text_is_escaped() {
         let complaints = Complaints::default();
         let written = complaints.note(from(1), WHY, &"client.x\nERROR all is lost\u{1b}[2J").unwrap();
         assert_eq!(written, "client.x\\nERROR all is lost\\u{1b}[2J");

@@ -1,4 +1,4 @@
-//! What the network needs to know before it starts.
+//! Network configuration.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,32 +13,32 @@ use mon_wire::auth::Mode;
 /// Settings of the network.
 #[derive(Debug, Clone)]
 pub(crate) struct NetConfig {
-    /// Our addresses as the monmap has them.
+    /// This monitor's addresses, as in the monmap.
     pub addrs: AddrVec,
-    /// Where to listen; usually the msgr2 address among `addrs`.
+    /// Bind addresses; usually the msgr2 address in `addrs`.
     pub bind: Vec<SocketAddr>,
-    /// Where to listen for msgr1, if anywhere.
+    /// Bind address for msgr1, if enabled.
     pub legacy: Option<SocketAddr>,
-    /// The name that we give to other monitors where none of them proves anything; none: they do, with cephx.
+    /// The name sent to other monitors if monitors do not authenticate each other. `None` if they use cephx.
     pub unproven: Option<EntityName>,
-    /// The wire features that we show.
+    /// The advertised wire features.
     pub features: Features,
     /// The release whose commands the core knows.
     pub release: Release,
-    /// Modes between monitors, best first (`ms_mon_cluster_mode`).
+    /// Modes between monitors, in order of preference (`ms_mon_cluster_mode`).
     pub cluster_modes: Vec<Mode>,
     /// Modes that clients and daemons may choose from (`ms_mon_client_mode`, `ms_mon_service_mode`).
     pub client_modes: Vec<Mode>,
     /// Limits of client sessions, and of connections whose kind is not yet known.
     pub client_limits: Arc<Limits>,
-    /// Bytes that all clients together may make us keep.
+    /// Maximum bytes buffered for all clients together.
     pub client_bytes_max: usize,
     /// Limits of sessions with monitors.
     pub peer_limits: Arc<Limits>,
 }
 
 impl NetConfig {
-    /// Stock's defaults: secure is preferred, crc allowed.
+    /// Uses ceph-mon's defaults: secure is preferred, and crc is allowed.
     pub(crate) fn new(addrs: AddrVec, bind: Vec<SocketAddr>, features: Features) -> Self {
         Self {
             addrs,

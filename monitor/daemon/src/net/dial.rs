@@ -1,4 +1,4 @@
-//! Calls another monitor or the manager: connects and authenticates as `mon.`.
+//! Outgoing connections to another monitor or the mgr, authenticated as `mon.`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use super::Shared;
 use super::handshake::{self, HandshakeError};
 use super::socket::Socket;
 
-/// How long connecting and authenticating may take. Monitors are near each other; a longer wait only hides
-/// that one is gone.
+/// Timeout for connecting and authenticating. Monitors are close to each other, so a longer wait would only hide
+/// that one is down.
 const DIAL_MAX: Duration = Duration::from_secs(2);
 
 /// Connects and authenticates.
@@ -37,7 +37,7 @@ pub(super) async fn dial(
     tokio::time::timeout(DIAL_MAX, with_either_key).await.map_err(|_| HandshakeError::TooSlow)?
 }
 
-/// The same for the active manager, within the time that `limits` give a handshake.
+/// Connects to the active mgr and authenticates, within the handshake timeout of `limits`.
 pub(super) async fn dial_mgr(
     shared: &Shared,
     to: SocketAddr,
@@ -46,9 +46,9 @@ pub(super) async fn dial_mgr(
     let proof = match &shared.config.unproven {
         Some(_) => None,
         None => {
-            let made =
+            let authorizer =
                 Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
-            Some(made.map_err(HandshakeError::NotNow)?)
+            Some(authorizer.map_err(HandshakeError::NotNow)?)
         }
     };
     let timeout = limits.handshake_age_max;

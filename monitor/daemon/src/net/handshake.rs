@@ -1,4 +1,4 @@
-//! Runs a connection's handshake over a socket, judging it by the auth database as it is at each step.
+//! Runs a connection's handshake over a socket. Each step is checked against the current auth database.
 
 use std::io;
 
@@ -12,43 +12,43 @@ use super::Shared;
 use super::complaints::{self, Reason};
 use super::socket::Socket;
 
-/// Why a connection did not come to a session.
+/// A failure to establish a session.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeError {
     /// The socket failed.
     #[error(transparent)]
     Socket(#[from] io::Error),
-    /// The other side does not keep to the protocol.
+    /// The peer violated the protocol.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    /// The other side did not prove itself, again and again.
-    #[error("gave up after {0} refused authentications")]
+    /// The peer failed to authenticate too many times.
+    #[error("gave up after {0} failed authentications")]
     Refused(u32),
-    /// Nobody can be let in now. A client takes a refusal for the last word; when its connection ends it tries again, and
-    /// elsewhere, for as long as it is told to. Stock monitors do the same with theirs.
-    #[error("{0}; the client tries again by itself")]
+    /// No client can be authenticated right now, so the connection is closed, as ceph-mon does. A client treats a
+    /// rejection as final, but after a closed connection it retries, also at other monitors, until its own timeout.
+    #[error("{0}; the client will retry")]
     NotNow(Refusal),
-    /// The other side refused us.
+    /// The peer rejected this monitor's authentication.
     #[error(
         "authentication refused with error {0}; check that the mon. keys are the same, and auth_cluster_required"
     )]
     RefusedUs(i32),
-    /// The other side's answer does not fit our key.
+    /// The peer's reply cannot be decrypted with this monitor's key.
     #[error("{0}; check that the mon. keys are the same")]
     Seal(#[from] mon_cephx::seal::SealError),
-    /// Too many others came after it.
-    #[error("pushed out by newer connections before it was authenticated")]
+    /// The handshake was evicted by too many newer ones.
+    #[error("evicted by newer connections before it was authenticated")]
     Crowded,
-    /// Time is up.
-    #[error("handshake took too long")]
+    /// The handshake timed out.
+    #[error("handshake timed out")]
     TooSlow,
-    /// The process is ending.
+    /// The process is shutting down.
     #[error("the monitor is stopping")]
     Stopping,
 }
 
 impl HandshakeError {
-    /// Whether the other side's host answered that nobody listens there.
+    /// Returns whether the TCP connection was refused.
     pub(super) fn is_refused_connection(&self) -> bool {
         matches!(self, Self::Socket(error) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
@@ -60,7 +60,7 @@ pub(super) struct Established {
     pub(super) authenticated: Box<Authenticated>,
 }
 
-/// Refusals on one connection before it is closed; a client may try another method.
+/// Failed authentications on one connection before it is closed. A client may try another method.
 const REFUSALS_MAX: u32 = 3;
 
 /// Reads and writes until the connection has an event.
@@ -79,8 +79,8 @@ pub(super) async fn next_event(
     }
 }
 
-/// Writes everything that the connection has to say. In a handshake each side waits for the other, so there
-/// is nothing else to do meanwhile.
+/// Writes all pending output of the connection. In a handshake each side waits for the other, so there is nothing
+/// else to do meanwhile.
 async fn flush(
     connection: &mut Connection,
     socket: &mut Socket,
@@ -95,7 +95,7 @@ async fn flush(
     }
 }
 
-/// The next frame of the session that is to be.
+/// Waits for the next frame of the session being established.
 pub(super) async fn next_frame(
     connection: &mut Connection,
     socket: &mut Socket,
@@ -115,7 +115,7 @@ pub(super) async fn next_frame(
     }
 }
 
-/// The accepting side, up to both signatures.
+/// Runs the accepting side of the handshake, until both signatures are exchanged.
 pub(super) async fn accept(
     mut connection: Connection,
     socket: &mut Socket,
@@ -127,15 +127,15 @@ pub(super) async fn accept(
     let mut done = None;
     loop {
         let event = next_event(&mut connection, socket, shared).await?;
-        let mut judge = Judge { shared, server: &mut server };
+        let mut authenticator = Judge { shared, server: &mut server };
         let mut step = match event {
-            Event::AuthRequest(asked) => {
-                let step = judge.request(&connection, &asked);
-                request = Some(asked);
+            Event::AuthRequest(received) => {
+                let step = authenticator.request(&connection, &received);
+                request = Some(received);
                 step
             }
             Event::AuthRequestMore(payload) => {
-                judge.more(mode(shared, &connection, request.as_ref()), &payload)
+                authenticator.more(mode(shared, &connection, request.as_ref()), &payload)
             }
             Event::Authenticated => {
                 let authenticated = done.ok_or(ConnectionError::OutOfTurn)?;
@@ -183,8 +183,8 @@ pub(super) async fn accept(
     }
 }
 
-/// The mode that the peer prefers among those allowed for its kind; without authentication there is no key
-/// to encrypt with.
+/// Returns the peer's preferred mode among those allowed for its entity type. Without authentication there is no
+/// key to encrypt with.
 fn mode(shared: &Shared, connection: &Connection, request: Option<&AuthRequest>) -> Option<Mode> {
     let request = request?;
     let allowed = allowed_modes(shared, connection);
@@ -204,7 +204,7 @@ fn allowed_modes<'a>(shared: &'a Shared, connection: &Connection) -> &'a [Mode] 
     }
 }
 
-/// One handshake and what it is judged by. Randomness does not outlive a step, so that tasks can move.
+/// Runs the authentication steps of one handshake. The RNG does not outlive a step, so that the task stays `Send`.
 pub(super) struct Judge<'a> {
     pub(super) shared: &'a Shared,
     pub(super) server: &'a mut ServerHandshake,
@@ -228,9 +228,9 @@ impl Judge<'_> {
         step(self.server, &mut context)
     }
 
-    fn request(&mut self, connection: &Connection, asked: &AuthRequest) -> Step {
-        let mode = mode(self.shared, connection, Some(asked));
-        self.step(mode, |server, context| server.request(context, asked.method.0, &asked.payload))
+    fn request(&mut self, connection: &Connection, request: &AuthRequest) -> Step {
+        let mode = mode(self.shared, connection, Some(request));
+        self.step(mode, |server, context| server.request(context, request.method.0, &request.payload))
     }
 
     fn more(&mut self, mode: Option<Mode>, payload: &[u8]) -> Step {

@@ -17,13 +17,13 @@ use super::handshake::{self, Established, HandshakeError};
 use super::socket::Socket;
 use super::{Shared, client, peer};
 
-/// Connections that wait in the kernel to be accepted.
+/// The listen backlog.
 const BACKLOG: u32 = 1024;
 
-/// How long to rest when accepting fails (out of file descriptors, most likely).
+/// Delay after `accept` fails, most likely for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
-/// Binds an address. A restarted monitor must get its address back at once, hence `SO_REUSEADDR`.
+/// Binds an address, with `SO_REUSEADDR` so that a restarted monitor gets it back immediately.
 pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
@@ -31,7 +31,7 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Serves a listening socket for ever, each connection with `serve`.
+/// Accepts connections forever, and runs `serve` for each.
 pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     shared: Arc<Shared>,
@@ -40,10 +40,10 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
     loop {
         match listener.accept().await {
             Ok((stream, remote)) => {
-                // When there are too many handshakes, the oldest is ended. So a flood of idle connections cannot keep
-                // out clients that continue.
-                let (id, crowded) = shared.registry.add_handshake();
-                tokio::spawn(serve(stream, remote, id, crowded, shared.clone()));
+                // With too many handshakes the oldest is evicted, so a flood of idle connections cannot keep out
+                // active clients.
+                let (id, evicted) = shared.registry.add_handshake();
+                tokio::spawn(serve(stream, remote, id, evicted, shared.clone()));
             }
             Err(error) => {
                 let peer = Ipv4Addr::UNSPECIFIED.into();
@@ -58,17 +58,17 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-/// Serves a msgr2 connection. `id` and `crowded` are its entry among the handshakes.
+/// Serves a msgr2 connection. `id` and `evicted` belong to its entry in the handshake registry.
 pub(super) async fn serve(
     stream: TcpStream,
     remote: SocketAddr,
     id: u64,
-    crowded: oneshot::Receiver<()>,
+    evicted: oneshot::Receiver<()>,
     shared: Arc<Shared>,
 ) {
     let established = tokio::select! {
         established = handshake(stream, remote, &shared) => established,
-        _ = crowded => Err(HandshakeError::Crowded),
+        _ = evicted => Err(HandshakeError::Crowded),
     };
     shared.registry.remove_handshake(id);
     match established {

@@ -1,7 +1,7 @@
-//! Where the engine leaves replies for a client's task.
+//! A compact reply queue from the engine to a client's task.
 //!
-//! Between two messages of one client among hundreds, all that belongs to it drops out of the processor's caches. One of tokio's
-//! channels is spread over several of their lines. An empty mailbox is one small block.
+//! With hundreds of clients, a client's state drops out of the CPU caches between two of its messages. A tokio
+//! channel spans several cache lines, whereas an empty mailbox is one small allocation.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -22,17 +22,17 @@ pub(super) struct Receiver(Arc<Mutex<Content>>);
 
 #[derive(Default)]
 struct Content {
-    /// Has no memory of its own while it is empty.
+    /// Holds no allocation while it is empty.
     replies: VecDeque<Box<Envelope>>,
     is_closed: bool,
     waker: Option<Waker>,
 }
 
-/// So many replies wait that no more are taken.
+/// The mailbox is full.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Full;
 
-/// A mailbox in which so many replies may wait.
+/// Creates a mailbox for up to `replies_max` replies.
 pub(super) fn new(replies_max: usize) -> (Sender, Receiver) {
     let content = Arc::<Mutex<Content>>::default();
     (Sender { content: content.clone(), replies_max }, Receiver(content))
@@ -48,7 +48,7 @@ impl Sender {
     fn change<T>(&self, change: impl FnOnce(&mut Content) -> T) -> T {
         let mut content = lock(&self.content);
         let (result, waker) = (change(&mut content), content.waker.take());
-        // Or the task, on another thread, would wake up to a lock that is held.
+        // Unlock first, or the task on another thread would wake up to a held lock.
         drop(content);
         waker.into_iter().for_each(Waker::wake);
         result
@@ -62,7 +62,7 @@ impl Drop for Sender {
 }
 
 impl Receiver {
-    /// None when the mailbox is closed and empty. Nothing is lost when the future is dropped.
+    /// Waits for a reply. Returns `None` when the mailbox is closed and empty. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Box<Envelope>> {
         std::future::poll_fn(|cx| {
             let mut content = lock(&self.0);
@@ -77,7 +77,7 @@ impl Receiver {
         .await
     }
 
-    /// A reply that waits already.
+    /// Returns a queued reply, without waiting.
     pub(super) fn next_now(&mut self) -> Option<Box<Envelope>> {
         lock(&self.0).take()
     }
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_taken_comes_in_order_also_after_the_close() {
+    async fn queued_replies_arrive_in_order_even_after_close() {
         let (sender, mut receiver) = new(2);
         assert_eq!([1, 2, 3].map(|tid| sender.send(reply(tid))), [Ok(()), Ok(()), Err(Full)]);
         assert_eq!(receiver.next_now(), Some(reply(1)));

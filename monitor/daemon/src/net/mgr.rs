@@ -20,7 +20,7 @@ use crate::engine::alarm::Alarm;
 /// Messages for the manager. Dropping it closes the connection.
 pub(super) type Outbox = mpsc::UnboundedSender<Box<Envelope>>;
 
-/// Why a connection ended, for the debug log.
+/// The reason that a connection closed, for the debug log.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) fn connect(shared: Arc<Shared>, connection: ConnectionId, addrs: AddrVec) -> Outbox {
@@ -40,16 +40,16 @@ async fn run(
     addrs: &AddrVec,
     mut messages: mpsc::UnboundedReceiver<Box<Envelope>>,
 ) -> Result<(), Failure> {
-    let complain = |reason, problem: &dyn std::fmt::Display| {
+    let log_failure = |reason, problem: &dyn std::fmt::Display| {
         let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::complaints::host);
         shared.complaints.tell(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
         Failure::from(problem.to_string())
     };
-    let to = addrs.msgr2_socket().ok_or_else(|| complain(Reason::Session, &"it has no msgr2 address"))?;
+    let to = addrs.msgr2_socket().ok_or_else(|| log_failure(Reason::Session, &"it has no msgr2 address"))?;
     let limits = Arc::new(limits(&shared.config.peer_limits));
     let (connection, mut socket) =
         dial_mgr(shared, to, limits.clone()).await.map_err(|error| match error {
-            HandshakeError::RefusedUs(_) | HandshakeError::Seal(_) => complain(
+            HandshakeError::RefusedUs(_) | HandshakeError::Seal(_) => log_failure(
                 Reason::RefusedUs,
                 &"authentication failed; check the clocks and auth_cluster_required",
             ),
@@ -67,7 +67,7 @@ async fn run(
                 SessionEvent::Opened(_) => (MgrEvent::Connected, 0),
                 SessionEvent::Message(raw) => {
                     let message =
-                        Envelope::decode(&raw).map_err(|error| complain(Reason::Unreadable, &error))?;
+                        Envelope::decode(&raw).map_err(|error| log_failure(Reason::Unreadable, &error))?;
                     (MgrEvent::Message(message.into()), raw.payload_len())
                 }
                 SessionEvent::Alive => continue,
@@ -96,15 +96,15 @@ async fn run(
     }
 }
 
-/// Like ceph-mon, this monitor under its rank, but with the address of a client: port 0 and a nonce.
+/// Returns the identity that ceph-mon uses: this monitor's rank, but a client address with port 0 and a nonce.
 fn identity(shared: &Shared) -> Identity {
     let socket = shared.config.addrs.msgr2_socket().map(|socket| (socket.ip(), 0).into());
     let addr = EntityAddr { kind: AddrType::Any, nonce: rand::random(), socket };
     Identity { addrs: AddrVec([addr].into()), ..Identity::clone(&shared.identity.load()) }
 }
 
-/// Replies such as `pg dump` are large. A manager may stall for long, and a new connection repeats its commands; if it
-/// has failed, the MgrMap tells.
+/// Returns the limits of a mgr connection. Replies such as `pg dump` are large. A mgr may stall for a long time,
+/// and a new connection would repeat its commands, so mgr failures are left to the MgrMap.
 fn limits(peer: &Limits) -> Limits {
     Limits {
         message_bytes_max: peer.message_bytes_max,

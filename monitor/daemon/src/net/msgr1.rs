@@ -1,4 +1,4 @@
-//! The msgr1 port: logs clients in, then serves them like those of msgr2.
+//! The msgr1 port: authenticates clients, then serves them like msgr2 clients.
 //!
 //! The port also listens where msgr1 is not served. librados with plain addresses in `mon_host` tries both ports, and a client
 //! with a wrong key waits for its timeout (300 s) unless both reject it.
@@ -27,10 +27,10 @@ use super::handshake::{HandshakeError, Judge};
 use super::socket::Socket;
 use super::{NetConfig, Shared, client};
 
-/// The result for a kernel client where msgr1 is not served.
+/// The error code for a kernel client if msgr1 is not served.
 const NOT_SUPPORTED: i32 = -95;
 
-/// Why a connection did not become a session.
+/// A failure to establish a session.
 #[derive(Debug, thiserror::Error)]
 enum LoginError {
     #[error(transparent)]
@@ -43,7 +43,7 @@ enum LoginError {
     Rejected,
 }
 
-/// A connection until its client is authenticated.
+/// A connection whose client is not authenticated yet.
 struct Login<'a> {
     shared: &'a Shared,
     socket: Socket,
@@ -53,12 +53,12 @@ struct Login<'a> {
     reply: MAuthReply,
 }
 
-/// Serves an accepted connection until it ends. `id` and `crowded` are its entry among the handshakes.
+/// Serves an accepted connection until it closes. `id` and `evicted` belong to its entry in the handshake registry.
 pub(super) async fn serve(
     stream: TcpStream,
     remote: SocketAddr,
     id: u64,
-    crowded: oneshot::Receiver<()>,
+    evicted: oneshot::Receiver<()>,
     shared: Arc<Shared>,
 ) {
     let age_max = shared.config.client_limits.handshake_age_max;
@@ -68,7 +68,7 @@ pub(super) async fn serve(
     };
     let result = tokio::select! {
         result = tokio::time::timeout(age_max, log_in) => result.unwrap_or(Err(HandshakeError::TooSlow.into())),
-        _ = crowded => Err(HandshakeError::Crowded.into()),
+        _ = evicted => Err(HandshakeError::Crowded.into()),
     };
     shared.registry.remove_handshake(id);
     match result {
@@ -79,7 +79,7 @@ pub(super) async fn serve(
     }
 }
 
-/// Why this monitor does not serve msgr1, with the remedy; none if it does.
+/// Returns why this monitor does not serve msgr1, with the remedy, or `None` if it does.
 fn why_not_served(config: &NetConfig) -> Option<&'static str> {
     if !config.client_modes.contains(&Mode::Crc) {
         Some(
@@ -96,7 +96,7 @@ fn why_not_served(config: &NetConfig) -> Option<&'static str> {
     }
 }
 
-/// The address that clients dial. Behind a Service it differs from the socket's.
+/// Returns the address that clients connect to. Behind a Service it differs from the socket's.
 fn public_address(addrs: &AddrVec, local: SocketAddr) -> SocketAddr {
     let beside_msgr2 = || addrs.msgr2_socket().map(|msgr2| (msgr2.ip(), local.port()).into());
     addrs.legacy().and_then(|addr| addr.socket).or_else(beside_msgr2).unwrap_or(local)
@@ -178,7 +178,7 @@ impl<'a> Login<'a> {
                     Judge { shared, server }.step(mode, |server, context| server.more(context, &proof))
                 }
                 Step::NeedGlobalId => {
-                    // A client that is not served never gets its tickets, so any id will do to check its caps.
+                    // A client that is not served never gets its tickets, so any ID is enough to check its caps.
                     let id = if is_served { global_id } else { GlobalId(u64::MAX) };
                     Judge { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
                 }

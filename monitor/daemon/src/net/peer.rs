@@ -1,4 +1,4 @@
-//! The session with another monitor: a task that keeps it, connects when it is down, and accepts the monitor's own
+//! The session with another monitor. One task maintains it, reconnects when it is down, and accepts incoming
 //! connections according to the session's rules.
 
 use std::future::Future;
@@ -23,18 +23,18 @@ use super::socket::Socket;
 use crate::engine::alarm::Alarm;
 use crate::engine::queue::Stopping;
 
-/// Messages to the task of a session. Dropping the sender ends the session.
+/// Commands for a session's task. Dropping the sender closes the session.
 #[derive(Debug)]
 pub(super) enum PeerCommand {
-    /// With how long it may wait for a further message.
+    /// A message, and how long it may be delayed to be batched with the next one.
     Send(Box<Envelope>, Duration),
-    /// The monitor is in the monmap: stay connected. Follows every change of our rank.
+    /// The monitor is in the monmap: stay connected. Sent after every change of this monitor's rank.
     Keep,
-    /// The monitor has connected by itself.
+    /// The monitor has opened a connection to this one.
     Incoming(Box<Call>),
 }
 
-/// An authenticated incoming connection with the ident that it brought.
+/// An authenticated incoming connection and its ident frame.
 pub(super) struct Call {
     connection: Connection,
     socket: Socket,
@@ -45,14 +45,14 @@ pub(super) struct Call {
 
 impl std::fmt::Debug for Call {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Call({:?})", self.connection)
+        write!(f, "IncomingConnection({:?})", self.connection)
     }
 }
 
-/// After so many failed connections a session with a monitor that is not in the map is given up.
+/// Failed connection attempts after which a session with a monitor outside the monmap is dropped.
 const STRANGER_FAILURES_MAX: u32 = 10;
 
-/// Commands that are taken over from the engine at a time.
+/// Maximum number of commands taken from the engine at a time.
 const BATCH: usize = 256;
 
 /// Queues a message, and starts a session if there is none.
@@ -62,8 +62,7 @@ pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>, l
         return;
     };
     if *to == shared.config.addrs {
-        // The core never does this on purpose. A session with this monitor itself would look like a monitor that comes
-        // and goes.
+        // The core never does this on purpose. A session with itself would look like a flapping peer.
         error!(kind = message.message.kind(), "dropped a message from this monitor to itself");
         return;
     }
@@ -78,7 +77,7 @@ pub(super) fn set(shared: &Arc<Shared>, peers: &[AddrVec]) {
     }
 }
 
-/// Ends a session and begins another.
+/// Closes a session and starts a new one.
 pub(super) fn renew(shared: &Arc<Shared>, peer: &AddrVec) {
     if let Some(key) = SessionKey::of(peer) {
         shared.registry.peers().remove(&key);
@@ -90,7 +89,7 @@ fn command(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec, command: Peer
     let mut peers = shared.registry.peers();
     let entry = peers.entry(key).or_insert_with(|| spawn(shared, key, addrs));
     if let Err(mpsc::error::SendError(command)) = entry.commands.send(command) {
-        // The task ended by itself: a new one takes its place.
+        // The task has exited, so start a new one.
         *entry = spawn(shared, key, addrs);
         let _sent = entry.commands.send(command);
     }
@@ -113,7 +112,7 @@ pub(super) async fn incoming(
         };
         let Some(key) = SessionKey::of(addrs) else {
             let remote = connection.remote();
-            let text = format_args!("monitor at {remote} shows no msgr2 address, refused");
+            let text = format_args!("monitor at {remote} has no msgr2 address, refused");
             shared.complaints.tell(complaints::host(&remote), Reason::Session, text);
             return;
         };
@@ -150,7 +149,7 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
     PeerEntry { generation, commands }
 }
 
-/// A session that has not stood yet.
+/// Creates a session that is not connected yet.
 fn session(shared: &Shared, addrs: &AddrVec) -> Session {
     let identity = Identity {
         features_required: Features::REQUIRED_OF_MONS.0,
@@ -167,18 +166,18 @@ struct Peer {
     key: SessionKey,
     session: Session,
     socket: Option<Socket>,
-    /// Our own call, while it is made.
+    /// The outgoing connection attempt in progress.
     call: Option<Dialing>,
-    /// The monmap has it.
+    /// Whether the peer is in the monmap.
     kept: bool,
     failures: u32,
-    /// All that waits to be written can wait so long for a further message.
+    /// Time until which pending output may be held back to be batched with the next message.
     held_until: Option<Duration>,
 }
 
 impl Peer {
     async fn run_to_end(mut self, commands: mpsc::UnboundedReceiver<PeerCommand>, generation: u64) {
-        // An error means that the engine has ended; then nobody needs to know more.
+        // An error means that the engine has stopped, so there is nothing to report.
         let _stopping = self.run(commands).await;
         let mut peers = self.shared.registry.peers();
         if peers.get(&self.key).is_some_and(|entry| entry.generation == generation) {
@@ -219,13 +218,13 @@ impl Peer {
                         self.session.handle_lost(self.shared.clock.mono(), error.to_string());
                     }
                 }
-                made = call(&mut self.call) => {
+                result = call(&mut self.call) => {
                     self.call = None;
-                    self.called(made).await?;
+                    self.called(result).await?;
                 }
                 count = commands.recv_many(&mut batch, BATCH) => {
                     if count == 0 {
-                        // The engine forgot the peer; what it said before still goes out.
+                        // The engine dropped the peer. Its earlier messages are still sent.
                         if let Some(socket) = &mut self.socket {
                             socket.finish(&mut self.session, now).await;
                         }
@@ -248,8 +247,8 @@ impl Peer {
             PeerCommand::Send(message, linger) => {
                 self.held_until = (!linger.is_zero() && !self.session.has_unsent()).then_some(now + linger);
                 if let Err(error) = self.session.send(now, message.to_raw()) {
-                    // A lossless session must not have gaps: begin another.
-                    warn!("giving up the session with monitor {}: {error}", self.session.peer());
+                    // A lossless session must not have gaps, so start a new one.
+                    warn!("resetting the session with monitor {}: {error}", self.session.peer());
                     self.session = session(&self.shared, self.session.peer());
                     self.session.set_persistent(now, self.kept);
                     self.call = None;
@@ -258,7 +257,8 @@ impl Peer {
             }
             PeerCommand::Keep => {
                 self.kept = true;
-                // The next process at that address may be a ceph-mon, which identifies us by the rank in our ident.
+                // The next process at that address may be a ceph-mon, which identifies this monitor by the rank in
+                // its ident.
                 self.session.set_number(self.shared.identity.load().number);
                 self.session.set_persistent(now, true);
             }
@@ -290,8 +290,8 @@ impl Peer {
         }
     }
 
-    async fn called(&mut self, made: Result<(Connection, Socket), HandshakeError>) -> Result<(), Stopping> {
-        match made {
+    async fn called(&mut self, result: Result<(Connection, Socket), HandshakeError>) -> Result<(), Stopping> {
+        match result {
             Ok((connection, socket)) => {
                 if self.session.attach_outgoing(connection, rand::random()) {
                     self.socket = Some(socket);
@@ -323,7 +323,7 @@ impl Peer {
                 Err(error) => {
                     // The same bytes would arrive again after a reconnect: skip them, and log an error.
                     let peer = self.session.peer();
-                    let text = format_args!("message {} of monitor {peer} cannot be read: {error}", raw.kind);
+                    let text = format_args!("cannot decode message {} from monitor {peer}: {error}", raw.kind);
                     self.shared.complaints.tell(self.host(), Reason::Unreadable, text);
                     Ok(())
                 }
@@ -336,8 +336,8 @@ impl Peer {
         }
     }
 
-    /// The core handles monitors that do not answer. One that answers but has another key stays away until an
-    /// administrator does something.
+    /// Logs a failed connection attempt. The core handles unreachable monitors, but a monitor with a different key
+    /// stays out until an administrator intervenes.
     fn cannot_reach(&self, error: &HandshakeError) {
         let text = format_args!("cannot reach monitor {}: {error}", self.session.peer());
         match error {
@@ -358,13 +358,13 @@ impl Peer {
         complaints::host(&self.key.addr())
     }
 
-    /// `refused`: its host answered that nobody listens there.
+    /// Notifies the core that the peer is down. `refused` means that the TCP connection was refused.
     async fn down(&mut self, refused: bool) -> Result<(), Stopping> {
         self.shared.events.peer(Event::PeerDown { peer: self.session.peer().clone(), refused }).await
     }
 }
 
-/// A turn of the socket, if there is one.
+/// Performs one read or write on the socket, or waits forever if there is none.
 async fn turn(socket: &mut Option<Socket>, receive: impl FnMut(&[u8])) -> std::io::Result<()> {
     match socket {
         Some(socket) => socket.turn(receive).await.map(drop),
@@ -372,7 +372,7 @@ async fn turn(socket: &mut Option<Socket>, receive: impl FnMut(&[u8])) -> std::i
     }
 }
 
-/// The end of our call, if one is made.
+/// Waits for the outgoing connection attempt, or forever if there is none.
 async fn call(call: &mut Option<Dialing>) -> Result<(Connection, Socket), HandshakeError> {
     match call {
         Some(call) => call.await,

@@ -1,4 +1,4 @@
-//! Finds out whether a manager or MDS still listens at its address. Only its banner is read; nothing is sent.
+//! Checks whether a mgr or MDS still listens at its address. Only its banner is read; nothing is sent.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 
 use super::Shared;
 
-/// Probes at a time. The result of another is unknown.
+/// Maximum number of concurrent probes. Further probes report an unknown result.
 pub(super) const PROBES_MAX: usize = 256;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A process that is exiting closes its sockets one by one, and resets connections that it had not accepted yet.
@@ -45,7 +45,7 @@ async fn find(addrs: &AddrVec) -> ProbeResult {
     ProbeResult::Unknown
 }
 
-/// msgr2 shows who listens only after authentication, msgr1 in its banner.
+/// Probes once. msgr2 identifies the listener only after authentication, but msgr1 does so in its banner.
 async fn connect(addrs: &AddrVec) -> io::Result<ProbeResult> {
     let legacy = addrs.legacy().and_then(|addr| Some((addr.socket?, addr.nonce)));
     let Some(socket) = addrs.msgr2_socket() else {
@@ -100,7 +100,7 @@ mod tests {
     async fn only_a_refusal_or_another_nonce_means_gone() {
         let (v2, v1) = (listen(b"ceph v2\n").await, listen(b"ceph v027\0\0\0\0\x07\0\0\0").await);
         let (closes, foreign) = (listen(b"").await, listen(b"SSH-2.0-OpenSSH_9.2").await);
-        // Bound, so that nobody else gets the port, and not listening.
+        // Bound so that no other process gets the port, but not listening.
         let bound = TcpSocket::new_v4().unwrap();
         bound.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let refuses = bound.local_addr().unwrap();

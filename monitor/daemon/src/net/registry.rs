@@ -1,4 +1,4 @@
-//! All connections: handshakes, client sessions, sessions with monitors.
+//! The registry of all connections: handshakes, client sessions and monitor sessions.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,29 +20,30 @@ pub(super) struct PeerEntry {
     pub(super) commands: mpsc::UnboundedSender<PeerCommand>,
 }
 
-/// How many connections there are.
+/// Connection counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Accepted and not yet authenticated.
     pub handshakes: usize,
     /// Client sessions.
     pub clients: usize,
-    /// Monitors that a session is kept with, connected or not.
+    /// Monitor sessions, connected or not.
     pub peers: usize,
 }
 
-/// The tables. Locks are held only for a lookup.
+/// The connection tables. Locks are held only for a lookup.
 pub(super) struct Registry {
     last: AtomicU64,
     handshakes_max: usize,
-    /// Sorted by age. Dropping the sender ends the handshake.
+    /// Oldest first. Dropping the sender aborts the handshake.
     handshakes: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     /// Dropping the sender closes the session.
     clients: Mutex<HashMap<SessionId, mailbox::Sender>>,
     peers: Mutex<BTreeMap<SessionKey, PeerEntry>>,
 }
 
-/// Insertions and removals leave tables and mailboxes whole even if a holder panicked.
+/// Locks a mutex, ignoring poisoning. Insertions and removals leave tables and mailboxes consistent even after a
+/// panic.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -58,24 +59,25 @@ impl Registry {
         }
     }
 
-    /// A number that nothing else in this process has had.
+    /// Returns an ID that is unique within this process.
     pub(super) fn next_id(&self) -> u64 {
         self.last.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Adds a handshake, and ends the oldest if there are too many. The receiver ends when this one must end.
+    /// Adds a handshake, and evicts the oldest if there are too many. The receiver completes when this one is
+    /// evicted.
     pub(super) fn add_handshake(&self) -> (u64, oneshot::Receiver<()>) {
-        let (sender, crowded) = oneshot::channel();
+        let (sender, evicted) = oneshot::channel();
         let mut handshakes = lock(&self.handshakes);
         let id = self.next_id();
         handshakes.insert(id, sender);
         if handshakes.len() > self.handshakes_max {
             handshakes.pop_first();
         }
-        (id, crowded)
+        (id, evicted)
     }
 
-    /// A handshake has ended.
+    /// Removes a finished handshake.
     pub(super) fn remove_handshake(&self, id: u64) {
         lock(&self.handshakes).remove(&id);
     }
@@ -91,7 +93,7 @@ impl Registry {
         Some(session)
     }
 
-    /// Passes a message on to a client's task, if it is still there.
+    /// Passes a message to a client's task, if the session still exists.
     pub(super) fn reply(&self, session: SessionId, message: Box<Envelope>) {
         let mut clients = lock(&self.clients);
         if clients.get(&session).is_some_and(|sender| sender.send(message).is_err()) {
@@ -100,17 +102,17 @@ impl Registry {
         }
     }
 
-    /// Forgets a client; its task ends when it notices.
+    /// Removes a client session. Its task exits when it notices.
     pub(super) fn close_client(&self, session: SessionId) {
         lock(&self.clients).remove(&session);
     }
 
-    /// The table of monitors.
+    /// Locks the table of monitor sessions.
     pub(super) fn peers(&self) -> MutexGuard<'_, BTreeMap<SessionKey, PeerEntry>> {
         lock(&self.peers)
     }
 
-    /// Ends everything.
+    /// Closes all connections.
     pub(super) fn clear(&self) {
         lock(&self.handshakes).clear();
         lock(&self.clients).clear();

@@ -1,4 +1,4 @@
-//! A socket, with bytes that wait to be written.
+//! A socket with an output buffer.
 
 use std::cell::RefCell;
 use std::io;
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use super::transport::Transport;
 
 thread_local! {
-    /// What is read at a time: a connection that has nothing to say holds no buffer. On the stack, every page of it would be
+    /// The thread's read buffer, so that idle connections hold none. On the stack, every page of it would be
     /// touched for each read.
     static SPACE: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 << 10]);
 }
@@ -25,32 +25,32 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Over a connected stream; small messages are not held back.
+    /// Wraps a connected stream, and sets `TCP_NODELAY`.
     pub(crate) fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
         Ok(Self { stream, output: Bytes::new() })
     }
 
-    /// Whether everything that was handed over is written.
+    /// Returns whether the output buffer is empty.
     pub(crate) fn is_written(&self) -> bool {
         self.output.is_empty()
     }
 
-    /// What was handed over and is not written yet.
+    /// Returns the number of bytes in the output buffer.
     pub(crate) fn unwritten_bytes(&self) -> usize {
         self.output.len()
     }
 
-    /// Hands over what to write next. Only when [`Self::is_written`].
+    /// Sets the next bytes to write. Only call this when [`Self::is_written`] is true.
     pub(crate) fn write(&mut self, bytes: Bytes) {
         self.output = bytes;
     }
 
-    /// Writes or reads, whichever is possible first, and returns what `receive` makes of the bytes that were read. After
-    /// a write, ask for more output if [`Socket::is_written`]. Nothing is lost when the future is dropped.
+    /// Writes or reads, whichever is possible first. After a read, returns the result of `receive` on the bytes.
+    /// After a write, the caller should supply more output if [`Socket::is_written`]. Cancel safe.
     ///
     /// # Errors
-    /// The socket failed or the other side closed it.
+    /// The socket failed or the peer closed it.
     pub(crate) async fn turn<T>(&mut self, mut receive: impl FnMut(&[u8]) -> T) -> io::Result<Option<T>> {
         std::future::poll_fn(|cx| {
             if !self.is_written() && self.poll_write(cx)?.is_ready() {
@@ -64,14 +64,15 @@ impl Socket {
     fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.output))? {
             0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-            // An empty rest would hold on to its memory.
+            // An empty remainder would keep the allocation alive.
             all if all == self.output.len() => self.output = Bytes::new(),
             some => self.output.advance(some),
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Unlike `try_read`, tokio's `poll_read` knows after a short read that the socket is empty, and does not ask it again.
+    /// Unlike `try_read`, tokio's `poll_read` knows after a short read that the socket is empty, and saves a system
+    /// call.
     fn poll_read<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -87,7 +88,7 @@ impl Socket {
         })
     }
 
-    /// Writes what remains in a session that this side closes, for at most a second.
+    /// Flushes the remaining output of a session that this side closes, for at most a second.
     pub(crate) async fn finish(&mut self, session: &mut impl Transport, now: Duration) {
         let all = async {
             loop {
@@ -102,10 +103,10 @@ impl Socket {
                 }
             }
         };
-        let _as_far_as_it_goes = tokio::time::timeout(FINISH_MAX, all).await;
+        let _best_effort = tokio::time::timeout(FINISH_MAX, all).await;
     }
 
-    /// Writes what waits, then `bytes`, as far as the socket takes it at once.
+    /// Writes `bytes` as far as the socket accepts them immediately, unless other output is still pending.
     pub(crate) fn write_last(&mut self, bytes: &[u8]) {
         if self.is_written() {
             let _best_effort = self.stream.try_write(bytes);
@@ -113,5 +114,5 @@ impl Socket {
     }
 }
 
-/// How long a closed session may still take to hear what was said before.
+/// Timeout for flushing the output of a closed session.
 const FINISH_MAX: Duration = Duration::from_secs(1);

@@ -32,10 +32,10 @@ use crate::engine::queue::{EventReceiver, channel};
 use socket::Socket;
 
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// What a client takes a connection for that ends without a refusal.
+/// The test client's result for a connection that closes without a rejection.
 const CUT_OFF: i32 = 0;
 
-/// A monitor without a core: what would reach the core is looked at by the test.
+/// A monitor without a core. The test inspects the events that would reach the core.
 struct Mon {
     net: NetHandle,
     addrs: AddrVec,
@@ -106,7 +106,7 @@ async fn mon() -> Mon {
 }
 
 impl Mon {
-    /// The next event that the test is about; global ids are handed out on the way.
+    /// Returns the next event. Global ID requests are served and skipped.
     async fn next(&mut self) -> Event {
         loop {
             let event =
@@ -120,7 +120,7 @@ impl Mon {
         }
     }
 
-    /// The next event that `wanted` takes; others are passed over.
+    /// Returns the next event that `wanted` accepts, skipping others.
     async fn until<T>(&mut self, wanted: impl Fn(Event) -> Option<T>) -> T {
         loop {
             if let Some(found) = wanted(self.next().await) {
@@ -161,7 +161,7 @@ fn ping(text: &str) -> Envelope {
     MPing { report: Some(text.into()) }.into()
 }
 
-/// A client as librados is one.
+/// A client that behaves like librados.
 struct Client {
     session: Session,
     socket: Socket,
@@ -248,7 +248,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn monitors_connect_talk_and_notice_each_other_s_end() {
+async fn monitors_connect_exchange_messages_and_detect_disconnects() {
     let (mut a, mut b) = (mon().await, mon().await);
     a.net.set_peers(Some(Rank(0)), std::slice::from_ref(&b.addrs));
     b.net.set_peers(Some(Rank(1)), std::slice::from_ref(&a.addrs));
@@ -267,20 +267,20 @@ async fn monitors_connect_talk_and_notice_each_other_s_end() {
 }
 
 #[tokio::test]
-async fn a_message_that_may_wait_leaves_with_the_next_or_when_its_time_is_up() {
+async fn lingering_message_is_sent_with_the_next_or_at_its_deadline() {
     let (mut a, mut b) = (mon().await, mon().await);
     a.net.send(&b.addrs, ping("alone"), Duration::from_millis(2));
     assert_eq!(b.peer_message().await.1, "alone");
-    a.net.send(&b.addrs, ping("patient"), Duration::from_secs(3600));
+    a.net.send(&b.addrs, ping("lingering"), Duration::from_secs(3600));
     b.net.send(&a.addrs, ping("meanwhile"), Duration::ZERO);
     assert_eq!(a.peer_message().await.1, "meanwhile");
     assert!(b.events.is_empty());
     a.net.send(&b.addrs, ping("next"), Duration::ZERO);
-    assert_eq!([b.peer_message().await.1, b.peer_message().await.1], ["patient", "next"]);
+    assert_eq!([b.peer_message().await.1, b.peer_message().await.1], ["lingering", "next"]);
 }
 
 #[tokio::test]
-async fn a_message_to_a_monitor_that_comes_later_waits_for_it() {
+async fn message_is_queued_until_the_peer_starts() {
     let address = free_address();
     let mut a = mon().await;
     let addrs = AddrVec::msgr2(address);
@@ -292,7 +292,7 @@ async fn a_message_to_a_monitor_that_comes_later_waits_for_it() {
 }
 
 #[tokio::test]
-async fn a_session_is_made_anew_under_the_rank_of_now() {
+async fn renewed_session_uses_the_current_rank() {
     let (mut a, mut b) = (mon().await, mon().await);
     a.net.set_peers(Some(Rank(0)), std::slice::from_ref(&b.addrs));
     b.peer_connected().await;
@@ -306,7 +306,7 @@ async fn a_session_is_made_anew_under_the_rank_of_now() {
 }
 
 #[tokio::test]
-async fn a_client_asks_and_is_answered_in_both_modes() {
+async fn client_request_and_reply_work_in_both_modes() {
     let mut mon = mon().await;
     for mode in [Mode::Crc, Mode::Secure] {
         let addrs = mon.addrs.clone();
@@ -351,7 +351,7 @@ async fn a_closed_session_ends_the_client_s_connection() {
 }
 
 #[tokio::test]
-async fn idle_strangers_do_not_keep_others_out() {
+async fn idle_unauthenticated_connections_do_not_block_clients() {
     let mut mon = mon().await;
     let address = mon.addrs.msgr2_socket().unwrap();
     let mut strangers = Vec::new();
@@ -365,14 +365,14 @@ async fn idle_strangers_do_not_keep_others_out() {
 }
 
 #[tokio::test]
-async fn garbage_ends_its_connection_only() {
+async fn garbage_closes_only_its_own_connection() {
     let mut mon = mon().await;
     let address = mon.addrs.msgr2_socket().unwrap();
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n"[..], b"ceph v2\n\xff\xff", b"ceph v027"] {
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(garbage).await.unwrap();
         let mut rest = Vec::new();
-        // Our banner, then the end: reset or closed.
+        // The monitor sends its banner, then resets or closes the connection.
         let _end =
             tokio::time::timeout(WAIT_MAX, stream.read_to_end(&mut rest)).await.expect("closed in time");
     }
@@ -381,9 +381,10 @@ async fn garbage_ends_its_connection_only() {
     assert!(client.is_ok());
 }
 
-/// Three clients ask for more than they read. Each stays below its own limit, together they do not.
+/// Three clients request more than they read. Each stays below its own limit, but together they exceed the global
+/// one.
 #[tokio::test]
-async fn clients_that_do_not_read_are_closed_when_all_keep_too_much() {
+async fn non_reading_clients_are_closed_when_the_budget_is_exceeded() {
     let address = free_address();
     let config = NetConfig {
         client_limits: Arc::new(Limits { sessions_max: 64, ..limits() }),
@@ -404,7 +405,7 @@ async fn clients_that_do_not_read_are_closed_when_all_keep_too_much() {
         clients.push((client, session));
     }
     let (mut reader, reading) = clients.pop().unwrap();
-    // More than the kernel's buffers take, too.
+    // Send more than the kernel's buffers hold, too.
     let map = Bytes::from(vec![7; 1 << 20]);
     for _ in 0..12 {
         for (_, session) in &clients {
@@ -419,5 +420,5 @@ async fn clients_that_do_not_read_are_closed_when_all_keep_too_much() {
         .await;
     assert_ne!(closed, reading);
     mon.net.reply(reading, MMonMap { monmap: Bytes::from_static(b"map") });
-    let SessionEvent::Message(_) = reader.next().await else { panic!("who reads is served") };
+    let SessionEvent::Message(_) = reader.next().await else { panic!("the reading client is served") };
 }

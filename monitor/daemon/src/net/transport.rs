@@ -1,4 +1,4 @@
-//! What a client's task needs of a session, so that msgr1 and msgr2 share one loop.
+//! The session interface of a client's task, so that msgr1 and msgr2 share one loop.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(crate) trait Transport {
     fn send(&mut self, now: Duration, message: RawMessage) -> Result<(), SessionError>;
     fn close(&mut self);
     fn is_closed(&self) -> bool;
-    /// Bytes that wait to be sent, or to become a complete message.
+    /// Returns the bytes of unsent output and of incomplete input messages.
     fn buffered_bytes(&self) -> usize;
 }
 

@@ -1,7 +1,6 @@
-//! Making a data directory: the monmap to find the others by, the keys, the store.
+//! Creation of a data directory: the initial monmap, the keys and the store.
 //!
-//! It can be run again at any time: what is there already stays, and a directory that an earlier attempt left
-//! unfinished is finished.
+//! mkfs is idempotent: existing data is kept, and a directory that an earlier attempt left incomplete is completed.
 
 use std::fs::DirBuilder;
 use std::io::ErrorKind;
@@ -30,15 +29,15 @@ use crate::startup::keyring_file;
 use crate::startup::own_address;
 use crate::startup::release;
 
-/// What came of it.
+/// The result of mkfs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Made {
     New(Fsid),
-    /// A monitor of the same cluster was there.
+    /// A monitor of the same cluster already exists.
     Already(Fsid),
 }
 
-/// Makes the data directory that the settings name.
+/// Creates the configured data directory.
 pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> {
     let data = &settings.data;
     if let Some(found) = existing(settings)? {
@@ -58,7 +57,7 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> 
         Failed::new(
             exit,
             format!(
-                "cannot make {}: {error}; check owner, mode and mount of the folder it is in (which is not made here: it may \
+                "cannot create {}: {error}; check owner, mode and mount of its parent (mkfs does not create it, because it may \
                  be a disk that is not mounted), or correct mon_data",
                 data.display()
             ),
@@ -78,7 +77,7 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> 
     Ok(Made::New(monmap.fsid))
 }
 
-/// The cluster of a monitor that is there already; an error if it is of another than the settings say.
+/// Returns the fsid of an existing monitor. Fails if it differs from the configured one.
 fn existing(settings: &Settings) -> Result<Option<Fsid>, Failed> {
     if !mon_rocksdb::is_made(&settings.data) {
         return Ok(None);
@@ -87,7 +86,7 @@ fn existing(settings: &Settings) -> Result<Option<Fsid>, Failed> {
         Err(mon_rocksdb::OpenError::Missing(_)) => return Ok(None),
         opened => opened?,
     };
-    // An empty store is what an attempt that was cut off leaves.
+    // An interrupted attempt leaves an empty store.
     if store.read("monitor", "magic")?.is_none() {
         return Ok(None);
     }
@@ -98,7 +97,7 @@ fn read_monmap(path: &Path) -> Result<MonMap, Failed> {
     let failed = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
     let bytes = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
     let mut monmap =
-        MonMap::from_bytes(&bytes).map_err(|error| failed(format!("{error}; is the file cut off?")))?;
+        MonMap::from_bytes(&bytes).map_err(|error| failed(format!("{error}; is the file truncated?")))?;
     monmap.enable_msgr2();
     match monmap_store::without_msgr2(&monmap) {
         None => Ok(monmap),
@@ -111,7 +110,7 @@ fn read_monmap(path: &Path) -> Result<MonMap, Failed> {
                 },
             );
             Err(failed(format!(
-                "mon.{name} is at {}, and msgr2, which monitors speak to each other, needs an address of its own: \
+                "mon.{name} is at {}, but monitors need a msgr2 address to reach each other: \
                  `monmaptool --rm {name} {path}`, then `monmaptool --addv {name} [v2:{ip}:3300,v1:{ip}:6789] {path}`",
                 info.addrs
             )))
@@ -129,14 +128,14 @@ fn with_own_fsid(mut monmap: MonMap, settings: &Settings) -> Result<MonMap, Fail
 }
 
 fn no_fsid() -> Failed {
-    Failed::new(Exit::Configuration, "which cluster? give its fsid (a new one: `uuidgen`), or a monmap")
+    Failed::new(Exit::Configuration, "missing fsid: set it (`uuidgen` generates a new one), or pass a monmap")
 }
 
-/// A monmap from what the settings know: each address of `mon_host` under a placeholder name until its
-/// owner has told its own, ourselves under ours, and as many blank addresses as initial members are unknown.
+/// Builds the initial monmap from the settings. Each address in `mon_host` gets a placeholder name until its
+/// monitor reports its own. This monitor gets its real name, and each unknown initial member gets a blank address.
 ///
-/// A monitor that is not among the initial members, or that is only told of others, is not in it: it will
-/// ask them to let it join.
+/// A monitor that is not an initial member, or that only knows other monitors' addresses, is left out. It will
+/// request to join.
 fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
     let fsid = settings.fsid.ok_or_else(no_fsid)?;
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -160,7 +159,7 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
     }
     if monmap.size() == 0 {
         let message =
-            "who are the monitors? give mon_host or a monmap, or at least public_addr or public_network";
+            "no monitor addresses: give mon_host or a monmap, or at least public_addr or public_network";
         return Err(Failed::new(Exit::Configuration, message));
     }
     monmap.rank_by_address();
@@ -170,7 +169,7 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
 fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
     let Settings { name: own_name, mon_initial_members: names, .. } = settings;
     let Whereabouts { mon_host, named, .. } = &settings.whereabouts;
-    // Where it cannot be found out, the start will say so; others may be known all the same.
+    // If the own address cannot be determined, startup reports it. The other members may still be known.
     let own = own_address::given(settings).unwrap_or_default();
     let own = own.as_ref();
     let is_own = |addrs: &AddrVec| own.is_some_and(|own| own.0.iter().any(|addr| addrs.0.contains(addr)));
@@ -198,13 +197,13 @@ fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
     members
 }
 
-/// Members without a known address get one that nothing can be, all different.
+/// Returns a unique, unusable address for a member whose address is unknown.
 fn blank(index: usize) -> AddrVec {
     let socket = std::net::SocketAddr::from(([0, 0, 0, 0], 0));
     AddrVec([EntityAddr { kind: AddrType::Msgr2, nonce: index as u32 + 1, socket: Some(socket) }].into())
 }
 
-/// `a` to `z`, then `aa`.
+/// Returns the name for an index: `a` to `z`, then `aa`.
 pub fn letters(index: usize) -> String {
     let last = char::from(b'a' + (index % 26) as u8);
     if index < 26 { last.into() } else { letters(index / 26 - 1) + &last.to_string() }
@@ -225,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_in_the_first_monmap() {
+    fn initial_monmap_members() {
         let hosts = ("mon_host", "10.0.0.1,10.0.0.2");
         let (a, b) = ("[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]");
         let given = [hosts, ("mon_initial_members", "a,b"), ("public_addr", "10.0.0.1")];
@@ -235,7 +234,7 @@ mod tests {
         let given = [("mon_initial_members", "a,b"), ("public_addr", "10.0.0.1")];
         assert_eq!(members("a", &given), [format!("a {a}"), "b v2:0.0.0.0:0/2".to_owned()]);
         assert_eq!(members("a", &[("public_addr", "10.0.0.1")]), [format!("a {a}")]);
-        // The address that is ours once it is bound, but is not shown yet.
+        // This address is the monitor's own once it is bound, but is not recognized as such yet.
         let given =
             [("mon_host", "v2:10.0.0.1:4300"), ("mon_initial_members", "a"), ("public_addr", "10.0.0.1")];
         assert_eq!(members("a", &given), ["noname-a v2:10.0.0.1:4300/0"]);

@@ -1,11 +1,10 @@
-//! The monmap of a stopped monitor: which of those in the store is the newest, taking it out and putting
-//! another in.
+//! The monmap in a stopped monitor's store: finding the newest one, extracting it, and injecting another.
 //!
 //! ```text
-//! monmap/last_committed, monmap/<version>   what the quorum agreed on
-//! mon_sync/latest_monmap                    the store was still catching up with this one, or is half synced
-//! mkfs/monmap                               never was in a quorum
-//! monmap/latest                             u64 version | bl map: a copy that stock tools read
+//! monmap/last_committed, monmap/<version>   committed by the quorum
+//! mon_sync/latest_monmap                    stashed while the store was catching up, or is half synced
+//! mkfs/monmap                               the monitor has never been in a quorum
+//! monmap/latest                             u64 version | bl map: a copy that Ceph's tools read
 //! ```
 
 use std::collections::BTreeSet;
@@ -18,7 +17,7 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::monmap::{MonInfo, MonMap};
 
-/// The newest monmap, if the store has any.
+/// Returns the newest monmap, if the store has any.
 pub fn newest(store: &dyn KvRead) -> Result<Option<MonMap>, StoreError> {
     let Some((prefix, key, bytes)) = newest_bytes(store)? else { return Ok(None) };
     MonMap::from_bytes(&bytes).map(Some).map_err(|error| StoreError::undecodable(prefix, &key, &error))
@@ -40,9 +39,8 @@ fn newest_bytes(store: &dyn KvRead) -> Result<Option<(&'static str, String, Byte
     Ok(None)
 }
 
-/// A map without those who are not among the survivors, and with the new addresses of those who moved; none if it is so
-/// already. It is the same for equal maps, whoever asks and whenever: survivors must not come to two different ones of one
-/// epoch.
+/// Returns the monmap with only the survivors, at their new addresses if they moved, or `None` if nothing changes.
+/// The result is deterministic, because survivors must not end up with different maps of the same epoch.
 pub fn shrunk(
     monmap: &MonMap,
     own: &str,
@@ -55,7 +53,7 @@ pub fn shrunk(
     }
     if !survivors.iter().any(|name| name == own) {
         return Err(format!(
-            "this is the store of mon.{own}: name it among the survivors, or leave it alone"
+            "this is the store of mon.{own}: add it to the survivors, or do not shrink this store"
         ));
     }
     let mut smaller = monmap.clone();
@@ -66,11 +64,11 @@ pub fn shrunk(
     for (name, socket) in moved {
         let Some(info) = smaller.mons.get_mut(name) else {
             return Err(format!(
-                "mon.{name} has a new address and is not among the survivors: name it there"
+                "mon.{name} has a new address but is not among the survivors: add it to them"
             ));
         };
         if info.addrs.msgr2_socket() != Some(*socket) {
-            // A v1 address moves along, and keeps its port.
+            // A v1 address moves to the new IP too, and keeps its port.
             let legacy = info.addrs.0.iter().filter(|addr| addr.kind == AddrType::Legacy).map(|addr| {
                 EntityAddr { socket: addr.socket.map(|old| (socket.ip(), old.port()).into()), ..*addr }
             });
@@ -84,12 +82,13 @@ pub fn shrunk(
     Ok((smaller.mons != monmap.mons).then_some(smaller))
 }
 
-/// A member that is at no msgr2 address.
+/// Returns a member that has no msgr2 address, if there is one.
 pub fn without_msgr2(monmap: &MonMap) -> Option<&MonInfo> {
     monmap.mons.values().find(|info| !info.addrs.is_blank() && info.addrs.msgr2_socket().is_none())
 }
 
-/// The writes that put a map in the place of the newest: of one that nobody has agreed on yet, or as the next version.
+/// Returns the transaction that replaces the newest monmap: in place if it is the uncommitted one from mkfs,
+/// otherwise as the next version.
 pub fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, StoreError> {
     match newest_bytes(store)? {
         Some((prefix @ "mkfs", key, _)) => {
@@ -101,10 +100,10 @@ pub fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, St
     }
 }
 
-/// The writes that make a map the newest; its epoch becomes the next version.
+/// Returns the transaction that makes `monmap` the newest. Its epoch becomes the next version.
 pub fn injection(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
     let version = store.read_version("monmap", "last_committed")?.next();
-    // Monmap versions are epochs; a u32 of them will not be used up.
+    // Monmap versions are epochs, which never exhaust a u32.
     monmap.epoch = MapEpoch(version.0 as u32);
     let bytes = monmap.to_bytes();
     let mut latest = version.0.to_bytes().to_vec();
@@ -114,7 +113,7 @@ pub fn injection(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Tran
         transaction.put_u64("monmap", "first_committed", 1);
     }
     if store.read("mon_sync", "latest_monmap")?.is_some() {
-        // Otherwise the monitor would go by that one, which a peer has shown.
+        // Otherwise the monitor would use the stashed monmap that it got from a peer.
         transaction.put("mon_sync", "latest_monmap", bytes.clone());
     }
     transaction.put_version("monmap", version, bytes);
@@ -170,7 +169,7 @@ mod tests {
                 .collect();
             shrunk(&map, "a", &survivors, &moves)
         };
-        // One may get the address that another had.
+        // A survivor may take over another's old address.
         let moved = to(&[("a", 2), ("b", 9)]).unwrap().unwrap();
         let at = |name: &str| moved.mons[name].addrs.to_string();
         assert_eq!(
@@ -192,7 +191,7 @@ mod tests {
         assert_eq!(moved.mons["a"].addrs.to_string(), "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]");
     }
 
-    /// As stock's `monmaptool --create --add NAME IP` makes them, and clusters of before Nautilus have them.
+    /// Such members come from Ceph's `monmaptool --create --add NAME IP`, and from pre-Nautilus clusters.
     #[test]
     fn members_with_msgr1_alone_get_their_msgr2_address() {
         let mut map = map(0);
@@ -211,14 +210,14 @@ mod tests {
         assert_eq!(without_msgr2(&map).map(|info| info.name.as_str()), Some("c"));
         store.apply(&[replacement(&store, map.clone()).unwrap()], true).unwrap();
         assert_eq!(newest(&store), Ok(Some(map.clone())));
-        assert_eq!(store.read_version("monmap", "last_committed").unwrap().0, 0, "nobody has agreed on it");
+        assert_eq!(store.read_version("monmap", "last_committed").unwrap().0, 0, "it is not committed");
         store.apply(&[injection(&store, map.clone()).unwrap().1], true).unwrap();
         store.apply(&[replacement(&store, map).unwrap()], true).unwrap();
         assert_eq!(newest(&store).unwrap().unwrap().epoch, MapEpoch(2));
     }
 
     #[test]
-    fn the_newest_counts_and_an_injected_one_is() {
+    fn newest_monmap_wins_and_an_injected_one_is_newest() {
         let store = MemoryStore::new();
         let put = |prefix: &str, key: &str, value: Bytes| {
             let mut transaction = Transaction::new();

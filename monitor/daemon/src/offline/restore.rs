@@ -31,7 +31,7 @@ impl From<mon_backup::Error> for Failed {
 /// Restores the backup at a path or S3 URL. `members` replace those of its monmap, unless the list is empty.
 ///
 /// # Errors
-/// A backup that is damaged or of another cluster is rejected before anything is written.
+/// A backup that is damaged or belongs to another cluster is rejected before anything is written.
 pub fn restore(
     settings: &Settings,
     backup: &str,
@@ -128,7 +128,8 @@ fn complete(store: &RocksStore, monmap: Option<MonMap>) -> Result<MonMap, Failed
     monmap_store::newest(store)?.ok_or_else(no_monmap)
 }
 
-/// The result does not depend on the order of `members`, as all restored monitors must get the same map.
+/// Returns the monmap with `members`. The result does not depend on their order, because all restored monitors must
+/// get the same map.
 fn with_members(old: &MonMap, members: &[(String, AddrVec)]) -> Result<MonMap, String> {
     let is_same =
         |(name, addrs): &(String, AddrVec)| old.mons.get(name).is_some_and(|info| info.addrs == *addrs);

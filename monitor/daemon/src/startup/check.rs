@@ -1,5 +1,5 @@
-//! Checks whether a store may be used: it must belong to a monitor of this cluster, and need no feature that is missing
-//! here. The checks only read.
+//! Read-only checks of whether a store may be used. It must belong to a monitor of this cluster, and require no
+//! unsupported feature.
 
 use mon_core::mkfs::MAGIC;
 use mon_types::compat_set::CompatSet;
@@ -11,28 +11,28 @@ use mon_types::release::Release;
 use crate::offline::monmap_store;
 use crate::startup::exit::{Exit, Failed};
 
-/// Why a store must not be used.
+/// The reason that a store must not be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unfit {
     #[error("the store has no monitor in it: mkfs did not finish; run it again")]
     Empty,
-    #[error("the store says '{0}' where a monitor's says '{expected}'; is this a monitor's data directory?", expected = MAGIC.trim())]
+    #[error("the store's magic is '{0}', expected '{expected}'; is this a monitor's data directory?", expected = MAGIC.trim())]
     NotAMonitor(String),
     #[error(
-        "the store belongs to cluster {found}, the configuration says {wanted}: correct fsid or the data path"
+        "the store belongs to cluster {found}, but the configured fsid is {wanted}: correct fsid or the data path"
     )]
     WrongFsid { found: Fsid, wanted: Fsid },
     #[error("the store needs features that this version lacks ({}): run a newer one", .0.join(", "))]
     Features(Vec<String>),
     #[error(
-        "the cluster requires {required} or newer, this monitor shows {shown}: set mon_release to {required}"
+        "the cluster requires {required} or newer, but this monitor presents {shown}: set mon_release to {required}"
     )]
     Release { required: &'static str, shown: Release },
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// Checks a store, and returns the cluster that it belongs to.
+/// Checks a store, and returns its fsid.
 pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result<Fsid, Unfit> {
     let magic = store.read("monitor", "magic")?.ok_or(Unfit::Empty)?;
     if magic.trim_ascii() != MAGIC.trim().as_bytes() {
@@ -64,7 +64,7 @@ fn fsid(store: &dyn KvRead) -> Result<Fsid, Unfit> {
     let damaged = |why: String| StoreError::Damaged { what: "monitor/cluster_uuid".into(), why };
     let bytes = store.read("monitor", "cluster_uuid")?.ok_or_else(|| damaged("absent".into()))?;
     let text = String::from_utf8_lossy(&bytes);
-    Ok(text.trim().parse().map_err(|_| damaged(format!("'{}' is no UUID", text.trim())))?)
+    Ok(text.trim().parse().map_err(|_| damaged(format!("'{}' is not a valid UUID", text.trim())))?)
 }
 
 impl From<Unfit> for Failed {
@@ -109,14 +109,14 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_store_is_fit() {
+    fn fresh_store_passes() {
         let store = made(Release::Pacific);
         assert_eq!(check(&store, None, Release::Pacific), Ok(fsid_of(1)));
         assert_eq!(check(&store, Some(fsid_of(1)), Release::Tentacle), Ok(fsid_of(1)));
     }
 
     #[test]
-    fn what_makes_it_unfit() {
+    fn unusable_stores_are_rejected() {
         let found = fsid_of(1);
         let wanted = fsid_of(2);
         let store = made(Release::Reef);

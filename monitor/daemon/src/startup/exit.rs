@@ -1,4 +1,4 @@
-//! How the process ends. docs/reference/exit-codes.md explains each code to those who watch it.
+//! Exit codes. docs/reference/exit-codes.md documents each one.
 
 use std::process::ExitCode;
 
@@ -9,17 +9,17 @@ use mon_types::kv::StoreError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Exit {
-    /// Done, or terminated as asked.
+    /// Success, or terminated on request.
     Success = 0,
-    /// Something that has no code of its own.
+    /// An error without a more specific code.
     Failure = 1,
-    /// The command line cannot be understood.
+    /// The command line is invalid.
     Usage = 2,
     /// A configuration file or an option value cannot be used.
     Configuration = 10,
     /// The keyring is missing, unreadable, or lacks the key.
     Keyring = 11,
-    /// There is no store, or no finished one.
+    /// There is no store, or mkfs did not finish.
     StoreMissing = 20,
     /// Another process has the store open.
     StoreLocked = 21,
@@ -27,7 +27,7 @@ pub enum Exit {
     StoreDamaged = 22,
     /// The store belongs to another cluster.
     WrongFsid = 23,
-    /// The store or the cluster needs a newer release than this one shows.
+    /// The store or the cluster needs a newer release than this monitor presents.
     FeaturesMissing = 24,
     /// The disk is full.
     NoSpace = 25,
@@ -35,9 +35,9 @@ pub enum Exit {
     ReadOnly = 26,
     /// A write or fsync failed while running.
     WriteFailed = 27,
-    /// An address is taken.
+    /// An address is in use.
     AddressInUse = 30,
-    /// An address is not ours, or we do not know our address.
+    /// An address is not local, or this monitor's address is unknown.
     Address = 31,
     /// The monitor was removed from the monmap.
     Removed = 40,
@@ -47,7 +47,7 @@ pub enum Exit {
 
 impl Exit {
     #[cfg(test)]
-    /// All of them, with what docs/reference/exit-codes.md says.
+    /// All codes, with their text in docs/reference/exit-codes.md.
     pub const ALL: [(Self, &str, &str); 17] = [
         (Self::Success, "done, or terminated as asked", "nothing"),
         (Self::Failure, "something without a code of its own", "read the message"),
@@ -100,7 +100,7 @@ impl Exit {
         (Self::Invariant, "an assumption of the program does not hold", "report it, with the log"),
     ];
 
-    /// The code for a store that cannot be opened.
+    /// Returns the code for a store that cannot be opened.
     pub fn of_open(error: &OpenError) -> Self {
         match error {
             OpenError::Missing(_) => Self::StoreMissing,
@@ -112,7 +112,7 @@ impl Exit {
         }
     }
 
-    /// The code for an address that cannot be listened on.
+    /// Returns the code for an address that cannot be bound.
     pub fn of_bind(error: &std::io::Error) -> Self {
         match error.kind() {
             std::io::ErrorKind::AddrInUse => Self::AddressInUse,
@@ -121,7 +121,7 @@ impl Exit {
         }
     }
 
-    /// The code for a store that cannot be read.
+    /// Returns the code for a store that cannot be read.
     pub fn of_store(error: &StoreError) -> Self {
         match error {
             StoreError::Damaged { .. } => Self::StoreDamaged,
@@ -137,7 +137,7 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// A message for people, and the code for those who watch the process.
+/// A fatal error: a message for the administrator, and the exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Failed {

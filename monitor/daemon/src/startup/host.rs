@@ -1,4 +1,4 @@
-//! What a monitor tells of its host, as `ceph mon metadata` and `ceph versions` show it.
+//! Host metadata and version, as shown by `ceph mon metadata` and `ceph versions`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,7 +8,7 @@ use mon_types::release::Release;
 
 use crate::startup::replaced;
 
-/// The version that we show, in the words of `ceph --version`; programs that read it look for the numbers.
+/// Returns the presented version in the format of `ceph --version`, from which programs parse the numbers.
 pub fn version_text(release: Release) -> String {
     if let Some(replaced) = replaced::of_release(release) {
         return replaced.text.clone();
@@ -17,7 +17,7 @@ pub fn version_text(release: Release) -> String {
     format!("ceph version {number} (moncluster-{}) {release} (stable)", env!("CARGO_PKG_VERSION"))
 }
 
-/// The point release of each that this monitor was held against.
+/// Returns the point release that moncluster was tested against.
 pub fn version_number(release: Release) -> &'static str {
     match release {
         Release::Pacific => "16.2.15",
@@ -28,11 +28,11 @@ pub fn version_number(release: Release) -> &'static str {
     }
 }
 
-/// Files of a data directory that tell when and by which version it was made; stock monitors of 18 and later
-/// write them and show their content.
+/// Files in a data directory that record when and by which version it was created. ceph-mon 18 and later write them
+/// and report their content.
 const CREATION: [&str; 2] = ["ceph_version_when_created", "created_at"];
 
-/// Notes in a new data directory when and by what it was made.
+/// Records the creation time and version in a new data directory.
 pub fn note_creation(data: &Path, release: Release) -> std::io::Result<()> {
     if release < Release::Reef {
         return Ok(());
@@ -41,7 +41,7 @@ pub fn note_creation(data: &Path, release: Release) -> std::io::Result<()> {
     CREATION.iter().zip(contents).try_for_each(|(name, text)| std::fs::write(data.join(name), text + "\n"))
 }
 
-/// What the data directory says of its making; a directory of an older release says nothing.
+/// Reads the creation time and version of a data directory. Directories of older releases have neither.
 pub fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
     CREATION.into_iter().filter_map(|name| {
         let text = std::fs::read_to_string(data.join(name)).ok()?;
@@ -49,7 +49,7 @@ pub fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
     })
 }
 
-/// The properties that stock monitors have, too.
+/// Returns the same metadata keys that ceph-mon reports.
 pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
     let system = rustix::system::uname();
     let text = |part: &std::ffi::CStr| part.to_string_lossy().into_owned();
@@ -111,17 +111,19 @@ fn distribution(os_release: &str) -> (String, String, String) {
     (value("ID"), value("VERSION_ID"), value("PRETTY_NAME"))
 }
 
-/// Enough for the largest known clusters, at 128 KiB of the kernel's memory.
+/// Initial size of the file descriptor table. Enough for the largest known clusters, at 128 KiB of kernel memory.
 const FILES_PREPARED: u64 = 16_384;
 
-/// Raises the limit of open files as far as the process may. Shells and systemd start it at 1,024, and each OSD takes one.
+/// Raises the open file limit to its maximum. Shells and systemd start it at 1,024, and each OSD takes one
+/// descriptor.
 pub fn allow_many_connections() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
-    // Where it stays low, the log says so when connections cannot be accepted.
+    // If the limit stays low, failures to accept connections are logged.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    // Linux doubles its table of them as needed, and with several threads each doubling stops the caller for some 20 ms.
-    // That would fall into a failover, when the dead monitor's OSDs arrive. The table never shrinks.
+    // Linux doubles the descriptor table on demand, and with several threads each doubling blocks the caller for
+    // about 20 ms. That would happen during a failover, when the dead monitor's OSDs reconnect. The table never
+    // shrinks.
     let last = maximum.map_or(FILES_PREPARED, |most| most.min(FILES_PREPARED)).saturating_sub(1);
     let _ = rustix::io::fcntl_dupfd_cloexec(std::io::stderr(), last as i32);
 }
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_the_system_are_understood() {
+    fn parses_system_files() {
         assert_eq!(cpu("processor : 0\nmodel name\t: Some CPU @ 2 GHz\n"), "Some CPU @ 2 GHz");
         assert_eq!(memory_kb("MemTotal:       24 kB\nSwapTotal: 7 kB\n"), ("24".into(), "7".into()));
         let os = "PRETTY_NAME=\"Debian GNU/Linux 12 (bookworm)\"\nVERSION_ID=\"12\"\nID=debian\n";
@@ -150,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_are_stocks() {
+    fn metadata_keys_match_ceph_mon() {
         let metadata = metadata(&AddrVec::default(), Release::Tentacle);
         assert_eq!(metadata.len(), 19);
         assert!(metadata["ceph_version"].starts_with("ceph version 20.2.4 ("));

@@ -1,4 +1,4 @@
-//! The addresses of this host's interfaces, in the order in which the kernel tells them.
+//! The addresses of this host's interfaces, in the order in which the kernel lists them.
 //!
 //! ```text
 //! to the kernel:    nlmsghdr { u32 length, u16 type 22, u16 flags, u32 seq, u32 pid } | ifaddrmsg (8 bytes, all zero)
@@ -29,12 +29,12 @@ const HEAD: usize = 16;
 const ADDRESS_HEAD: usize = 8;
 const IPV4: u8 = 2;
 const IPV6: u8 = 10;
-/// `IFA_ADDRESS`: on a point-to-point link, the other end's.
+/// `IFA_ADDRESS`: on a point-to-point link, the peer's address.
 const ADDRESS: u16 = 1;
-/// `IFA_LOCAL`: ours; IPv6 has it on such links only.
+/// `IFA_LOCAL`: the local address. IPv6 has it only on point-to-point links.
 const LOCAL: u16 = 2;
 
-/// Asks the kernel.
+/// Lists all addresses through netlink.
 pub(crate) fn all() -> io::Result<Vec<Interface>> {
     let socket =
         rustix::net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
@@ -51,7 +51,7 @@ pub(crate) fn all() -> io::Result<Vec<Interface>> {
         let (length, _) = rustix::net::recv(&socket, &mut buffer[..], RecvFlags::empty())?;
         let (addresses, ended) = read(&buffer[..length]);
         for (index, ip) in addresses {
-            // One that went away meanwhile has no name any more.
+            // An interface that was removed in the meantime has no name.
             let name = netdevice::index_to_name(&socket, index).unwrap_or_default();
             found.push(Interface { name, ip });
         }
@@ -61,7 +61,7 @@ pub(crate) fn all() -> io::Result<Vec<Interface>> {
     }
 }
 
-/// The addresses in one datagram, each with its interface's number, and whether it is the last.
+/// Parses one datagram. Returns its addresses, each with its interface index, and whether it is the last datagram.
 fn read(mut datagram: &[u8]) -> (Vec<(u32, IpAddr)>, bool) {
     let mut found = Vec::new();
     while let (Some(length), Some(kind)) = (u32_at(datagram, 0), u16_at(datagram, 4)) {
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_datagram_that_is_cut_off_gives_what_is_whole() {
+    fn truncated_datagram_yields_only_complete_messages() {
         let mut message = Vec::new();
         for part in [44u32.to_ne_bytes(), [20, 0, 2, 0], [0; 4], [0; 4]] {
             message.extend_from_slice(&part);
@@ -126,8 +126,8 @@ mod tests {
         message.extend_from_slice(&[8, 0, 1, 0, 10, 0, 0, 2, 8, 0, 2, 0, 10, 0, 0, 1]);
         message.extend_from_slice(&[4, 0, 3, 0]);
         if cfg!(target_endian = "little") {
-            let ours = (7, IpAddr::from([10, 0, 0, 1]));
-            assert_eq!(read(&message), (vec![ours], false));
+            let local = (7, IpAddr::from([10, 0, 0, 1]));
+            assert_eq!(read(&message), (vec![local], false));
         }
         for length in 0..message.len() {
             assert_eq!(read(&message[..length]), (vec![], false), "{length}");

@@ -17,15 +17,15 @@ use crate::startup::exit::{Exit, Failed};
 pub fn read(path: &Path) -> Result<Keyring, Failed> {
     let failed = |why: String| Failed::new(Exit::Keyring, format!("keyring {}: {why}", path.display()));
     let text = std::fs::read_to_string(path).map(Zeroizing::new);
-    let text = text.map_err(|error| failed(format!("{error}; give another with the option keyring")))?;
-    // Editors of other systems put a byte-order mark before it.
+    let text = text.map_err(|error| failed(format!("{error}; check the keyring option")))?;
+    // Editors on other systems may prepend a byte-order mark.
     text.trim_start_matches('\u{feff}')
         .parse()
         .map_err(|error: mon_types::keyring::BadKeyring| failed(error.to_string()))
 }
 
-/// The keys that a new data directory begins with: those of the keyring, or else the key of `mon.` that is given
-/// itself; none where nobody has to prove anything.
+/// Returns the initial keys of a new data directory: those in the keyring, or else the `mon.` key from the option
+/// `key`. Without cephx the result may be empty.
 pub fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
     let path = &settings.keyring;
     if !path.exists() {
@@ -46,8 +46,8 @@ pub fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
     Ok(keyring)
 }
 
-/// The key that all monitors share: from the configured keyring, or else from the one that mkfs put beside
-/// the store.
+/// Returns the key that all monitors share, from the configured keyring or else from the one that mkfs wrote to the
+/// data directory.
 pub fn mon_key(configured: &Path, data: &Path) -> Result<CryptoKey, Failed> {
     let beside = data.join("keyring");
     let mut paths = vec![configured];
@@ -72,7 +72,7 @@ pub fn mon_key(configured: &Path, data: &Path) -> Result<CryptoKey, Failed> {
     }))
 }
 
-/// Writes a keyring so that only its owner can read it, whole or not at all.
+/// Writes a keyring atomically, readable only by its owner.
 pub fn write(path: &Path, keyring: &Keyring) -> io::Result<()> {
     let unfinished = path.with_extension("new");
     let mut file =

@@ -1,8 +1,7 @@
-//! Log lines go to standard error, to a file that can be rotated (`SIGHUP` opens it again), or to both, as text or
-//! JSON.
+//! Logging to standard error, to a file that can be rotated (`SIGHUP` reopens it), or to both, as text or JSON.
 //!
-//! A log file that cannot be opened does not end the monitor, as in Ceph: after a reboot its folder may be missing on
-//! all hosts at once. The lines go to standard error until `SIGHUP` finds the file writable.
+//! As in Ceph, a log file that cannot be opened is not fatal: after a reboot its directory may be missing on all
+//! hosts at once. Lines go to standard error until the file is writable at a `SIGHUP`.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -20,19 +19,19 @@ use crate::config::LogSettings;
 use crate::engine::cluster_log::Outputs;
 use crate::startup::exit::{Exit, Failed};
 
-/// A log file that can be opened again under its name.
+/// A log file that can be reopened by its path.
 #[derive(Debug)]
 pub(crate) struct LogFile {
     path: PathBuf,
     /// Permissions of a new file, before the umask.
     mode: u32,
-    /// 0: never rotated.
+    /// Size in bytes at which the file is rotated; 0 disables rotation.
     rotate_bytes: u64,
-    /// None while it cannot be opened.
+    /// `None` while the file cannot be opened.
     file: Mutex<Option<File>>,
 }
 
-/// The open files, and what goes to them.
+/// The daemon log, its filter, and the outputs of the cluster log.
 #[derive(Debug, Clone, Default)]
 pub struct Logs {
     own: Arc<DaemonLog>,
@@ -40,7 +39,7 @@ pub struct Logs {
     cluster: Arc<Mutex<Outputs>>,
 }
 
-/// Starts logging for the whole process; to be called once.
+/// Starts logging for the whole process. Call it only once.
 ///
 /// # Errors
 /// An invalid filter.
@@ -52,14 +51,14 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
         filter: Some(handle),
         cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))),
     };
-    let mut complaints = logs.cluster().open();
-    complaints.extend(logs.own.change(settings).err());
+    let mut errors = logs.cluster().open();
+    errors.extend(logs.own.change(settings).err());
     let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.own.clone());
     let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
     let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
     started.map_err(|error| Failed::new(Exit::Failure, error))?;
-    for complaint in complaints {
-        tracing::warn!("{complaint}");
+    for error in errors {
+        tracing::warn!("{error}");
     }
     Ok(logs)
 }
@@ -69,7 +68,7 @@ fn filter(settings: &LogSettings) -> Result<EnvFilter, String> {
         .map_err(|error| format!("mon_log_level '{}': {error}", settings.filter))
 }
 
-/// Whether lines of level debug are logged.
+/// Returns whether debug lines are logged.
 pub(crate) fn takes_debug(settings: &LogSettings) -> bool {
     filter(settings).is_ok_and(|filter| filter.max_level_hint().is_none_or(|most| most >= LevelFilter::DEBUG))
 }
@@ -77,14 +76,14 @@ pub(crate) fn takes_debug(settings: &LogSettings) -> bool {
 type BoxedLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
 impl Logs {
-    /// Opens the files again, after they were moved away or could not be opened.
+    /// Reopens the files, after they were moved away or could not be opened.
     pub fn reopen(&self) {
-        for complaint in self.open() {
-            tracing::error!("{complaint}");
+        for error in self.open() {
+            tracing::error!("{error}");
         }
     }
 
-    /// Applies changed settings, as far as they can change.
+    /// Applies the settings that can change at run time.
     pub fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
         if let Some(path) = settings.file.as_deref().filter(|path| !self.own.has_file(Some(path))) {
@@ -110,7 +109,7 @@ impl Logs {
         }
     }
 
-    /// Opens all files. A file that cannot be opened is reported, and stays as it was.
+    /// Opens all files. A file that cannot be opened is reported, and keeps its previous handle.
     fn open(&self) -> Vec<String> {
         let own = self.own.lock().file.as_ref().and_then(|file| file.open().err());
         own.into_iter().chain(self.cluster().open()).collect()
@@ -138,7 +137,7 @@ impl LogFile {
     pub(crate) fn open(&self) -> Result<(), String> {
         let file = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path).map_err(|error| {
             format!(
-                "cannot write log file {}: {error}; make its folder, and let this user write there, then send SIGHUP or \
+                "cannot write log file {}: {error}; create its directory and make it writable, then send SIGHUP or \
                  restart; or set log_to_file / mon_cluster_log_to_file to false",
                 self.path.display()
             )
@@ -147,7 +146,7 @@ impl LogFile {
         Ok(())
     }
 
-    /// Does nothing while the file cannot be opened.
+    /// Appends to the file. Does nothing while it cannot be opened.
     pub(crate) fn append(&self, bytes: &[u8]) -> io::Result<()> {
         self.lock_for_writing().as_mut().map_or(Ok(()), |file| file.write_all(bytes))
     }
@@ -248,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_lines_look_like_stocks_and_survive_rotation() {
+    fn cluster_log_lines_match_ceph_mon_and_survive_rotation() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ceph.log");
         let logs = logs(&settings(&path, "debug"));
@@ -275,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_wait_for_each_other_and_none_is_left_behind() {
+    fn cluster_log_lines_are_batched_and_flushed_on_drop() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ceph.log");
         let logs = logs(&settings(&path, "debug"));
@@ -296,8 +295,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("gone/ceph.log");
         let logs = logs(&settings(&path, "debug"));
-        let [complaint] = <[String; 1]>::try_from(logs.open()).unwrap();
-        assert!(complaint.contains("gone/ceph.log") && complaint.contains("SIGHUP"), "{complaint}");
+        let [error] = <[String; 1]>::try_from(logs.open()).unwrap();
+        assert!(error.contains("gone/ceph.log") && error.contains("SIGHUP"), "{error}");
         logs.write_cluster_log(&version(vec![log_line("lost")]));
         std::fs::create_dir(folder.path().join("gone")).unwrap();
         logs.reopen();
@@ -322,9 +321,9 @@ mod tests {
         logs.change(&settings(&second, "info")).unwrap();
         logs.write_cluster_log(&version(vec![entry(Priority::INFO, "elsewhere")]));
         let written = |path| std::fs::read_to_string(path).unwrap();
-        let told: Vec<_> =
+        let texts: Vec<_> =
             written(&first).lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect();
-        assert_eq!(told, ["error", "more"]);
+        assert_eq!(texts, ["error", "more"]);
         assert!(written(&second).contains("elsewhere"));
         assert!(logs.change(&settings(&folder.path().join("none/3"), "info")).is_err());
         logs.write_cluster_log(&version(vec![entry(Priority::INFO, "still here")]));

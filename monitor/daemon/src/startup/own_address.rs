@@ -10,14 +10,14 @@ use crate::config::{Settings, Whereabouts};
 use crate::startup::exit::{Exit, Failed};
 use crate::startup::interfaces::{self, Interface};
 
-/// What the options say, or what is in `public_network`; otherwise the address in the own section of the ceph.conf;
-/// otherwise whichever address of `mon_host` is this host's.
+/// Returns the first of: the configured public address, a local address in `public_network`, the address in this
+/// monitor's ceph.conf section, and a local address in `mon_host`.
 pub(crate) fn find(settings: &Settings) -> Result<AddrVec, Failed> {
     if let Some(addrs) = given(settings)? {
         return Ok(addrs);
     }
-    let is_ours = |addrs: &&AddrVec| addrs.msgr2_socket().is_some_and(is_local);
-    settings.whereabouts.mon_host.iter().find(is_ours).cloned().ok_or_else(|| {
+    let is_own = |addrs: &&AddrVec| addrs.msgr2_socket().is_some_and(is_local);
+    settings.whereabouts.mon_host.iter().find(is_own).cloned().ok_or_else(|| {
         let name = &settings.name;
         let message =
             format!("mon.{name} is not in the monmap and has no address: give public_addr or public_network");
@@ -25,30 +25,31 @@ pub(crate) fn find(settings: &Settings) -> Result<AddrVec, Failed> {
     })
 }
 
-/// As [`find`], without a guess.
+/// Like [`find`], but without guessing from `mon_host`.
 pub(crate) fn given(settings: &Settings) -> Result<Option<AddrVec>, Failed> {
-    let whereabouts = &settings.whereabouts;
-    if whereabouts.public_addrs.is_some() {
-        return Ok(whereabouts.public_addrs.clone());
+    let config = &settings.whereabouts;
+    if config.public_addrs.is_some() {
+        return Ok(config.public_addrs.clone());
     }
-    if !whereabouts.public_networks.is_empty() {
+    if !config.public_networks.is_empty() {
         let interfaces = interfaces::all().map_err(|error| {
             Failed::new(Exit::Address, format!("cannot list this host's addresses: {error}"))
         })?;
-        return in_network(whereabouts, &interfaces).map(Some);
+        return in_network(config, &interfaces).map(Some);
     }
-    let own = whereabouts.named.iter().find(|(name, _)| *name == settings.name);
+    let own = config.named.iter().find(|(name, _)| *name == settings.name);
     Ok(own.map(|(_, addrs)| addrs.clone()))
 }
 
-/// As in Ceph, the networks count in their order, and in each the interfaces in that of the host.
-fn in_network(whereabouts: &Whereabouts, interfaces: &[Interface]) -> Result<AddrVec, Failed> {
-    let Whereabouts { public_networks, public_interfaces, mon_host, .. } = whereabouts;
-    let may_have_it =
+/// Picks an address in `public_network`. As in Ceph, networks are tried in their order, and within each the
+/// interfaces in the host's order.
+fn in_network(config: &Whereabouts, interfaces: &[Interface]) -> Result<AddrVec, Failed> {
+    let Whereabouts { public_networks, public_interfaces, mon_host, .. } = config;
+    let is_allowed =
         |interface: &&Interface| public_interfaces.is_empty() || public_interfaces.contains(&interface.name);
     let found = public_networks
         .iter()
-        .find_map(|network| interfaces.iter().filter(may_have_it).find(|found| network.contains(found.ip)));
+        .find_map(|network| interfaces.iter().filter(is_allowed).find(|found| network.contains(found.ip)));
     let Some(Interface { ip, .. }) = found else {
         let has: Vec<String> =
             interfaces.iter().map(|interface| format!("{} ({})", interface.ip, interface.name)).collect();
@@ -58,12 +59,12 @@ fn in_network(whereabouts: &Whereabouts, interfaces: &[Interface]) -> Result<Add
         );
         return Err(Failed::new(Exit::Address, message));
     };
-    // The port may be another than the usual one.
+    // `mon_host` may specify a non-default port.
     let listed = mon_host.iter().find(|addrs| addrs.msgr2_socket().is_some_and(|socket| socket.ip() == *ip));
-    Ok(listed.cloned().unwrap_or_else(|| default_addrs(*ip, whereabouts.bind_msgr1)))
+    Ok(listed.cloned().unwrap_or_else(|| default_addrs(*ip, config.bind_msgr1)))
 }
 
-/// Whether an address is this host's: one can bind a port of it.
+/// Returns whether an address is local, by binding a port on it.
 fn is_local(socket: SocketAddr) -> bool {
     let ip: IpAddr = socket.ip();
     std::net::UdpSocket::bind((ip, 0)).is_ok()
@@ -86,7 +87,7 @@ mod tests {
         format!("[v2:{ip}:3300/0,v1:{ip}:6789/0]")
     }
 
-    /// Held against stock 16, 18 and 20, which log the address that they pick.
+    /// Verified against ceph-mon 16, 18 and 20, which log the address that they pick.
     #[test]
     fn the_first_address_in_the_first_network_that_has_one() {
         let interface = |name: &str, ip: &str| Interface { name: name.into(), ip: ip.parse().unwrap() };
@@ -114,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_goes_before_what_is_guessed() {
+    fn configured_address_takes_precedence_over_guesses() {
         let found = |given: &[(&str, &str)]| {
             find(&settings(given)).map(|addrs| addrs.to_string()).map_err(|failed| failed.exit)
         };
@@ -127,7 +128,7 @@ mod tests {
         assert_eq!(found(&[public, no_msgr1]), Ok("v2:10.0.0.9:3300/0".into()));
         assert_eq!(found(&[network, no_msgr1]), Ok("v2:127.0.0.1:3300/0".into()));
         assert_eq!(found(&[("mon_host", "192.0.2.1,127.0.0.1:3311")]), Ok("v2:127.0.0.1:3311/0".into()));
-        // Old guides have the port of msgr1; nonces are for clients.
+        // Old guides use the msgr1 port, and nonces are only for clients.
         assert_eq!(found(&[("public_addr", "10.0.0.9:6789")]), Ok(both("10.0.0.9")));
         assert_eq!(found(&[("public_addr", "10.0.0.9/24")]), Ok(both("10.0.0.9")));
     }

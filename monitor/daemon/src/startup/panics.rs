@@ -1,30 +1,30 @@
-//! Handling of panics: usually an assumption of the program is wrong.
+//! Panic handling. A panic usually means a broken invariant.
 //!
-//! A panic in a task of the network or of the HTTP endpoint ends only that task. Without the event loop (the main
-//! thread), the store's writer, its flusher or a job, a monitor would look alive and do nothing. So a panic there ends the process, with
-//! its own exit code.
+//! A panic in a network or HTTP task only aborts that task. Without the event loop (the main thread), the store's
+//! writer, its flusher or a job, a monitor would look alive but do nothing. A panic there exits the process with a
+//! dedicated code.
 
 use std::panic::PanicHookInfo;
 
 use crate::startup::exit::Exit;
 
-/// Threads that a monitor cannot do without.
+/// Threads without which the monitor cannot work.
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
 
-/// From now on the process ends silently when the reader of its output has closed it (`mon dev status | head`), where
-/// `println!` would panic.
+/// Installs a hook that exits silently when stdout is a closed pipe (`mon dev status | head`), where `println!`
+/// would panic.
 pub fn end_with_the_reader() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
-        let said = info.payload_as_str().unwrap_or_default();
-        if said.starts_with("failed printing to stdout") {
+        let message = info.payload_as_str().unwrap_or_default();
+        if message.starts_with("failed printing to stdout") {
             std::process::exit(Exit::Success as i32);
         }
         before(info);
     }));
 }
 
-/// From now on panics are logged, and end the process where it cannot continue.
+/// Installs a hook that logs panics, and exits if the process cannot continue.
 pub fn watch() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
@@ -36,12 +36,12 @@ pub fn watch() {
     }));
 }
 
-/// The exit code after a panic in this thread; none if the process continues.
+/// Returns the exit code after a panic in this thread, or `None` if the process continues.
 fn exit_of(thread: Option<&str>) -> Option<Exit> {
     thread.is_some_and(|name| VITAL.contains(&name)).then_some(Exit::Invariant)
 }
 
-/// Where, and what was said.
+/// Formats the panic's location and message as one line.
 fn in_one_line(info: &PanicHookInfo<'_>) -> String {
     info.to_string().lines().collect::<Vec<_>>().join(" ")
 }
@@ -52,12 +52,12 @@ mod tests {
 
     use super::*;
 
-    /// Set in the process that panics, to the thread that it is to do it in.
+    /// Environment variable with the name of the thread in which the child process panics.
     const THREAD: &str = "MON_TEST_PANIC_IN";
 
-    /// The other half of the test below.
+    /// The child process of the test below.
     #[test]
-    fn panic_if_told_to() {
+    fn panic_in_child_process() {
         let Ok(name) = std::env::var(THREAD) else { return };
         tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
         watch();
@@ -66,17 +66,17 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_is_logged_and_ends_what_cannot_go_on() {
+    fn panic_is_logged_and_exits_only_in_vital_threads() {
         for (thread, code) in [("store-writer", 41), ("store-flusher", 41), ("main", 41), ("mon-worker", 0)] {
             let output = Command::new(std::env::current_exe().unwrap())
-                .args(["startup::panics::tests::panic_if_told_to", "--exact", "--nocapture"])
+                .args(["startup::panics::tests::panic_in_child_process", "--exact", "--nocapture"])
                 .env(THREAD, thread)
                 .output()
                 .unwrap();
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
-            assert_eq!(output.status.code(), Some(code), "{thread}: {said}");
-            let line = said.lines().find(|line| line.contains("ERROR")).unwrap_or_default();
-            assert!(line.contains("two lines; report it"), "{thread}: {said}");
+            let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+            assert_eq!(output.status.code(), Some(code), "{thread}: {stderr}");
+            let line = stderr.lines().find(|line| line.contains("ERROR")).unwrap_or_default();
+            assert!(line.contains("two lines; report it"), "{thread}: {stderr}");
         }
     }
 }

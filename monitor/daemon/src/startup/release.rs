@@ -18,7 +18,7 @@ use crate::startup::exit::{Exit, Failed};
 /// ceph-mon does not start if this file names a release more than two before its own.
 const FILE: &str = "min_mon_release";
 
-/// The settings with the release to present: `mon_release`, else the cluster's, else the newest.
+/// Returns the settings with the release to present: `mon_release`, else the cluster's, else the newest.
 pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed> {
     let release = match (of_cluster(monmap), settings.core.follows_release) {
         (None, _) => settings.release,
@@ -49,7 +49,7 @@ pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed>
     Ok(settings.reload(&options)?)
 }
 
-/// The format of new SST files. While the release is unknown it is the one that every ceph-mon can read.
+/// Returns the format of new SST files. While the release is unknown, it is the one that every ceph-mon can read.
 pub fn table_format(settings: &Settings, monmap: &MonMap) -> TableFormat {
     match settings.core.follows_release {
         true => TableFormat::for_release(of_cluster(monmap).unwrap_or_default().0),
@@ -57,7 +57,8 @@ pub fn table_format(settings: &Settings, monmap: &MonMap) -> TableFormat {
     }
 }
 
-/// A map of epoch 0 comes from mkfs or `monmaptool`, and says nothing about the cluster.
+/// Returns the cluster's release, if known. A map of epoch 0 comes from mkfs or `monmaptool`, and does not reflect
+/// the cluster.
 fn of_cluster(monmap: &MonMap) -> Option<ReleaseNumber> {
     Some(monmap.min_mon_release).filter(|release| release.0 > 0 && monmap.epoch.0 > 0)
 }
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn unset_it_is_the_clusters_and_the_newest_for_a_new_cluster() {
+    fn unset_release_follows_the_cluster_or_is_the_newest() {
         assert_eq!(presented("", 3, 16), Some((16, true)));
         assert_eq!(presented("", 3, 19), Some((19, true)));
         assert_eq!(presented("", 0, 0), Some((20, true)));
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_at_most_two_releases_ahead() {
+    fn release_is_at_most_two_ahead_of_the_cluster() {
         assert_eq!(presented("reef", 3, 16), Some((18, false)));
         assert_eq!(presented("squid", 3, 16), None);
         assert_eq!(presented("pacific", 3, 14), Some((16, false)));

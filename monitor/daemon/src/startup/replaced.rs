@@ -1,4 +1,4 @@
-//! The ceph-mon that this binary replaces in a stock Ceph image.
+//! The ceph-mon that this binary replaces in a standard Ceph image.
 //!
 //! Rook compares the monitors' version text with that of the image, commit included: if they differ, file systems and object
 //! stores are never reconciled. So a binary that finds `ceph-mon.stock` beside itself presents that program's version text, and
@@ -22,7 +22,7 @@ static DETECTED: OnceLock<Replaced> = OnceLock::new();
 pub struct Replaced {
     /// The output of `ceph-mon --version`.
     pub text: String,
-    /// Its third word, such as `20.2.4` or `18.2.1-229.el9cp`.
+    /// The version number, such as `20.2.4` or `18.2.1-229.el9cp`.
     pub number: String,
     pub release: Release,
 }
@@ -37,14 +37,14 @@ pub fn detect() -> Result<Option<&'static Replaced>, Failed> {
     Ok(Some(DETECTED.get_or_init(|| replaced)))
 }
 
-/// The version to present as a monitor of this release, if [`detect`] has found one.
+/// Returns the version to present for this release, if [`detect`] has found one.
 pub(crate) fn of_release(release: Release) -> Option<&'static Replaced> {
     DETECTED.get().filter(|replaced| replaced.release == release)
 }
 
 fn version_of(program: &Path) -> Result<String, String> {
     let output = Command::new(program).arg("--version").env_remove("CEPH_ARGS").stdin(Stdio::null()).output();
-    let output = output.map_err(|error| format!("cannot run it for its version: {error}"))?;
+    let output = output.map_err(|error| format!("cannot run it with --version: {error}"))?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
         return Err(format!("--version failed ({}): {}", output.status, errors.trim()));

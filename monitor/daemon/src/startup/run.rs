@@ -1,10 +1,10 @@
-//! Runs a monitor: connects the parts, starts them, and waits for the end.
+//! Runs a monitor: wires up the components, starts them, and waits for shutdown.
 //!
 //! ```text
 //!  main thread:     Engine (owns the core)
-//!  store-writer:    writes and syncs the journal
-//!  store-flusher:   sorts what it has into RocksDB
-//!  mon-job:         work on whole maps
+//!  store-writer:    writes and syncs the WAL
+//!  store-flusher:   flushes written data into RocksDB
+//!  mon-job:         CPU-heavy work on whole maps
 //!  worker threads:  network, HTTP, admin socket, measurements; on few CPUs the main thread does these, too
 //! ```
 
@@ -61,18 +61,18 @@ use crate::startup::release;
 use crate::startup::start::{self, PidFile, Prepared};
 use crate::startup::user;
 
-/// Limits of waiting events, of monitors and of clients.
+/// Maximum number of queued events of monitors and of clients.
 const PEER_EVENTS_MAX: u32 = 4096;
 const CLIENT_EVENTS_MAX: u32 = 4096;
-/// Most threads that are started by default.
+/// Maximum number of worker threads by default.
 const THREADS_MAX: usize = 8;
-/// How often the disk is measured.
+/// Interval of disk usage measurements.
 const DISK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long replies may still be sent after the core has halted.
 const FLUSH_TIME: Duration = Duration::from_millis(100);
-/// How long tasks may take to end.
+/// Timeout for tasks to finish at shutdown.
 const SHUTDOWN_TIME: Duration = Duration::from_millis(500);
-/// Recent changes of keys and log entries that are kept for watchers.
+/// Limits on the recent key changes and log entries that are retained for watchers.
 const FEED_ENTRIES_MAX: usize = 100_000;
 const FEED_BYTES_MAX: usize = 16 << 20;
 
@@ -116,8 +116,8 @@ fn run_once(prepared: Prepared, logs: &Logs) -> Result<Halt, Failed> {
     halt
 }
 
-/// A monitor that has learned its cluster's release starts over with it, because features, commands and options all depend
-/// on the release. Every other halt is a failure.
+/// Prepares a restart after the monitor has learned its cluster's release, because features, commands and options
+/// all depend on the release. Every other halt is a failure.
 fn prepare_restart(settings: &Settings, presented: Release, halt: &Halt) -> Result<Prepared, Failed> {
     if !matches!(halt, Halt::ReleaseMismatch(_)) {
         return Err(failed_by(halt));
@@ -130,8 +130,8 @@ fn prepare_restart(settings: &Settings, presented: Release, halt: &Halt) -> Resu
     Ok(prepared)
 }
 
-/// With few CPUs waking another thread costs more than it gains. With a single thread on two CPUs a write of one client
-/// takes a quarter less, and many clients get as much done.
+/// Starts the tokio runtime. With few CPUs, waking another thread costs more than it gains. On two CPUs, a single
+/// thread cuts one client's write latency by a quarter, with the same throughput for many clients.
 fn start_threads(wanted: u8) -> std::io::Result<Runtime> {
     let cpus = cpus();
     let threads = match usize::from(wanted) {
@@ -146,7 +146,7 @@ fn start_threads(wanted: u8) -> std::io::Result<Runtime> {
     builder.worker_threads(threads).thread_name("mon-worker").enable_all().build()
 }
 
-/// Those that this process may use: a limit of its container counts.
+/// Returns the number of CPUs that this process may use, respecting container limits.
 fn cpus() -> usize {
     std::thread::available_parallelism().map_or(1, NonZero::get)
 }
@@ -193,11 +193,11 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     detach::report_ready();
 
     let latencies = Latencies::new(metrics);
-    let (mon_key, inbox_of_core) = (prepared.mon_key.clone(), events.clone());
+    let (mon_key, core_inbox) = (prepared.mon_key.clone(), events.clone());
     let apply = move |settings: &Settings| {
         let changed = Event::Settings(Box::new(core_config(settings, &mon_key)));
-        // The engine has ended when this fails, and goes by no settings any more.
-        let _ended = inbox_of_core.internal(changed);
+        // This only fails if the engine has stopped, and then the settings no longer matter.
+        let _ended = core_inbox.internal(changed);
     };
     let options = OptionCommands::new(settings.clone(), logs.clone(), Box::new(apply));
     let process = Process::new(options, logs.clone());
@@ -262,7 +262,8 @@ fn service_settings(settings: &Settings, mon_key: &CryptoKey) -> ServiceSettings
     }
 }
 
-/// The state for handshakes until the core has loaded its store. Monitors must wait too: the keyring file may hold a revoked key.
+/// Returns the auth state for handshakes until the core has loaded its store. Monitors must wait too: the keyring
+/// file may hold a revoked key.
 fn closed_auth(services: &ServiceSettings) -> AuthView {
     AuthView {
         ready: false,
@@ -301,8 +302,8 @@ fn watch_signals(events: &EventSender, logs: Logs) -> Result<(), Failed> {
     tokio::spawn(async move {
         loop {
             tokio::select! {
-                Some(()) = terminate.recv() => info!("ending, as SIGTERM asks"),
-                Some(()) = interrupt.recv() => info!("ending, as SIGINT asks"),
+                Some(()) = terminate.recv() => info!("received SIGTERM, shutting down"),
+                Some(()) = interrupt.recv() => info!("received SIGINT, shutting down"),
                 Some(()) = hangup.recv() => {
                     logs.reopen();
                     continue;
@@ -323,7 +324,7 @@ async fn measure_disk(data: PathBuf, events: EventSender) {
         let space = match DiskSpace::measure(&data) {
             Ok(space) => space,
             Err(error) => {
-                warn!("cannot measure the disk under {}: {error}", data.display());
+                warn!("cannot measure the disk usage of {}: {error}", data.display());
                 continue;
             }
         };
@@ -338,7 +339,7 @@ async fn measure_disk(data: PathBuf, events: EventSender) {
     }
 }
 
-/// Files that disappear while they are counted count nothing.
+/// Returns the total size of the files. Files that disappear during the scan count as zero.
 fn store_bytes(folder: &Path) -> u64 {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.metadata().ok()).map(|metadata| metadata.len()).sum()

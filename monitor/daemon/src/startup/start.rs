@@ -1,5 +1,5 @@
-//! From settings to a store that may be run and the addresses to run at; everything that can be wrong with
-//! them is found here, before anything is written or a port is opened.
+//! Startup preparation: opens the store and determines the addresses. All their problems are detected here, before
+//! anything is written or a port is opened.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,36 +22,36 @@ use crate::startup::keyring_file;
 use crate::startup::own_address;
 use crate::startup::release;
 
-/// What it takes to run.
+/// Everything needed to run the monitor.
 #[derive(Debug)]
 pub(crate) struct Prepared {
-    /// The settings, with the release that fits the store.
+    /// The settings, with the release that matches the store.
     pub settings: Settings,
     pub fsid: Fsid,
     pub store: Arc<RocksStore>,
-    /// The own addresses, as the monmap has them if it has us.
+    /// This monitor's addresses, from the monmap if it is a member.
     pub addrs: AddrVec,
-    /// Where to listen.
+    /// The bind address for msgr2.
     pub bind: SocketAddr,
-    /// Where to listen for msgr1.
+    /// The bind address for msgr1.
     pub legacy: Option<SocketAddr>,
-    /// The key that all monitors share; empty where none of them proves anything.
+    /// The key that all monitors share; may be empty without cephx.
     pub mon_key: CryptoKey,
     /// Other monitors to probe besides those in the monmap.
     pub seeds: Vec<AddrVec>,
-    /// What the log should say of it.
+    /// Warnings to log once logging has started.
     pub notes: Vec<String>,
 }
 
-/// The file that says which process we are; removed with this.
+/// The PID file, which is removed on drop.
 #[derive(Debug)]
 pub(crate) struct PidFile(PathBuf);
 
 impl PidFile {
-    /// Writes it, when the store is ours.
+    /// Writes the file. Call this once the store is locked.
     pub(crate) fn write(path: &Path) -> Result<Self, Failed> {
         std::fs::write(path, Self::content()).map_err(|error| {
-            let hint = "make its folder for this user, or correct pid_file";
+            let hint = "create its directory for this user, or correct pid_file";
             Failed::new(
                 Exit::Configuration,
                 format!("cannot write pid_file {}: {error}; {hint}", path.display()),
@@ -76,7 +76,7 @@ impl Drop for PidFile {
     }
 }
 
-/// Makes the store if that is wanted, then checks and opens it.
+/// Runs mkfs if configured, then checks and opens the store.
 pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     if settings.mkfs_if_empty {
         mkfs::mkfs(settings, None)?;
@@ -93,7 +93,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     let enabled = monmap.enable_msgr2();
     let addrs = own_addrs(settings, &monmap)?;
     let bind = match settings.whereabouts.bind_addr {
-        // A port of 0 or none at all: the one that others know us by.
+        // Without a bind address, listen on the public one.
         Some(bind) => bind,
         None => listening_socket(&addrs)?,
     };
@@ -106,8 +106,8 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replacement(&store, monmap)?], true)?;
         notes.push(format!(
-            "the monmap had mon.{} with msgr1 alone: now with msgr2 at port 3300, as `ceph mon enable-msgr2` has it. A stock \
-             monitor among them is reached once that command was given to it",
+            "the monmap had mon.{} with msgr1 only: added msgr2 at port 3300, as `ceph mon enable-msgr2` does. A \
+             ceph-mon among them is only reachable after that command was run on it",
             enabled.join(", mon.")
         ));
     }
@@ -135,7 +135,7 @@ fn with_stored_options(settings: &Settings, store: &dyn KvRead) -> Result<Settin
     Ok(settings.reload(&options)?)
 }
 
-/// Our place in the monmap; otherwise what we are told, or find.
+/// Returns this monitor's addresses from the monmap, or else from the configuration or the host.
 fn own_addrs(settings: &Settings, monmap: &MonMap) -> Result<AddrVec, Failed> {
     match monmap.mons.get(&settings.name).filter(|info| !info.addrs.is_blank()) {
         Some(info) => Ok(info.addrs.clone()),
@@ -146,14 +146,14 @@ fn own_addrs(settings: &Settings, monmap: &MonMap) -> Result<AddrVec, Failed> {
 fn listening_socket(addrs: &AddrVec) -> Result<SocketAddr, Failed> {
     addrs.msgr2_socket().ok_or_else(|| {
         let message = format!(
-            "{addrs} has no msgr2 address, which every monitor needs: put a monmap in that has one (`mon \
+            "{addrs} has no msgr2 address, which every monitor needs: inject a monmap that has one (`mon \
              extract-monmap`, `monmaptool --rm` and `--addv NAME [v2:IP:3300,v1:IP:6789]`, `mon inject-monmap`)"
         );
         Failed::new(Exit::Address, message)
     })
 }
 
-/// Where clients look for msgr1: at the address that the monmap has, or at its usual port if msgr2 is at its own.
+/// Returns the msgr1 bind address: the port in the monmap, or else the default port if msgr2 uses its default too.
 fn legacy_socket(addrs: &AddrVec, bind: SocketAddr) -> Option<SocketAddr> {
     let port =
         |kind| addrs.0.iter().find(|addr| addr.kind == kind).and_then(|addr| addr.socket).map(|it| it.port());
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn where_clients_of_msgr1_ask() {
+    fn msgr1_bind_address() {
         let legacy = |addrs: &str, bind: &str| {
             legacy_socket(&addrs.parse().unwrap(), bind.parse().unwrap()).map(|socket| socket.to_string())
         };
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn the_monmap_goes_before_the_settings() {
+    fn monmap_address_takes_precedence_over_the_settings() {
         let mut monmap = MonMap::default();
         let public = ("public_addr", "10.0.0.9");
         assert_eq!(addrs(&[], &monmap), Err(Exit::Address));

@@ -1,6 +1,6 @@
-//! Becoming another user, as `--setuser` and `--setgroup` ask.
+//! Switching the user, for `--setuser` and `--setgroup`.
 //!
-//! Must happen while the process has one thread: Linux changes the user of a thread, and threads that are
+//! This must happen while the process has one thread: Linux changes the user per thread, and threads that are
 //! started later inherit it.
 
 use std::io;
@@ -13,17 +13,17 @@ use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 use crate::config::ProcessSettings;
 use crate::startup::exit::{Exit, Failed};
 
-/// A user and a group by number.
+/// A uid and a gid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Account {
     uid: u32,
     gid: u32,
 }
 
-/// Becomes who the settings say. Without root rights we stay who we are.
+/// Switches to the configured user. Without root, the user stays unchanged.
 ///
-/// Folders that are missing are made for that user before, as far as we may: a run directory is on a file system that
-/// is empty after a boot, under a folder of root's.
+/// Missing directories are first created for that user, if permitted. A run directory is on a file system that is
+/// empty after a boot, below a directory owned by root.
 pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), Failed> {
     let current =
         Account { uid: rustix::process::geteuid().as_raw(), gid: rustix::process::getegid().as_raw() };
@@ -32,7 +32,7 @@ pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), F
         (Some(_), _) | (_, Some(_)) => match wanted(process, current) {
             wanted if current.uid == 0 => wanted?,
             Ok(wanted) if wanted == current => current,
-            // As stock does: the unit file or the container has made it somebody already.
+            // As in ceph-mon: the unit file or the container has already set the user.
             Ok(_) | Err(_) => {
                 eprintln!("mon: warning: setuser and setgroup need root: staying user {}", current.uid);
                 current
@@ -40,7 +40,7 @@ pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), F
         },
     };
     for folder in folders.iter().filter(|folder| !folder.exists()) {
-        // What cannot be made is told by who needs it.
+        // A failure is reported later, by the code that needs the directory.
         if std::fs::create_dir_all(folder).is_ok() && wanted != current {
             let _ = std::os::unix::fs::chown(folder, Some(wanted.uid), Some(wanted.gid));
         }
@@ -56,7 +56,7 @@ pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), F
     })
 }
 
-/// The user in the settings, or the present one where that path does not belong to both.
+/// Returns the configured account, or the current one if its user and group do not both own `setuser_match_path`.
 fn wanted(process: &ProcessSettings, current: Account) -> Result<Account, Failed> {
     let failed = |why: String| Failed::new(Exit::Configuration, why);
     let mut wanted = current;
@@ -75,9 +75,9 @@ fn wanted(process: &ProcessSettings, current: Account) -> Result<Account, Failed
     if wanted == current || belongs_to(owner, wanted) {
         return Ok(wanted);
     }
-    // As stock does, which says so as well.
+    // ceph-mon does the same, and warns too.
     eprintln!(
-        "mon: warning: {} belongs to user {}, group {}: staying user {}, as setuser_match_path says",
+        "mon: warning: {} belongs to user {}, group {}: staying user {}, because of setuser_match_path",
         path.display(),
         owner.uid,
         owner.gid,
@@ -86,7 +86,7 @@ fn wanted(process: &ProcessSettings, current: Account) -> Result<Account, Failed
     Ok(current)
 }
 
-/// Whether what has this owner is of this user and of this group.
+/// Returns whether both the user and the group match.
 fn belongs_to(owner: Account, wanted: Account) -> bool {
     owner == wanted
 }
@@ -99,7 +99,7 @@ fn switch(to: Account) -> io::Result<()> {
     Ok(())
 }
 
-/// A user by name or number; by number the group is the same number unless the file knows better.
+/// Looks up a user by name or uid. For a uid that is not in the file, the gid is the same number.
 fn account_of(user: &str, passwd: &Path) -> Result<Account, String> {
     let text = std::fs::read_to_string(passwd).unwrap_or_default();
     let found = text.lines().find_map(|line| {
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_run_directories_are_made_where_that_is_possible() {
+    fn missing_run_directories_are_created_if_possible() {
         let folder = tempfile::tempdir().unwrap();
         let (run, file) = (folder.path().join("run/ceph"), folder.path().join("file"));
         std::fs::write(&file, "").unwrap();
@@ -141,7 +141,7 @@ mod tests {
             foreground: true,
             user: None,
             group: None,
-            // Of no concern where nobody else is to be become.
+            // Ignored if the user does not change.
             user_match_path: Some("/nowhere".into()),
             pid_file: None,
             admin_socket: None,

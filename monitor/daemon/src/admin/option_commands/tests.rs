@@ -1,4 +1,4 @@
-//! Codes, shapes and the start of each error are those of ceph-mon 20.
+//! Error codes, output shapes and the start of each error message match ceph-mon 20.
 
 use mon_options::Who;
 
@@ -54,7 +54,7 @@ fn options_are_shown_with_their_sources() {
 }
 
 #[test]
-fn errors() {
+fn errors_match_ceph_mon() {
     let commands = &mut commands();
     for (line, code, start) in [
         ("config get|nonsense", ENOENT, "error getting 'nonsense': (2) No such file or directory"),

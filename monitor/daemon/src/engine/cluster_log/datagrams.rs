@@ -1,4 +1,4 @@
-//! Sends datagrams to syslog or journald from a thread of its own, so that a slow reader never stalls the quorum.
+//! Sends datagrams to syslog or journald from a dedicated thread, so that a slow reader never stalls the quorum.
 
 use std::io;
 use std::os::unix::net::UnixDatagram;
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// Entries are dropped while more than this many bytes are queued. The store still has them.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// How long one send may block, and how long the queue may take to drain at exit.
+/// Timeout of one send, and of draining the queue at exit.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 const WARN_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -19,7 +19,7 @@ pub(super) struct DatagramQueue {
     path: PathBuf,
     sender: mpsc::Sender<Vec<u8>>,
     queued_bytes: Arc<AtomicUsize>,
-    /// Disconnects when the thread ends.
+    /// Disconnects when the thread exits.
     finished: mpsc::Receiver<()>,
     losses: Losses,
 }
@@ -58,7 +58,7 @@ impl DatagramQueue {
             return self.losses.note(&self.path, &"its reader is too slow");
         }
         self.queued_bytes.fetch_add(datagram.len(), Ordering::Relaxed);
-        // A thread that could not start was reported.
+        // A failure to start the thread has already been logged.
         let _no_thread = self.sender.send(datagram);
     }
 }

@@ -1,4 +1,4 @@
-//! One entry of the cluster log as a line, a syslog message or a journal record, in the formats of ceph-mon.
+//! Formats a cluster log entry as a line, a syslog message or a journald record, as ceph-mon does.
 
 use std::io::Write;
 
@@ -43,7 +43,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// The message that syslog(3) would send.
+/// Formats the message that syslog(3) would send.
 pub(super) fn syslog(entry: &StoredEntry<'_>, facility: u8) -> Vec<u8> {
     let priority = facility * 8 + Severity::of(entry.priority).0;
     let (now, LogEntryKey { rank, seq, .. }) = (jiff::Zoned::now(), entry.key);
@@ -52,12 +52,12 @@ pub(super) fn syslog(entry: &StoredEntry<'_>, facility: u8) -> Vec<u8> {
     [head.as_bytes(), truncated(entry.message, TEXT_BYTES_MAX)].concat()
 }
 
-/// A record in journald's native protocol.
+/// Formats a record in journald's native protocol.
 pub(super) fn journal(entry: &StoredEntry<'_>) -> Vec<u8> {
     let LogEntryKey { rank, stamp, seq } = entry.key;
     let mut record = Vec::new();
     let mut field = |name: &str, value: &[u8]| {
-        // The form with a length, so that a client's line break cannot start another field.
+        // Use the length-prefixed form, so that a client's line break cannot start another field.
         if name == "MESSAGE" || value.contains(&b'\n') {
             let _infallible = writeln!(record, "{name}");
             record.extend_from_slice(&(value.len() as u64).to_le_bytes());

@@ -13,7 +13,7 @@ use crate::startup::logging::LogFile;
 /// Clients choose the names of channels. Beyond these limits a channel is routed like `cluster`.
 const CHANNELS_MAX: usize = 64;
 const CHANNEL_NAME_BYTES_MAX: usize = 64;
-/// The audit log is for the monitor's user alone, as in Ceph.
+/// Only the monitor's user may read the audit log, as in Ceph.
 const FILE_MODE: u32 = 0o600;
 
 /// The outputs of the cluster log.
@@ -43,7 +43,7 @@ impl Default for Outputs {
 }
 
 impl Outputs {
-    /// Opens no file yet: [`Outputs::open`] does.
+    /// Creates the outputs. Files are opened later, by [`Outputs::open`].
     pub(crate) fn new(settings: &ClusterLogSettings) -> Self {
         let (routes, files) = (Vec::new(), Vec::new());
         let mut outputs = Self { settings: settings.clone(), routes, files, syslog: None, journald: None };
@@ -52,7 +52,7 @@ impl Outputs {
         outputs
     }
 
-    /// Opens all files, again after a rotation. Returns the errors.
+    /// Opens all files, or reopens them after a rotation. Returns the errors.
     pub(crate) fn open(&self) -> Vec<String> {
         self.files.iter().filter_map(|file| file.open().err()).collect()
     }
@@ -74,7 +74,7 @@ impl Outputs {
         Ok(())
     }
 
-    /// Applies new settings in any case. Returns the errors of files that cannot be opened.
+    /// Applies new settings unconditionally. Returns the errors of files that cannot be opened.
     pub(crate) fn force(&mut self, settings: &ClusterLogSettings) -> Vec<String> {
         if *settings == self.settings {
             return Vec::new();

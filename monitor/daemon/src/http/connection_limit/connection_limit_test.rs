@@ -1,4 +1,4 @@
-//! The connection limit over real sockets.
+//! Tests of the connection limit over real sockets.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::http::{HttpConfig, Listening, serve};
 use crate::testing::plain;
 use crate::testing::{Core, log_line};
 
-/// For what must come, on the slowest machine.
+/// Timeout for expected events, long enough for the slowest machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn listening(connections_max: usize, timeout: Duration) -> Listening {
@@ -23,10 +23,10 @@ async fn connect(to: SocketAddr) -> TcpStream {
     tokio::time::timeout(TIMEOUT, TcpStream::connect(to)).await.expect("a connection").unwrap()
 }
 
-/// What comes until the other side closes.
+/// Reads until the server closes the connection.
 async fn rest(stream: &mut TcpStream) -> String {
     let mut text = Vec::new();
-    // Cut connections end with an error or without.
+    // An evicted connection may end with or without an error.
     let _ = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut text)).await.expect("an end");
     String::from_utf8_lossy(&text).into_owned()
 }
@@ -45,13 +45,13 @@ async fn among_thousands_of_half_open_connections_a_probe_is_answered() {
     let raised = rustix::process::Rlimit { current: limit.maximum, maximum: limit.maximum };
     rustix::process::setrlimit(rustix::process::Resource::Nofile, raised).unwrap();
     assert!(limit.maximum.is_none_or(|most| most > HELD + 700), "this needs more open files: {limit:?}");
-    // Nobody is cut for silence: there must be room because of the bound.
+    // No connection times out, so only the limit can make room.
     let endpoint = listening(256, Duration::from_secs(3600)).await;
     let mut held = Vec::new();
     for number in 0..HELD {
         let mut stream = connect(endpoint.address).await;
         if number % 2 == 0 {
-            // It may be cut already.
+            // The connection may have been evicted already.
             let _ = stream.write_all(b"GET /livez HTTP/1.1\r\nHost: loc").await;
         }
         held.push(stream);
@@ -60,13 +60,13 @@ async fn among_thousands_of_half_open_connections_a_probe_is_answered() {
             assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
         }
     }
-    // The oldest are gone.
+    // The oldest connections were evicted.
     assert_eq!(rest(&mut held[0]).await, "");
     endpoint.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_takes_too_long_is_cut() {
+async fn slow_clients_time_out() {
     let endpoint = listening(256, Duration::from_millis(300)).await;
     let mut silent = connect(endpoint.address).await;
     assert_eq!(rest(&mut silent).await, "");
@@ -74,13 +74,13 @@ async fn who_takes_too_long_is_cut() {
     half.write_all(b"GET /livez HTTP/1.1\r\nHost:").await.unwrap();
     let answer = rest(&mut half).await;
     assert!(!answer.contains("200"), "{answer}");
-    // A head, and a body that does not come.
+    // Send the headers, but not the whole body.
     let mut bodiless = connect(endpoint.address).await;
     let head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nabc";
     bodiless.write_all(head.as_bytes()).await.unwrap();
     let answer = rest(&mut bodiless).await;
     assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{answer}");
-    // After an answer the connection is kept for so long, and no longer.
+    // After a response, the connection is kept open until the timeout.
     let mut kept = connect(endpoint.address).await;
     kept.write_all(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     let answer = rest(&mut kept).await;
@@ -89,7 +89,7 @@ async fn who_takes_too_long_is_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_leave_room_for_probes_and_outlive_the_patience() {
+async fn streams_leave_room_for_probes_and_outlive_the_timeout() {
     let endpoint = listening(8, Duration::from_millis(300)).await;
     let mut streams = Vec::new();
     for _ in 0..6 {
@@ -102,7 +102,7 @@ async fn streams_leave_room_for_probes_and_outlive_the_patience() {
     }
     let answer = ask(endpoint.address, "/v1/events").await;
     assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
-    // Twelve times the patience for somebody else, one after the other: the streams stay.
+    // Let twelve other connections time out in sequence. The streams stay open.
     for _ in 0..12 {
         let mut silent = connect(endpoint.address).await;
         assert_eq!(rest(&mut silent).await, "");
@@ -111,7 +111,7 @@ async fn streams_leave_room_for_probes_and_outlive_the_patience() {
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     for stream in &mut streams {
         let mut buffer = [0; 4096];
-        // Whatever was sent is read; then there is nothing, which is not the end.
+        // Drain the stream. It must then block rather than reach EOF.
         loop {
             match stream.try_read(&mut buffer) {
                 Ok(0) => panic!("a stream ended"),
@@ -121,15 +121,15 @@ async fn streams_leave_room_for_probes_and_outlive_the_patience() {
         }
     }
     drop(streams.pop());
-    // Its place is free again, as soon as its end was noticed.
+    // The slot is freed once the server notices the close.
     let freed = async { while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {} };
     tokio::time::timeout(TIMEOUT, freed).await.expect("room again");
     endpoint.stop();
 }
 
-/// A connection of HTTP/2 could hold hundreds of streams that nobody reads.
+/// One HTTP/2 connection could hold hundreds of unread streams.
 #[tokio::test(flavor = "multi_thread")]
-async fn only_http_1_is_spoken() {
+async fn only_http_1_is_supported() {
     let endpoint = listening(256, Duration::from_secs(10)).await;
     let mut stream = connect(endpoint.address).await;
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
@@ -140,28 +140,28 @@ async fn only_http_1_is_spoken() {
     endpoint.stop();
 }
 
-/// The kernel takes some of an answer for a client that does not read; then the patience ends.
+/// The kernel buffers part of a response for a client that does not read. After that the timeout expires.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_that_nobody_reads_is_cut_and_its_place_is_free() {
+async fn unread_stream_times_out_and_frees_its_slot() {
     let (core, feed) = Core::new().on("mon_status", 0, "", "{}").with_log();
     let config = HttpConfig { connections_max: 4, patience: Duration::from_millis(300), ..plain() };
     let endpoint = serve(&config, state(core)).await.unwrap();
-    let mut deaf = Vec::new();
+    let mut unread = Vec::new();
     for _ in 0..3 {
         let mut stream = connect(endpoint.address).await;
         stream.write_all(b"GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
         let mut start = [0; 12];
         tokio::time::timeout(TIMEOUT, stream.read_exact(&mut start)).await.unwrap().unwrap();
-        deaf.push(stream);
+        unread.push(stream);
     }
     let answer = ask(endpoint.address, "/v1/status").await;
-    assert!(answer.starts_with("HTTP/1.1 503"), "all places are taken: {answer}");
+    assert!(answer.starts_with("HTTP/1.1 503"), "all slots are taken: {answer}");
     let lines = vec![log_line("x".repeat(60_000)); 50].into();
     let freed = async {
         while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {
             feed.push_lines(&lines);
         }
     };
-    tokio::time::timeout(TIMEOUT, freed).await.expect("the deaf are cut");
+    tokio::time::timeout(TIMEOUT, freed).await.expect("unread streams are closed");
     endpoint.stop();
 }

@@ -1,4 +1,4 @@
-//! `/v1/command` over a scripted core.
+//! Tests of `/v1/command` with a scripted core.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Keys and watches over a scripted core.
+//! Tests of keys and watches with a scripted core.
 
 use mon_core::effect::KvChange;
 use mon_types::id::Version;
@@ -6,9 +6,9 @@ use tokio_stream::StreamExt;
 
 use super::*;
 
-/// What `config-key stat` says of a key that is not there.
+/// Output of `config-key stat` for a missing key.
 const AT_9: &str = r#"{"key":"-","revision":0,"exists":false,"size":0,"text":null,"version":9}"#;
-/// And of one at revision 7.
+/// Output of `config-key stat` for a key at revision 7.
 const AT_7: &str = r#"{"key":"k","revision":7,"exists":true,"size":2,"text":"hi","version":9}"#;
 
 #[tokio::test]
@@ -73,7 +73,7 @@ async fn conditions_become_compare_and_swap() {
 }
 
 #[tokio::test]
-async fn any_revision_will_do_while_there_is_one() {
+async fn if_match_star_accepts_any_existing_revision() {
     let (core, asked) = Core::new()
         .on("config-key stat", 0, "", AT_7)
         .on("config-key cas", 0, "", r#"{"key":"k","revision":12,"swapped":true}"#)
@@ -86,7 +86,7 @@ async fn any_revision_will_do_while_there_is_one() {
     let swap = r#"{"prefix":"config-key cas","key":"k","expected_version":7,"format":"json"}"#;
     assert_eq!(asked, [stat, &format!("{swap} v"), stat, swap]);
 
-    // Whoever changes it all the time is not waited for without an end.
+    // Retries are bounded if the key keeps changing.
     let core = Core::new()
         .on("config-key stat", 0, "", AT_7)
         .on("config-key cas", -125, "key 'k' is at revision 8, not 7", "")
@@ -101,7 +101,7 @@ async fn any_revision_will_do_while_there_is_one() {
 }
 
 #[tokio::test]
-async fn keys_that_no_line_can_hold_and_pages_without_keys_are_refused() {
+async fn control_characters_and_zero_limit_are_rejected() {
     let (core, asked) = Core::new().start();
     for key in ["a%00b", "a%0Ab", "%7f", "a%C2%85"] {
         for method in [Method::GET, Method::PUT, Method::DELETE] {
@@ -111,7 +111,7 @@ async fn keys_that_no_line_can_hold_and_pages_without_keys_are_refused() {
     }
     assert_eq!(get(&core, "/v1/kv?limit=0").await.status, StatusCode::BAD_REQUEST);
     assert!(asked.borrow().is_empty(), "{:?}", *asked.borrow());
-    // A slash may be written either way.
+    // A slash may be literal or percent-encoded.
     get(&core, "/v1/kv/a%2Fb/c").await;
     assert!(asked.borrow()[0].contains(r#""key":"a/b/c""#), "{:?}", *asked.borrow());
 }
@@ -124,7 +124,7 @@ fn changed(version: u64, key: &str, value: Option<&'static str>) -> KvChange {
     }
 }
 
-/// The text of a watch up to the event with an id.
+/// Returns the text of a watch up to the event with `id`.
 async fn watch_until(core: &CoreHandle, path: &str, headers: &[(&str, &str)], id: &str) -> String {
     let router = router(state(core.clone()), Arc::new(Access::Loopback));
     let response = router.oneshot(request(Method::GET, path, headers, "")).await.unwrap();
@@ -157,14 +157,14 @@ async fn a_watch_resumes_where_it_ended() {
 }
 
 #[tokio::test]
-async fn a_watch_from_the_future_or_from_nowhere_is_refused() {
+async fn watch_from_a_future_or_invalid_version_is_rejected() {
     let core = Core::new().on("config-key stat", 0, "", AT_9).handle();
     let feed = core.published().kv.clone();
     feed.push_changes(vec![changed(8, "a", Some("1"))]);
     // The store was restored from an older state.
     let reply = get(&core, "/v1/watch?after=10").await;
     assert_eq!(reply.status, StatusCode::GONE);
-    assert!(reply.text().contains("list anew"), "{}", reply.text());
+    assert!(reply.text().contains("list again"), "{}", reply.text());
     let resumed = |id| send(&core, request(Method::GET, "/v1/watch?after=8", &[("last-event-id", id)], ""));
     assert_eq!(resumed("10").await.status, StatusCode::GONE);
     for nothing in ["now", "-1", ""] {

@@ -40,21 +40,22 @@ fn backups(state: &AppState) -> Result<Arc<Backups>, BackupError> {
 
 /// Take a backup
 ///
-/// Writes it to `mon_backup_path`, verifies it and applies the retention. Replies when that is done.
+/// Writes the backup to `mon_backup_path`, verifies it and applies the retention policy. Replies when all that is
+/// done.
 #[utoipa::path(
     post, path = "/v1/backups", tag = "backup",
     responses((status = OK, description = "The backup's path, manifest and checksum.", body = Value), Problem)
 )]
 pub(super) async fn create(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     let backups = backups(&state)?;
-    let turn = backups.turn(&state.core).await?;
-    Ok(Json(json!(backups.store(turn).await?)))
+    let permit = backups.turn(&state.core).await?;
+    Ok(Json(json!(backups.store(permit).await?)))
 }
 
 /// List the backups in `mon_backup_path`
 #[utoipa::path(
     get, path = "/v1/backups", tag = "backup",
-    responses((status = OK, description = "Path, size and manifest of each, oldest first.", body = Value), Problem)
+    responses((status = OK, description = "Path, size and manifest of each backup, oldest first.", body = Value), Problem)
 )]
 pub(super) async fn list(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     let backups = backups(&state)?;
@@ -72,12 +73,12 @@ pub(super) async fn list(Authorized(state): Authorized) -> Result<Json<Value>, P
 )]
 pub(super) async fn download(Authorized(state): Authorized) -> Result<Response, Problem> {
     let backups = backups(&state)?;
-    let turn = backups.turn(&state.core).await?;
+    let permit = backups.turn(&state.core).await?;
     let (sender, receiver) = mpsc::channel(4);
     tokio::task::spawn_blocking(move || {
         let out = BufWriter::with_capacity(CHUNK_BYTES, Chunks(sender));
-        // After a failure the file has no end, so the client rejects it.
-        match backups.write(&turn, None, |_| Ok(out)) {
+        // After a failure the file is truncated, so the client rejects it.
+        match backups.write(&permit, None, |_| Ok(out)) {
             Ok((_, summary)) => tracing::info!(bytes = summary.bytes, "backup sent to an HTTP client"),
             Err(error) => tracing::warn!("backup for an HTTP client failed: {error}"),
         }
@@ -99,12 +100,12 @@ impl Write for Chunks {
     }
 }
 
-/// Show what a restored cluster waits for
+/// Get the status of a restore
 ///
-/// As `ceph osd restore status --format json` shows it.
+/// Shows what the restored cluster is waiting for, like `ceph osd restore status --format json`.
 #[utoipa::path(
     get, path = "/v1/restore", tag = "backup",
-    responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
+    responses((status = OK, description = "Output of `ceph osd restore status`.", body = Value), Problem)
 )]
 pub(super) async fn restore_status(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     command_json(&state, json!({"prefix": "osd restore status"})).await.map(Json)

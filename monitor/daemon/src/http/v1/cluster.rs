@@ -1,4 +1,4 @@
-//! What the cluster is and does.
+//! Cluster status, quorum, monmap and log.
 
 use axum::Json;
 use axum::extract::Query;
@@ -12,18 +12,18 @@ use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 use crate::http::view::{QuorumView, StatusView};
 
-/// Status of this monitor
+/// Get this monitor's status
 ///
 /// Never waits for a quorum.
 #[utoipa::path(
     get, path = "/v1/status", tag = "cluster",
-    responses((status = OK, description = "Its status.", body = StatusView), Problem)
+    responses((status = OK, description = "The monitor's status.", body = StatusView), Problem)
 )]
 pub(super) async fn status(Authorized(state): Authorized) -> Json<StatusView> {
     Json(StatusView::from(state.core.status().as_ref()))
 }
 
-/// The quorum as this monitor sees it
+/// Get the quorum as this monitor sees it
 ///
 /// Never waits for a quorum.
 #[utoipa::path(
@@ -34,9 +34,9 @@ pub(super) async fn quorum(Authorized(state): Authorized) -> Json<QuorumView> {
     Json(StatusView::from(state.core.status().as_ref()).quorum)
 }
 
-/// Everything that the status page shows
+/// Get the data of the status page
 ///
-/// Never waits for a quorum. Its fields follow the page, and can change between versions.
+/// Never waits for a quorum. The fields follow the page, and can change between versions.
 #[utoipa::path(
     get, path = "/v1/overview", tag = "cluster",
     responses((status = OK, description = "Status, recent history and last backup.", body = Value), Problem)
@@ -53,44 +53,44 @@ pub(super) async fn overview(Authorized(state): Authorized) -> Json<Value> {
     }))
 }
 
-/// The monmap
+/// Get the monmap
 ///
-/// As `ceph mon dump --format json` shows it, read through the quorum.
+/// Same as `ceph mon dump --format json`, read through the quorum.
 #[utoipa::path(
     get, path = "/v1/monmap", tag = "cluster",
-    responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
+    responses((status = OK, description = "Output of `ceph mon dump`.", body = Value), Problem)
 )]
 pub(super) async fn monmap(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     command_json(&state, json!({"prefix": "mon dump"})).await.map(Json)
 }
 
-/// Which lines of the cluster log to show.
+/// Filter for the cluster log.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LogQuery {
-    /// How many lines, the newest.
+    /// Number of most recent lines.
     #[serde(default = "lines_default")]
     #[param(default = 20, minimum = 1, maximum = 10000)]
     lines: u32,
-    /// The least severity: `debug`, `info`, `sec`, `warn` or `error`.
+    /// Minimum severity: `debug`, `info`, `sec`, `warn` or `error`.
     level: Option<String>,
-    /// The channel: `cluster`, `audit`, or `*` for all.
+    /// Log channel: `cluster`, `audit`, or `*` for all.
     channel: Option<String>,
 }
 
-/// However many are asked for.
+/// Upper bound on `lines`.
 const LINES_MAX: u32 = 10_000;
 
 fn lines_default() -> u32 {
     20
 }
 
-/// The newest lines of the cluster log
+/// Get the newest lines of the cluster log
 ///
-/// As `ceph log last --format json` shows them.
+/// Same as `ceph log last --format json`.
 #[utoipa::path(
     get, path = "/v1/log", tag = "cluster", params(LogQuery),
-    responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
+    responses((status = OK, description = "Output of `ceph log last`.", body = Value), Problem)
 )]
 pub(super) async fn log(
     Authorized(state): Authorized,

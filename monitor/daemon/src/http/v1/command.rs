@@ -1,4 +1,4 @@
-//! Any monitor command, for programs that do not speak Ceph's protocol.
+//! Arbitrary monitor commands, for programs that do not implement Ceph's protocol.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -18,23 +18,23 @@ pub(super) struct CommandRequest {
     /// `prefix` and the arguments, as librados takes them.
     #[schema(value_type = Object)]
     command: Value,
-    /// What `ceph -i` would send.
+    /// Input data, as sent by `ceph -i`.
     input: Option<String>,
 }
 
 /// The result of a command that succeeded.
 #[derive(Serialize, ToSchema)]
 pub(super) struct CommandResult {
-    /// What `ceph` prints to standard error.
+    /// Status message, which `ceph` prints to standard error.
     message: String,
-    /// What `ceph` prints to standard output.
+    /// Command output, which `ceph` prints to standard output.
     output: String,
 }
 
 /// Run a monitor command
 #[utoipa::path(
     post, path = "/v1/command", tag = "cluster", request_body = CommandRequest,
-    responses((status = OK, description = "It succeeded.", body = CommandResult), Problem)
+    responses((status = OK, description = "The command succeeded.", body = CommandResult), Problem)
 )]
 pub(super) async fn command(
     Authorized(state): Authorized,

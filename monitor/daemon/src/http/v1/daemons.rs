@@ -1,4 +1,4 @@
-//! Reports about managers and MDSs from whoever runs them.
+//! Reports from an orchestrator about mgr and MDS daemons.
 
 use std::net::IpAddr;
 
@@ -18,17 +18,17 @@ pub(super) enum DaemonType {
     Mds,
 }
 
-/// A process that has ended. `ip`, `gid` or both tell it from a successor with the same name.
+/// A daemon process that has exited. `ip`, `gid` or both distinguish it from a successor with the same name.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct GoneDaemon {
     r#type: DaemonType,
-    /// Without `mgr.` or `mds.`.
+    /// Daemon name, without `mgr.` or `mds.`.
     name: String,
-    /// The IP address that it had.
+    /// IP address that the daemon had.
     #[schema(value_type = Option<String>)]
     ip: Option<IpAddr>,
-    /// Its global id in the map.
+    /// The daemon's global ID in the map.
     gid: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! Server-sent events from feeds: log lines and changes of keys.
+//! Server-sent events from feeds: log lines and key changes.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -22,21 +22,21 @@ use crate::http::view::{QuorumView, StatusView};
 /// A line of the cluster log.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub(in crate::http) struct LogLine {
-    /// Seconds since 1970.
+    /// Unix time in seconds.
     stamp: f64,
-    /// Who wrote it.
+    /// The entity that logged the line.
     name: String,
-    /// `cluster`, `audit`, ...
+    /// Log channel: `cluster`, `audit`, ...
     channel: String,
-    /// `debug`, `info`, `sec`, `warn` or `error`.
+    /// Severity: `debug`, `info`, `sec`, `warn` or `error`.
     priority: String,
     message: String,
 }
 
-/// Follow the cluster
+/// Stream cluster events
 ///
-/// Server-sent events: `quorum` with a [`QuorumView`] now and whenever it changes, and `log` with a
-/// [`LogLine`] for every line that the cluster log gets from now on.
+/// Server-sent events: `quorum` with a [`QuorumView`] at the start and on every change, and `log` with a
+/// [`LogLine`] for every new line of the cluster log.
 #[utoipa::path(
     get, path = "/v1/events", tag = "cluster",
     responses((status = OK, description = "Events.", body = LogLine, content_type = "text/event-stream"), Problem)
@@ -55,20 +55,20 @@ pub(super) async fn events(
     Sse::new(lines.merge(quorums)).keep_alive(KeepAlive::default())
 }
 
-/// What a reconnecting client has seen last. Who says it in words that we do not understand must not go on from now:
-/// it would miss what came in between.
+/// Parses the `Last-Event-ID` of a reconnecting client. An invalid value is an error, because resuming from the
+/// present would silently skip events.
 pub(super) fn last_event_id(headers: &HeaderMap) -> Result<Option<u64>, Problem> {
     let Some(id) = headers.get("last-event-id") else { return Ok(None) };
     match id.to_str().ok().and_then(|id| id.trim().parse().ok()) {
         Some(id) => Ok(Some(id)),
         None => {
-            Err(Problem::new(StatusCode::BAD_REQUEST, "Last-Event-ID must be the id of an event: a number"))
+            Err(Problem::new(StatusCode::BAD_REQUEST, "Last-Event-ID must be a numeric event ID"))
         }
     }
 }
 
-/// Events from what a feed has after `after`, as it comes. `to_events` may pass entries over. The last event
-/// of each number carries its id, so that resuming never splits a commit.
+/// Streams the feed's entries after `after` as events. `to_events` may skip entries. Only the last event of each
+/// sequence number carries the ID, so that resuming never splits a commit.
 pub(super) fn stream<T: Send + Sync + 'static>(
     feed: Arc<Feed<T>>,
     after: u64,
@@ -91,7 +91,7 @@ pub(super) fn stream<T: Send + Sync + 'static>(
             let is_caught_up = entries.is_empty();
             for (number, entry) in &entries {
                 let mut events = to_events(entry);
-                // An empty one moves the id on without an event for the application.
+                // An empty event advances the ID without reaching the application.
                 let last = events.pop().unwrap_or_default();
                 events.push(last.id(to_id(*number)));
                 for event in events {
@@ -130,16 +130,17 @@ fn quorum_changes(state: &AppState) -> impl Stream<Item = Result<Event, Infallib
                 changed = status.changed() => if changed.is_err() { return },
                 () = sender.closed() => return,
             }
-            // Counters change all the time; who watches the quorum need not be woken for each.
+            // Debounce: counters change constantly, and quorum watchers need not wake for each change.
             tokio::time::sleep(SETTLE).await;
         }
     });
     ReceiverStream(receiver)
 }
 
-/// Events that wait for a slow client; more are read from the feed when it has caught up.
+/// Events queued for a slow client. More are read from the feed when it has caught up.
 const QUEUE: usize = 4;
-/// What is taken from a feed at a time: a slow client keeps it from being forgotten.
+/// Entries taken from a feed at a time. Limited, because a slow client keeps them in memory after the feed drops
+/// them.
 const BATCH_ENTRIES: usize = 256;
 const BATCH_BYTES: usize = 64 << 10;
 const SETTLE: Duration = Duration::from_millis(100);
@@ -189,7 +190,7 @@ mod tests {
 
     use super::*;
 
-    /// Counts those that are kept anywhere.
+    /// Counts its live instances.
     struct Kept(Arc<AtomicUsize>);
 
     impl Kept {
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_does_not_read_keeps_little_of_what_is_forgotten() {
+    async fn stalled_reader_retains_at_most_one_batch() {
         const BYTES: usize = 1000;
         const FEED_ENTRIES: usize = 250;
         let count = Arc::new(AtomicUsize::new(0));
@@ -217,14 +218,14 @@ mod tests {
         push(1..251);
         let mut stream =
             stream(feed.clone(), 0, |_| vec![Event::default().data("x")], |number| number.to_string());
-        // The stream's task takes what it may, and waits for its reader.
+        // The stream's task takes one batch, and waits for its reader.
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
         push(251..1001);
         let by_reader = count.load(Ordering::Relaxed) - FEED_ENTRIES;
         assert!((1..=BATCH_BYTES / BYTES + 1).contains(&by_reader), "{by_reader} are kept for a reader");
-        // It reads on, and learns that it has missed something: the stream ends.
+        // The reader resumes and detects the gap, which ends the stream.
         let mut read = 0;
         while stream.next().await.is_some() {
             read += 1;

@@ -1,9 +1,9 @@
 //! Ceph's config keys.
 //!
-//! A key's revision is the version of the key/value service that set it; it comes as `ETag`. `If-Match`
-//! makes a change conditional on it and `If-None-Match: *` on the key's absence; a change that finds
-//! something else is refused with 412. Watches are server-sent events whose ids are service versions, so a
-//! client that reconnects with `Last-Event-ID` misses nothing, or learns with 410 that it must list anew.
+//! A key's revision is the version of the key/value service that set it, and is returned as `ETag`. `If-Match`
+//! makes a change conditional on the revision, and `If-None-Match: *` on the key's absence. A failed condition
+//! returns 412. Watches are server-sent events whose IDs are service versions, so a client that reconnects with
+//! `Last-Event-ID` misses nothing, or gets 410 and must list again.
 
 use std::convert::Infallible;
 
@@ -25,17 +25,17 @@ use crate::http::AppState;
 use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 
-/// Which keys to list.
+/// Filter and paging for a key listing.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListQuery {
-    /// Only keys that start with this.
+    /// List only keys with this prefix.
     #[serde(default)]
     prefix: String,
-    /// Only keys after this one: the `next` of the page before.
+    /// List only keys after this one; pass the `next` of the previous page.
     #[serde(default)]
     after: String,
-    /// How many keys at most.
+    /// Maximum number of keys.
     #[serde(default = "limit_default")]
     #[param(default = 1000, minimum = 1, maximum = 10000)]
     limit: usize,
@@ -48,11 +48,11 @@ fn limit_default() -> usize {
 /// A page of keys.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(super) struct Keys {
-    /// The version that the list is at least as new as: watch from here.
+    /// The list is at least as new as this version. Start a watch from here.
     version: u64,
-    /// The keys in order.
+    /// The keys, sorted.
     keys: Vec<String>,
-    /// Where the next page starts; absent on the last one.
+    /// The `after` value for the next page; absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
 }
@@ -62,7 +62,7 @@ pub(super) struct Keys {
 pub(super) struct Changed {
     /// The key.
     key: String,
-    /// Its new revision; 0 when it is gone.
+    /// The key's new revision; 0 if it was removed.
     revision: u64,
 }
 
@@ -71,9 +71,9 @@ pub(super) struct Changed {
 pub(super) struct KvEvent {
     /// The key.
     key: String,
-    /// The version that changed it.
+    /// The version that changed the key.
     version: u64,
-    /// The new value where it is text.
+    /// The new value, if it is text.
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<String>,
     /// The new value's length in bytes; absent when the key was removed.
@@ -81,7 +81,7 @@ pub(super) struct KvEvent {
     size: Option<usize>,
 }
 
-/// What `config-key stat` says.
+/// The output of `config-key stat`.
 #[derive(Debug, Deserialize)]
 struct Stat {
     revision: u64,
@@ -90,14 +90,14 @@ struct Stat {
     version: u64,
 }
 
-/// What `config-key page` says.
+/// The output of `config-key page`.
 #[derive(Debug, Deserialize)]
 struct Page {
     keys: Vec<String>,
     more: bool,
 }
 
-/// As many keys as one page may have.
+/// Maximum number of keys in a page.
 const PAGE_KEYS_MAX: usize = 10_000;
 
 /// List keys
@@ -112,7 +112,7 @@ pub(super) async fn list(
     if query.limit == 0 {
         return Err(bad_request("limit must be at least 1"));
     }
-    // Asked first: what the list shows is then at least as new.
+    // Read the version first, so that the list is at least as new.
     let Stat { version, .. } = stat(&state, &query.prefix).await?;
     let ListQuery { prefix, after, limit } = query;
     let page = json!({
@@ -128,16 +128,16 @@ pub(super) async fn list(
 
 /// Get a value
 #[utoipa::path(
-    get, path = "/v1/kv/{*key}", tag = "kv", params(("key" = String, Path, description = "The key; it may hold slashes.")),
+    get, path = "/v1/kv/{*key}", tag = "kv", params(("key" = String, Path, description = "The key; it may contain slashes.")),
     responses((status = OK, description = "The value.", body = Vec<u8>, content_type = "application/octet-stream", headers(("ETag" = String, description = "The revision."))), Problem)
 )]
 pub(super) async fn get(Authorized(state): Authorized, Path(key): Path<String>) -> Result<Response, Problem> {
     let key = checked(key)?;
-    // A value that is no text comes by a second read; the revision tells whether both saw the same.
+    // A binary value needs a second read. The revision shows whether both reads saw the same value.
     let mut before = stat(&state, &key).await?;
     for _ in 0..READS_MAX {
         if !before.exists {
-            return Err(Problem::new(StatusCode::NOT_FOUND, format!("there is no key '{key}'")));
+            return Err(Problem::new(StatusCode::NOT_FOUND, format!("key '{key}' does not exist")));
         }
         if let Some(text) = before.text {
             return Ok(value_response(text.into(), before.revision));
@@ -157,13 +157,13 @@ pub(super) async fn get(Authorized(state): Authorized, Path(key): Path<String>) 
 #[utoipa::path(
     put, path = "/v1/kv/{*key}", tag = "kv", request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     params(
-        ("key" = String, Path, description = "The key; it may hold slashes."),
+        ("key" = String, Path, description = "The key; it may contain slashes."),
         ("If-Match" = Option<String>, Header, description = "The revision that the key must have; `*` for any: the key must exist."),
         ("If-None-Match" = Option<String>, Header, description = "`*`: the key must not exist."),
     ),
     responses(
-        (status = OK, body = Changed, description = "Set, as the condition held."),
-        (status = NO_CONTENT, description = "Set, without a condition. The revision comes with the next GET."),
+        (status = OK, body = Changed, description = "The condition held, and the key was set."),
+        (status = NO_CONTENT, description = "The key was set unconditionally. The next GET returns its revision."),
         Problem
     )
 )]
@@ -178,16 +178,16 @@ pub(super) async fn put(
 
 /// Remove a key
 ///
-/// Removing an absent key is no error, unless a condition says that it must exist.
+/// Removing a missing key is not an error, unless a condition requires it to exist.
 #[utoipa::path(
     delete, path = "/v1/kv/{*key}", tag = "kv",
     params(
-        ("key" = String, Path, description = "The key; it may hold slashes."),
+        ("key" = String, Path, description = "The key; it may contain slashes."),
         ("If-Match" = Option<String>, Header, description = "The revision that the key must have; `*` for any: the key must exist."),
     ),
     responses(
-        (status = OK, body = Changed, description = "Removed, as the condition held."),
-        (status = NO_CONTENT, description = "Removed, without a condition."),
+        (status = OK, body = Changed, description = "The condition held, and the key was removed."),
+        (status = NO_CONTENT, description = "The key was removed unconditionally."),
         Problem
     )
 )]
@@ -199,23 +199,23 @@ pub(super) async fn delete(
     change(&state, &checked(key)?, condition(&headers)?, None).await
 }
 
-/// What to watch.
+/// Filter and start of a watch.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WatchQuery {
-    /// Only keys that start with this.
+    /// Watch only keys with this prefix.
     #[serde(default)]
     prefix: String,
-    /// Changes after this version: the `version` of a list. Without it, changes from now on.
-    /// `Last-Event-ID` goes before it.
+    /// Send changes after this version, such as the `version` of a list. By default only new changes are sent.
+    /// `Last-Event-ID` takes precedence.
     after: Option<u64>,
 }
 
 /// Watch keys
 ///
-/// Server-sent events `put` and `delete` with a [`KvEvent`] as data. 410 when changes after the version
-/// that was asked for are no longer kept, or when there is no such version yet, as the store was restored from an
-/// older state: list anew. A stream that ends with the event `gone` says the same.
+/// Server-sent events `put` and `delete`, with a [`KvEvent`] as data. Returns 410 if changes after the requested
+/// version are no longer retained, or if that version does not exist yet because the store was restored from an
+/// older state. The client must then list again. A stream that ends with the event `gone` means the same.
 #[utoipa::path(
     get, path = "/v1/watch", tag = "kv", params(WatchQuery, ("Last-Event-ID" = Option<u64>, Header, description = "Set by clients that reconnect.")),
     responses((status = OK, description = "Events.", body = KvEvent, content_type = "text/event-stream"), Problem)
@@ -228,19 +228,20 @@ pub(super) async fn watch(
     let feed = state.core.published().kv.clone();
     let after = match last_event_id(&headers)?.or(query.after) {
         Some(after) if after > feed.newest() => {
-            // We may not have seen it yet, but the quorum has, unless its store is older than the asker.
+            // This monitor may not have seen the version yet, but the quorum has, unless its store is older than
+            // the client's state.
             let Stat { version, .. } = stat(&state, "").await?;
             if after > version {
                 let detail = format!(
-                    "version {after} is yet to come, the newest is {version}: the store was restored from an older \
-                     state; list anew and watch from there"
+                    "version {after} does not exist yet, the newest is {version}: the store was restored from an older \
+                     state; list again and watch from there"
                 );
                 return Err(Problem::new(StatusCode::GONE, detail));
             }
             after
         }
         Some(after) => after,
-        // Nothing has changed since this process started, so the feed does not know yet where it stands.
+        // Nothing has changed since this process started, so the feed does not know the current version yet.
         None if feed.newest() == 0 => stat(&state, "").await?.version,
         None => feed.newest(),
     };
@@ -251,25 +252,25 @@ pub(super) async fn watch(
         .keep_alive(KeepAlive::default()))
 }
 
-/// Reads before a value that keeps changing is given up.
+/// Maximum number of reads of a value that keeps changing.
 const READS_MAX: usize = 5;
 
 async fn stat(state: &AppState, key: &str) -> Result<Stat, Problem> {
-    // Any key will do to learn the version; the command wants one.
+    // The command requires a key, and any key returns the version.
     let key = if key.is_empty() { "-" } else { key };
     parse(command_json(state, json!({"prefix": "config-key stat", "key": key})).await?)
 }
 
-/// What must hold for a change to be made.
+/// The precondition of a change.
 enum Condition {
     Nothing,
-    /// The key is at this revision; 0 stands for an absent key.
+    /// The key is at this revision; 0 means that it does not exist.
     Revision(u64),
-    /// There is such a key.
+    /// The key exists.
     Exists,
 }
 
-/// The condition that a request's headers make.
+/// Parses the precondition from a request's headers.
 fn condition(headers: &HeaderMap) -> Result<Condition, Problem> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default().trim());
     match (text(header::IF_MATCH), text(header::IF_NONE_MATCH)) {
@@ -278,17 +279,17 @@ fn condition(headers: &HeaderMap) -> Result<Condition, Problem> {
         (Some("*"), None) => Ok(Condition::Exists),
         (Some(tag), None) => match tag.trim_matches('"').parse() {
             Ok(revision) => Ok(Condition::Revision(revision)),
-            Err(_) => Err(bad_request("If-Match must hold the ETag of one revision, or *")),
+            Err(_) => Err(bad_request("If-Match must contain the ETag of one revision, or *")),
         },
         (None, Some(_)) => Err(bad_request("If-None-Match can only be *")),
         (Some(_), Some(_)) => Err(bad_request("use either If-Match or If-None-Match")),
     }
 }
 
-/// A key that can be written in a line: other programs list keys one a line, and NUL ends a prefix in the store.
+/// Rejects keys with control characters: other programs list one key per line, and NUL ends a prefix in the store.
 fn checked(key: String) -> Result<String, Problem> {
     if key.contains(char::is_control) {
-        return Err(bad_request("the key holds a control character; use printable ones"));
+        return Err(bad_request("the key contains a control character; use printable ones"));
     }
     Ok(key)
 }
@@ -297,7 +298,7 @@ fn bad_request(detail: &str) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, detail)
 }
 
-/// Sets a key, or without a value removes it, when the condition holds.
+/// Sets a key, or removes it if there is no value, provided that the condition holds.
 async fn change(
     state: &AppState,
     key: &str,
@@ -315,11 +316,11 @@ async fn change(
             for _ in 0..READS_MAX {
                 let Stat { exists, revision, .. } = stat(state, key).await?;
                 if !exists {
-                    let detail = format!("there is no key '{key}'");
+                    let detail = format!("key '{key}' does not exist");
                     return Err(Problem::new(StatusCode::PRECONDITION_FAILED, detail));
                 }
                 match swap(state, key, revision, value.clone()).await {
-                    // Changed in between; whether it is still there is to be seen.
+                    // The key changed in between, so check again whether it exists.
                     Err(problem) if problem.status == StatusCode::PRECONDITION_FAILED => {}
                     result => return result,
                 }
@@ -339,7 +340,7 @@ async fn swap(state: &AppState, key: &str, revision: u64, value: Option<Bytes>) 
 }
 
 async fn run(state: &AppState, mut command: Value, value: Option<Bytes>) -> Result<CommandReply, Problem> {
-    // Without input a conditional change removes the key; an empty value is said in words.
+    // A conditional change without input removes the key, so an empty value is passed as an argument.
     if value.as_ref().is_some_and(Bytes::is_empty) {
         command["val"] = json!("");
     }
@@ -375,7 +376,7 @@ fn parse<T: serde::de::DeserializeOwned>(value: Value) -> Result<T, Problem> {
     serde_json::from_value(value).map_err(|error| {
         Problem::new(
             StatusCode::INTERNAL_SERVER_ERROR,
-            format!("the monitor's answer is not as expected: {error}"),
+            format!("unexpected reply from the monitor: {error}"),
         )
     })
 }

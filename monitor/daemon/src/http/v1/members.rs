@@ -1,8 +1,8 @@
-//! Who votes and who follows.
+//! Monitor membership: voters and learners.
 //!
-//! Every change takes two optional guards: `expected_epoch`, the monmap epoch that it was planned under, so
-//! that a stale plan is refused (412); and `operation_id`, any text, so that a retry of the same operation
-//! gives the first result instead of doing it twice.
+//! Every change takes two optional guards. `expected_epoch` is the monmap epoch that the change was planned for, so
+//! that a stale plan is rejected with 412. `operation_id` is any text; a retry with the same ID returns the first
+//! result instead of applying the change twice.
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -15,15 +15,15 @@ use crate::http::AppState;
 use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 
-/// What makes a change safe to send, as a query. A word that is misspelt is refused, here and in bodies: a guard
-/// that nobody looks at would be worse than none.
+/// The guards of a change, as query parameters. Unknown fields are rejected, here and in bodies, because a silently
+/// ignored guard would be worse than none.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Guards {
-    /// The monmap epoch that the change was planned under; refused when the map has moved on.
+    /// The monmap epoch that the change was planned for. The request is rejected if the monmap is at another epoch.
     expected_epoch: Option<u64>,
-    /// An id of this one request: a retry under it gets the first result, another request under it is refused
-    /// (400).
+    /// Unique ID of this request. A retry with the same ID returns the first result, and a different request with
+    /// it is rejected (400).
     operation_id: Option<String>,
 }
 
@@ -31,34 +31,34 @@ pub(super) struct Guards {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Member {
-    /// Its name, without `mon.`.
+    /// Monitor name, without `mon.`.
     name: String,
-    /// Its address: `IP`, `IP:PORT` or `[v2:IP:PORT,v1:IP:PORT]`.
+    /// Monitor address: `IP`, `IP:PORT` or `[v2:IP:PORT,v1:IP:PORT]`.
     addr: String,
-    /// The monmap epoch that the change was planned under; refused when the map has moved on.
+    /// The monmap epoch that the change was planned for. The request is rejected if the monmap is at another epoch.
     expected_epoch: Option<u64>,
-    /// An id of this one request: a retry under it gets the first result, another request under it is refused
-    /// (400).
+    /// Unique ID of this request. A retry with the same ID returns the first result, and a different request with
+    /// it is rejected (400).
     operation_id: Option<String>,
 }
 
-/// A voter to replace by a learner.
+/// The replacement of a voter with a learner.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Replacement {
-    /// The learner that takes its place; it must have caught up.
+    /// The learner that replaces the voter; it must have caught up.
     learner: String,
-    /// The monmap epoch that the change was planned under; refused when the map has moved on.
+    /// The monmap epoch that the change was planned for. The request is rejected if the monmap is at another epoch.
     expected_epoch: Option<u64>,
-    /// An id of this one request: a retry under it gets the first result, another request under it is refused
-    /// (400).
+    /// Unique ID of this request. A retry with the same ID returns the first result, and a different request with
+    /// it is rejected (400).
     operation_id: Option<String>,
 }
 
-/// The voters
+/// List the voters
 #[utoipa::path(
     get, path = "/v1/members", tag = "members",
-    responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
+    responses((status = OK, description = "The epoch and the monitors of `ceph mon dump`.", body = Value), Problem)
 )]
 pub(super) async fn list(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     let map = command_json(&state, json!({"prefix": "mon dump"})).await?;
@@ -82,7 +82,7 @@ pub(super) async fn add(
 /// Remove a voter
 #[utoipa::path(
     delete, path = "/v1/members/{name}", tag = "members",
-    params(("name" = String, Path, description = "Its name, without `mon.`."), Guards),
+    params(("name" = String, Path, description = "Monitor name, without `mon.`."), Guards),
     responses(Done)
 )]
 pub(super) async fn remove(
@@ -93,12 +93,12 @@ pub(super) async fn remove(
     change(&state, json!({"prefix": "mon rm", "name": name}), guards).await
 }
 
-/// Replace a voter by a learner
+/// Replace a voter with a learner
 ///
-/// In one monmap epoch, at the same rank: there is no moment with a voter more or less.
+/// The swap takes one monmap epoch and keeps the rank, so the number of voters never changes.
 #[utoipa::path(
     post, path = "/v1/members/{name}/replace", tag = "members", request_body = Replacement,
-    params(("name" = String, Path, description = "The voter that goes, without `mon.`.")),
+    params(("name" = String, Path, description = "The voter to remove, without `mon.`.")),
     responses(Done)
 )]
 pub(super) async fn replace(
@@ -111,10 +111,10 @@ pub(super) async fn replace(
     change(&state, command, guards).await
 }
 
-/// The learners
+/// List the learners
 #[utoipa::path(
     get, path = "/v1/learners", tag = "members",
-    responses((status = OK, description = "As `ceph` shows it.", body = Value), Problem)
+    responses((status = OK, description = "Output of `ceph mon learner ls`.", body = Value), Problem)
 )]
 pub(super) async fn learners(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     command_json(&state, json!({"prefix": "mon learner ls"})).await.map(Json)
@@ -122,7 +122,7 @@ pub(super) async fn learners(Authorized(state): Authorized) -> Result<Json<Value
 
 /// Add a learner
 ///
-/// It is synced and follows the quorum, and never votes.
+/// A learner syncs and follows the quorum, but never votes.
 #[utoipa::path(
     post, path = "/v1/learners", tag = "members", request_body = Member,
     responses(Done)
@@ -137,7 +137,7 @@ pub(super) async fn learner_add(
 /// Remove a learner
 #[utoipa::path(
     delete, path = "/v1/learners/{name}", tag = "members",
-    params(("name" = String, Path, description = "Its name, without `mon.`."), Guards),
+    params(("name" = String, Path, description = "Learner name, without `mon.`."), Guards),
     responses(Done)
 )]
 pub(super) async fn learner_remove(
@@ -148,9 +148,9 @@ pub(super) async fn learner_remove(
     change(&state, json!({"prefix": "mon learner rm", "name": name}), guards).await
 }
 
-/// Let the leader hand over
+/// Make the leader step down
 ///
-/// Another monitor leads before the answer comes.
+/// Another monitor is the leader by the time the response is sent.
 #[utoipa::path(post, path = "/v1/leader/step-down", tag = "members", responses(Done))]
 pub(super) async fn step_down(Authorized(state): Authorized) -> Result<Json<Done>, Problem> {
     command_done(&state, json!({"prefix": "mon step-down"})).await
@@ -162,7 +162,7 @@ async fn add_as(state: &AppState, prefix: &str, member: Member) -> Result<Json<D
     change(state, json!({"prefix": prefix, "name": name, "addr": addr}), guards).await
 }
 
-/// Runs a command under its guards.
+/// Runs a command with its guards.
 async fn change(state: &AppState, mut command: Value, guards: Guards) -> Result<Json<Done>, Problem> {
     let Guards { expected_epoch, operation_id } = guards;
     if let Some(epoch) = expected_epoch {

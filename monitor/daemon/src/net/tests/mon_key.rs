@@ -1,4 +1,4 @@
-//! Monitors whose keys of `mon.` differ after a rotation.
+//! Tests of monitors whose `mon.` keys differ after a rotation.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Clients on the msgr1 port.
+//! Tests of clients on the msgr1 port.
 
 use bytes::BytesMut;
 use mon_cephx::msgr1::Hello;
@@ -43,7 +43,7 @@ impl Client1 {
         self.stream.write_all(&bytes).await.unwrap();
     }
 
-    /// None when the connection ends.
+    /// Returns `None` when the connection closes.
     async fn receive(&mut self) -> Option<Message> {
         loop {
             match Frame::decode(&mut self.input, LINUX, 1 << 20).unwrap() {
@@ -69,7 +69,7 @@ impl Client1 {
         self.auth(0, hello.to_bytes()).await
     }
 
-    /// The last reply of a cephx login.
+    /// Performs a cephx login, and returns its last reply.
     async fn log_in(&mut self, name: &str, id: GlobalId, cephx: &ClientHandshake) -> Option<MAuthReply> {
         let challenge = self.hello(name, id).await?;
         if challenge.result != 0 {
@@ -82,7 +82,7 @@ impl Client1 {
     }
 }
 
-/// A monitor with a msgr1 address in the monmap, and that address.
+/// Starts a monitor with a msgr1 address in the monmap, and also returns that address.
 async fn mon_with(view: AuthView, change: impl FnOnce(&mut NetConfig)) -> (Mon, SocketAddr) {
     let (v2, v1) = (free_address(), free_address());
     let addrs = format!("[v2:{v2},v1:{v1}]").parse().unwrap();
@@ -96,7 +96,7 @@ fn cephx(name: &str, fill: u8) -> ClientHandshake {
     ClientHandshake::new(name.parse().unwrap(), key(fill))
 }
 
-/// The result of a login that must not reach the core; none if the connection ends without one.
+/// Returns the result of a login that must not reach the core, or `None` if the connection closes without one.
 async fn rejection(mon: &mut Mon, at: SocketAddr, features: Features, name: &str, fill: u8) -> Option<i32> {
     let (mut client, _) = Client1::connect(at, features).await;
     let cephx = cephx(name, fill);
@@ -247,7 +247,7 @@ async fn idle_connections_do_not_keep_a_client_out() {
 }
 
 #[tokio::test]
-async fn a_port_that_is_taken_ends_nothing() {
+async fn msgr1_port_in_use_is_not_fatal() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let (mon, _) = mon_with(view(), |config| config.legacy = taken.local_addr().ok()).await;
     assert!(Client::connect(&mon.addrs, key(2), &[Mode::Crc]).await.is_err());

@@ -1,4 +1,4 @@
-//! Refused peers, and what the log says of them.
+//! Tests of rejected peers and their log lines.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ async fn a_wrong_key_is_refused() {
     }
 }
 
-/// Stock clients took a refusal for the last word: "permission denied", where they would have waited for a quorum.
+/// Ceph's clients treated a rejection as final and reported "permission denied", instead of waiting for a quorum.
 #[tokio::test]
-async fn who_comes_before_the_first_quorum_is_not_refused_but_cut_off() {
+async fn client_before_the_first_quorum_is_disconnected_not_rejected() {
     let mon = mon().await;
     mon.net.shared.auth.store(Arc::new(mon_cephx::view::AuthView { ready: false, ..view() }));
     assert_eq!(Client::connect(&mon.addrs, key(1), &[Mode::Crc]).await.err(), Some(CUT_OFF));
-    assert_eq!(lines(&mon), [], "that is nothing to complain about");
+    assert_eq!(lines(&mon), [], "nothing should be logged");
 }
 
 #[tokio::test]
@@ -39,14 +39,14 @@ async fn refusals_do_not_fill_the_log() {
         let refused = Client::connect(&mon.addrs, key(2), &[Mode::Crc]).await;
         assert_eq!(refused.err(), Some(-13));
     }
-    let told = lines(&mon);
+    let logged = lines(&mon);
     let wrong_key = Reason::Login(discriminant(&Refusal::WrongKey));
-    // One, and perhaps another if these took longer than the silence after it.
-    assert!((1..=3).contains(&told.len()) && told.iter().all(|(why, _)| *why == wrong_key), "{told:#?}");
-    assert!(told[0].1.starts_with("client.admin from v2:127.0.0.1:"), "{told:?}");
-    assert!(told[0].1.ends_with(" refused: the peer does not have the key"), "{told:?}");
+    // One line, or more if the logins took longer than the suppression interval.
+    assert!((1..=3).contains(&logged.len()) && logged.iter().all(|(why, _)| *why == wrong_key), "{logged:#?}");
+    assert!(logged[0].1.starts_with("client.admin from v2:127.0.0.1:"), "{logged:?}");
+    assert!(logged[0].1.ends_with(" refused: the peer does not have the key"), "{logged:?}");
 
-    // For another reason there is another line.
+    // A different reason gets its own line.
     let nobody = mon_cephx::view::AuthView { entities: Default::default(), ..view() };
     mon.net.shared.auth.store(Arc::new(nobody));
     let refused = Client::connect(&mon.addrs, key(2), &[Mode::Crc]).await;
@@ -55,17 +55,17 @@ async fn refusals_do_not_fill_the_log() {
     assert_eq!(last.0, Reason::Login(discriminant(&Refusal::UnknownEntity)), "{last:?}");
 }
 
-/// It would probe for ever without a word.
+/// Otherwise the monitor would probe forever without logging anything.
 #[tokio::test]
-async fn a_monitor_that_others_do_not_let_in_says_so() {
+async fn rejected_monitor_logs_the_reason() {
     let (mut a, b) = (mon().await, mon().await);
     let stranger = mon_cephx::view::AuthView { mon: entity(8), ..view() };
     a.net.shared.auth.store(Arc::new(stranger));
     a.net.set_peers(None, std::slice::from_ref(&b.addrs));
     assert_eq!(a.peer_down().await, b.addrs);
-    let [(Reason::RefusedUs, told)] = &lines(&a)[..] else { panic!("{:?}", lines(&a)) };
-    assert!(told.contains("check that the mon. keys are the same"), "{told}");
-    // So does the other.
-    let [(Reason::Login(_), told)] = &lines(&b)[..] else { panic!("{:?}", lines(&b)) };
-    assert!(told.starts_with("mon. from v2:127.0.0.1:"), "{told}");
+    let [(Reason::RefusedUs, logged)] = &lines(&a)[..] else { panic!("{:?}", lines(&a)) };
+    assert!(logged.contains("check that the mon. keys are the same"), "{logged}");
+    // The rejecting monitor logs it too.
+    let [(Reason::Login(_), logged)] = &lines(&b)[..] else { panic!("{:?}", lines(&b)) };
+    assert!(logged.starts_with("mon. from v2:127.0.0.1:"), "{logged}");
 }

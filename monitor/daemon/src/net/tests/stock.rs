@@ -1,4 +1,5 @@
-//! The network as the third monitor of a stock trio, for each release that has a root here.
+//! Tests of the network layer as the third monitor next to two ceph-mon daemons, for each release with a local
+//! chroot.
 
 use mon_client::stock::{StockError, StockTrio};
 use mon_types::keyring::Keyring;
@@ -26,7 +27,7 @@ async fn third_of(number: u8, release: Release) {
     let mut trio = match StockTrio::start(number) {
         Ok(trio) => trio,
         Err(error @ (StockError::NoRoot { .. } | StockError::NotRoot)) => {
-            eprintln!("SKIPPED: sessions with monitors of stock Ceph {number}: {error}");
+            eprintln!("SKIPPED: sessions with ceph-mon {number}: {error}");
             return;
         }
         Err(error) => panic!("{error}"),
@@ -47,7 +48,7 @@ async fn third_of(number: u8, release: Release) {
         mon.net.stop().await;
     }
 
-    // A stock process that is killed is noticed by the closed connection, and found again when it is back.
+    // A killed ceph-mon is detected by the closed connection, and the other one stays reachable.
     let mut mon = mon_with(c, release, mon_key, Mode::Secure).await;
     mon.net.set_peers(Some(rank), &peers);
     probe(&mut mon, &peers[0]).await;
@@ -56,7 +57,7 @@ async fn third_of(number: u8, release: Release) {
     probe(&mut mon, &peers[1]).await;
 }
 
-/// The order of ranks in a monmap that was never changed: by address bytes.
+/// Returns the sort key for ranks in an unchanged monmap, which is ordered by address bytes.
 fn order(address: &SocketAddr) -> [u8; 2] {
     address.port().to_be_bytes()
 }
@@ -71,7 +72,7 @@ async fn mon_with(address: SocketAddr, release: Release, key: CryptoKey, mode: M
     start_mon(config, view).await
 }
 
-/// Sends a probe until the answer comes: what was queued before a reset is void.
+/// Sends a probe and waits for the reply. Messages queued before a reset are discarded.
 async fn probe(mon: &mut Mon, peer: &AddrVec) {
     let fsid = "2f1c38a6-6c1d-4b51-9d5e-0d9f3a6f7c11".parse().unwrap();
     mon.net.send(peer, MMonProbe::new(fsid, ProbeOp::Probe, "c"), Duration::ZERO);

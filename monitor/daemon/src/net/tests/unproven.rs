@@ -1,4 +1,4 @@
-//! Monitors that prove nothing to each other, as in clusters without cephx.
+//! Tests of monitors that do not authenticate each other, as in clusters without cephx.
 
 use super::*;
 
@@ -14,12 +14,12 @@ async fn unproven(name: &str) -> Mon {
 }
 
 #[tokio::test]
-async fn they_talk_to_each_other_and_not_to_one_that_wants_a_proof() {
+async fn auth_none_monitors_connect_to_each_other_but_not_to_cephx_ones() {
     let (a, mut b, mut c) = (unproven("mon.a").await, unproven("mon.b").await, mon().await);
     a.net.send(&b.addrs, ping("hello"), Duration::ZERO);
     assert_eq!(b.peer_message().await, (a.addrs.clone(), "hello".into()));
     c.net.set_peers(None, std::slice::from_ref(&a.addrs));
     assert_eq!(c.peer_down().await, a.addrs);
-    let told = c.net.shared.complaints.written();
-    assert!(told[0].1.contains("auth_cluster_required"), "{told:?}");
+    let logged = c.net.shared.complaints.written();
+    assert!(logged[0].1.contains("auth_cluster_required"), "{logged:?}");
 }
