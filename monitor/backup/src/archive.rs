@@ -59,7 +59,7 @@ const FRAME_BYTES_MAX: usize = 512 << 20;
 /// The fastest level: backups run beside the monitor's own work.
 const COMPRESSION_LEVEL: u8 = 1;
 
-/// What writer and reader track of the bytes so far.
+/// Checksum, cipher and counters for the bytes written or read so far.
 struct Progress {
     manifest: Manifest,
     cipher: Option<Cipher>,
@@ -97,7 +97,7 @@ impl<W: Write> Writer<W> {
     /// Writes the header. The backup is encrypted if there is a secret.
     ///
     /// # Errors
-    /// Those of `out`, here and below.
+    /// Returns the I/O errors of `out`, as do the other methods.
     pub fn new(mut out: W, manifest: &Manifest, secret: Option<&Secret>) -> Result<Self, Error> {
         let manifest = Manifest { salt: secret.map(|_| random_salt()).transpose()?, ..manifest.clone() };
         let json = serde_json::to_string(&manifest).map_err(std::io::Error::other)?;
@@ -144,8 +144,8 @@ impl<R: Read> Reader<R> {
     /// Reads the header.
     ///
     /// # Errors
-    /// [`Error::Key`] for an encrypted backup without a secret, and also for an unencrypted one with a secret: otherwise
-    /// anybody who can write to the target could substitute a backup of their own.
+    /// [`Error::Key`] for an encrypted backup without a secret, and also for an unencrypted one with a secret:
+    /// otherwise an attacker with write access to the target could substitute a backup.
     pub fn new(input: R, secret: Option<&Secret>) -> Result<Self, Error> {
         let mut input = BufReader::new(input);
         let (manifest, header) = read_header(&mut input)?;

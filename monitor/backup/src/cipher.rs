@@ -1,7 +1,8 @@
 //! Encrypts the frames of an archive with AES-256-GCM.
 //!
-//! Each archive has its own key, derived with HKDF-SHA-256 from the secret and the archive's header, which contains a random
-//! salt. An altered header therefore gives another key. A frame's nonce is its number, so frames cannot be reordered.
+//! Each archive has its own key, derived with HKDF-SHA-256 from the secret and the archive's header, which contains
+//! a random salt. An altered header therefore yields a different key. A frame's nonce is its index, so frames
+//! cannot be reordered.
 
 use std::path::Path;
 

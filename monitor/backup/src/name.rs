@@ -6,19 +6,19 @@ use jiff::tz::TimeZone;
 
 use crate::Manifest;
 
-/// What a file name says about a backup.
+/// The parts of a backup's file name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name {
     pub created: Timestamp,
     pub fsid: String,
-    /// Without `mon.`.
+    /// The monitor's name, without `mon.`.
     pub monitor: String,
 }
 
 const ENDING: &str = ".backup";
 
 impl Name {
-    /// The name for a backup. The manifest may come from the network, so it cannot put a path into the name.
+    /// Returns the name of a backup. Path separators are replaced, because the manifest may come from the network.
     #[must_use]
     pub fn of(manifest: &Manifest) -> Self {
         Self {
@@ -28,7 +28,7 @@ impl Name {
         }
     }
 
-    /// None for any file that is not named like a backup.
+    /// Parses a file name. Returns `None` if it is not the name of a backup.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (time, rest) = text.strip_suffix(ENDING)?.split_once("Z_")?;

@@ -9,15 +9,15 @@ use crate::Name;
 pub struct Retention {
     /// The number of newest backups to keep.
     pub last: usize,
-    /// The newest backup of each of so many hours that have one.
+    /// The number of hours for which the newest backup is kept. Hours without a backup do not count.
     pub hourly: usize,
-    /// The newest backup of each of so many days (UTC) that have one.
+    /// The number of days (UTC) for which the newest backup is kept. Days without a backup do not count.
     pub daily: usize,
 }
 
 impl Retention {
-    /// The backups to delete after `new` was written. Those of other monitors and clusters stay, and so does `new`, even if
-    /// the clock was set back.
+    /// Returns the backups to delete after `new` was written. Backups of other monitors and clusters are kept, and
+    /// so is `new`, even if the clock was set back.
     #[must_use]
     pub fn expired(&self, all: impl IntoIterator<Item = Name>, new: &Name) -> Vec<Name> {
         let is_own = |name: &Name| name.fsid == new.fsid && name.monitor == new.monitor;

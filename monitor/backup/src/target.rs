@@ -1,4 +1,4 @@
-//! Where backups are stored: a directory, or a prefix in an S3 bucket.
+//! Backup targets: a directory, or a prefix in an S3 bucket.
 
 mod directory;
 mod s3;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use self::s3::S3;
 use crate::{Error, Manifest, Name, Secret, Summary, read_manifest, verify};
 
-/// A place with backups.
+/// A directory or S3 prefix that stores backups.
 pub struct Target {
     location: String,
     backend: Backend,
@@ -35,7 +35,7 @@ pub struct Entry {
 pub struct Listed {
     pub path: String,
     pub bytes: u64,
-    /// None if it cannot be read.
+    /// `None` if the manifest cannot be read.
     pub manifest: Option<Manifest>,
 }
 
@@ -44,7 +44,7 @@ pub trait Upload: Write {
     /// Makes the backup durable and visible.
     ///
     /// # Errors
-    /// Those of the file system or the S3 server.
+    /// Returns the errors of the file system or the S3 server.
     fn commit(self: Box<Self>) -> Result<(), Error>;
 }
 
@@ -75,7 +75,7 @@ impl Target {
         Ok((Self::new(location, s3_config)?, file))
     }
 
-    /// The path or URL of a file.
+    /// Returns the path or URL of a file.
     #[must_use]
     pub fn path_of(&self, file: &str) -> String {
         format!("{}/{file}", self.location)
@@ -84,7 +84,7 @@ impl Target {
     /// Starts a new backup. A directory is created if needed, and must have `available_percent_min` of its file system free.
     ///
     /// # Errors
-    /// Those of the file system or the S3 server, here and below.
+    /// Returns the errors of the file system or the S3 server, as do the other methods.
     pub fn create(&self, name: &Name, available_percent_min: u8) -> Result<Box<dyn Upload + '_>, Error> {
         match &self.backend {
             Backend::Directory(path) => directory::create(path, &name.to_string(), available_percent_min),
@@ -121,7 +121,7 @@ impl Target {
         }
     }
 
-    /// The backups, oldest first.
+    /// Lists the backups, oldest first.
     pub fn list(&self) -> Result<Vec<Entry>, Error> {
         let files = match &self.backend {
             Backend::Directory(path) => directory::list(path)?,
@@ -133,7 +133,7 @@ impl Target {
         Ok(entries)
     }
 
-    /// The backups with their manifests, oldest first.
+    /// Lists the backups with their manifests, oldest first.
     pub fn describe(&self) -> Result<Vec<Listed>, Error> {
         let describe = |Entry { name, bytes }| {
             let file = name.to_string();

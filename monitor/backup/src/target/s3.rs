@@ -27,7 +27,7 @@ pub(super) struct S3 {
 struct Multipart<'a> {
     s3: &'a S3,
     object: String,
-    /// None once the upload is complete.
+    /// The upload ID; `None` once the upload is complete.
     id: Option<String>,
     part: Vec<u8>,
     etags: Vec<String>,
