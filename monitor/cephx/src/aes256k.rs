@@ -4,7 +4,7 @@
 //! KDF(key, label, k) = first k bits of HMAC-SHA384(key, 00000001 | label | 00 | be32 k)
 //! Ke = KDF(key, be32 usage | AA, 256)     Ki = KDF(key, be32 usage | 55, 192)
 //! C  = AES-256-CBC-CS3(Ke, IV 0, confounder[16] | plaintext)
-//! sealed = C | first 24 bytes of HMAC-SHA384(Ki, zero[16] | C)
+//! output = C | first 24 bytes of HMAC-SHA384(Ki, zero[16] | C)
 //! ```
 
 use aes::Aes256;
@@ -18,12 +18,12 @@ use zeroize::Zeroizing;
 
 use crate::seal::SealError;
 
-/// Bytes of a key of this type.
+/// The key length in bytes.
 pub(crate) const KEY_BYTES: usize = 32;
 
 const BLOCK: usize = 16;
 const TAG: usize = 24;
-/// What makes the derived key one for encryption, or one for integrity.
+/// The last byte of the KDF label, which selects the encryption key or the integrity key.
 const FOR_ENCRYPTION: u8 = 0xaa;
 const FOR_INTEGRITY: u8 = 0x55;
 
@@ -34,16 +34,16 @@ pub(crate) fn encrypt(key: &[u8; KEY_BYTES], usage: u32, plain: &[u8], rng: &mut
     encrypt_with(key, usage, plain, confounder)
 }
 
-/// Checks and decrypts.
+/// Verifies the integrity tag and decrypts.
 pub(crate) fn decrypt(
     key: &[u8; KEY_BYTES],
     usage: u32,
-    sealed: &[u8],
+    encrypted: &[u8],
 ) -> Result<Zeroizing<Vec<u8>>, SealError> {
-    let Some(cipher_len) = sealed.len().checked_sub(TAG).filter(|length| *length >= BLOCK) else {
+    let Some(cipher_len) = encrypted.len().checked_sub(TAG).filter(|length| *length >= BLOCK) else {
         return Err(SealError::Damaged);
     };
-    let (cipher, tag) = sealed.split_at(cipher_len);
+    let (cipher, tag) = encrypted.split_at(cipher_len);
     if !bool::from(integrity_tag(key, usage, cipher).as_slice().ct_eq(tag)) {
         return Err(SealError::Damaged);
     }
@@ -56,10 +56,10 @@ fn encrypt_with(key: &[u8; KEY_BYTES], usage: u32, plain: &[u8], confounder: [u8
     let mut input = Zeroizing::new(Vec::with_capacity(BLOCK + plain.len()));
     input.extend_from_slice(&confounder);
     input.extend_from_slice(plain);
-    let mut sealed = cts_encrypt(&encryption_key(key, usage), &input);
-    let tag = integrity_tag(key, usage, &sealed);
-    sealed.extend_from_slice(&tag);
-    sealed
+    let mut encrypted = cts_encrypt(&encryption_key(key, usage), &input);
+    let tag = integrity_tag(key, usage, &encrypted);
+    encrypted.extend_from_slice(&tag);
+    encrypted
 }
 
 fn encryption_key(key: &[u8; KEY_BYTES], usage: u32) -> Zeroizing<[u8; 32]> {
@@ -93,8 +93,8 @@ fn hmac_sha384(key: &[u8]) -> Hmac<Sha384> {
     <Hmac<Sha384> as KeyInit>::new_from_slice(key).expect("any length")
 }
 
-/// CBC with ciphertext stealing, variant CS3: the last two blocks always change places, and the one that
-/// comes last is cut to the length of the input. One block alone is plain CBC.
+/// Encrypts with CBC and ciphertext stealing, variant CS3: the last two blocks are always swapped, and the output
+/// is truncated to the length of the input. A single block is plain CBC.
 fn cts_encrypt(key: &[u8; 32], plain: &[u8]) -> Vec<u8> {
     let mut padded = Zeroizing::new(plain.to_vec());
     padded.resize(plain.len().next_multiple_of(BLOCK), 0);
@@ -108,11 +108,11 @@ fn cts_encrypt(key: &[u8; 32], plain: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The inverse; `cipher` has at least one block.
+/// Reverses `cts_encrypt`. `cipher` has at least one block.
 fn cts_decrypt(key: &[u8; 32], cipher: &[u8]) -> Zeroizing<Vec<u8>> {
     let mut blocks = cipher.to_vec();
     if cipher.len() > BLOCK {
-        // The block that comes last but one was the last; decrypted alone it gives what was stolen.
+        // The penultimate block was the last one before the swap. Decrypting it alone yields the stolen bytes.
         let stolen_from = cipher.len().next_multiple_of(BLOCK) - 2 * BLOCK;
         let partial = cipher.len() - stolen_from - BLOCK;
         let mut last: [u8; BLOCK] = [0; BLOCK];
@@ -178,33 +178,33 @@ mod tests {
 
     #[test]
     fn ciphertexts_match_rfc_8009_appendix_a() {
-        for (plain, confounder, sealed) in RFC_8009_APPENDIX_A {
+        for (plain, confounder, encrypted) in RFC_8009_APPENDIX_A {
             let plain = unhex(plain);
             let got = encrypt_with(&base_key(), 2, &plain, unhex(confounder).try_into().unwrap());
-            assert_eq!(hex(&got), sealed);
+            assert_eq!(hex(&got), encrypted);
             assert_eq!(decrypt(&base_key(), 2, &got).unwrap().as_slice(), plain);
         }
     }
 
     #[test]
-    fn every_flipped_byte_another_usage_and_every_cut_are_noticed() {
-        let sealed = encrypt_with(&base_key(), 5, b"a ticket", [9; 16]);
-        for at in 0..sealed.len() {
-            let mut changed = sealed.clone();
+    fn bit_flips_wrong_usage_and_truncation_are_detected() {
+        let encrypted = encrypt_with(&base_key(), 5, b"a ticket", [9; 16]);
+        for at in 0..encrypted.len() {
+            let mut changed = encrypted.clone();
             changed[at] ^= 1;
             assert_eq!(decrypt(&base_key(), 5, &changed), Err(SealError::Damaged), "byte {at}");
-            assert_eq!(decrypt(&base_key(), 5, &sealed[..at]), Err(SealError::Damaged), "cut at {at}");
+            assert_eq!(decrypt(&base_key(), 5, &encrypted[..at]), Err(SealError::Damaged), "cut at {at}");
         }
-        assert_eq!(decrypt(&base_key(), 4, &sealed), Err(SealError::Damaged));
+        assert_eq!(decrypt(&base_key(), 4, &encrypted), Err(SealError::Damaged));
     }
 
     #[test]
     fn round_trip_at_every_length_around_three_blocks() {
         for length in 0..70 {
             let plain = vec![7; length];
-            let sealed = encrypt_with(&base_key(), 1, &plain, [length as u8; 16]);
-            assert_eq!(sealed.len(), length + 40);
-            assert_eq!(decrypt(&base_key(), 1, &sealed).unwrap().as_slice(), plain);
+            let encrypted = encrypt_with(&base_key(), 1, &plain, [length as u8; 16]);
+            assert_eq!(encrypted.len(), length + 40);
+            assert_eq!(decrypt(&base_key(), 1, &encrypted).unwrap().as_slice(), plain);
         }
     }
 }

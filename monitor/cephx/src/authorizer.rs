@@ -1,10 +1,10 @@
-//! Authorizers: showing a service a ticket for it. Monitors authenticate each other this way, with a
-//! ticket that each makes for itself and seals under the `mon.` key.
+//! Authorizers, which present a ticket to a service. Monitors authenticate each other this way, with a ticket that
+//! each issues to itself and encrypts with the `mon.` key.
 //!
 //! ```text
-//! Authorizer:         u8 1 | u64 global_id | u32 service | TicketBlob | sealed Authorize
+//! Authorizer:         u8 1 | u64 global_id | u32 service | TicketBlob | encrypted Authorize
 //! Authorize:          u8 2 | u64 nonce | u8 have_challenge | u64 challenge + 1
-//! AuthorizeChallenge: u8 1 | u64 challenge                      (sealed, without a length)
+//! AuthorizeChallenge: u8 1 | u64 challenge                      (encrypted, without a length)
 //! AuthorizeReply:     u8 2 | u64 nonce + 1 | string connection_secret
 //!
 //! AUTH_REQUEST       authorizer without challenge  -->
@@ -32,7 +32,7 @@ use crate::seal::{SealError, Usage, open, open_prefixed, seal, seal_prefixed};
 use crate::ticket::{AuthTicket, SECRET_ID_MON, Ticket, TicketBlob, TicketCaps, TicketInfo};
 use crate::view::AuthView;
 
-/// The payload of `AUTH_REQUEST` of a monitor that proves nothing, under `METHOD_NONE`: `u8 1 | EntityName | u64 0`.
+/// Returns the `AUTH_REQUEST` payload of a monitor that uses `METHOD_NONE`: `u8 1 | EntityName | u64 0`.
 #[must_use]
 pub fn unproven_request(monitor: &EntityName) -> Bytes {
     let mut out = Vec::new();
@@ -42,7 +42,7 @@ pub fn unproven_request(monitor: &EntityName) -> Bytes {
     out.into()
 }
 
-/// The side that shows a ticket.
+/// The client side of an authorizer exchange.
 #[derive(Debug)]
 pub struct Authorizer {
     ticket: Ticket,
@@ -51,15 +51,16 @@ pub struct Authorizer {
 }
 
 impl Authorizer {
-    /// For a connection to a service (or to a monitor's in-session requests, with the AUTH ticket).
+    /// Creates an authorizer for a connection to a service or, with the AUTH ticket, for in-session requests to a
+    /// monitor.
     pub fn new(ticket: Ticket, global_id: GlobalId, rng: &mut dyn CryptoRng) -> Self {
         Self { ticket, global_id, nonce: rng.next_u64() }
     }
 
-    /// For a connection to another monitor.
+    /// Creates an authorizer for a connection to another monitor.
     ///
     /// # Errors
-    /// [`SealError::UnusableKey`] when the `mon.` key is none.
+    /// [`SealError::UnusableKey`] when the `mon.` key is missing or invalid.
     pub fn for_monitor(
         mon_key: &CryptoKey,
         ttl: Duration,
@@ -80,7 +81,8 @@ impl Authorizer {
         Ok(Self::new(ticket, GlobalId(0), rng))
     }
 
-    /// For a monitor's connection to a manager: a ticket for `mon.` under the managers' rotating secret.
+    /// Creates an authorizer for a monitor's connection to a manager: a ticket for `mon.`, encrypted with the
+    /// managers' rotating secret.
     ///
     /// # Errors
     /// When the auth database has no such secret.
@@ -92,7 +94,7 @@ impl Authorizer {
         Ok(Self::new(grant::make(view, owner, EntityType::Mgr, &secret.key, rng)?, GlobalId(0), rng))
     }
 
-    /// The payload of `AUTH_REQUEST`.
+    /// Returns the payload of `AUTH_REQUEST`.
     ///
     /// # Errors
     /// [`SealError::UnusableKey`].
@@ -100,16 +102,16 @@ impl Authorizer {
         self.with_challenge(None, rng)
     }
 
-    /// The payload of `AUTH_REQUEST_MORE`, given that of `AUTH_REPLY_MORE`.
+    /// Returns the payload of `AUTH_REQUEST_MORE`, given that of `AUTH_REPLY_MORE`.
     ///
     /// # Errors
-    /// When the challenge does not open with the session key.
+    /// When the challenge cannot be decrypted with the session key.
     pub fn answer(&self, challenge: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
         let Challenge { challenge } = open(&self.ticket.session_key, Usage::AuthorizeChallenge, challenge)?;
         self.with_challenge(Some(challenge), rng)
     }
 
-    /// Checks the payload of `AUTH_DONE`; gives the connection secret, empty in crc mode.
+    /// Verifies the payload of `AUTH_DONE`. Returns the connection secret, which is empty in crc mode.
     ///
     /// # Errors
     /// When the service did not know the session key.
@@ -122,7 +124,7 @@ impl Authorizer {
         Ok(reply.connection_secret)
     }
 
-    /// The key that both sides sign the handshake with.
+    /// Returns the key with which both sides sign the handshake.
     #[must_use]
     pub fn session_key(&self) -> &CryptoKey {
         &self.ticket.session_key
@@ -144,17 +146,16 @@ impl Authorizer {
     }
 }
 
-/// An authorizer as the service reads it, its ticket opened.
+/// An authorizer as received by the service, with its ticket decrypted.
 #[derive(Debug)]
 pub(crate) struct Shown {
     pub(crate) info: TicketInfo,
     pub(crate) nonce: u64,
-    /// What it answers to a challenge, plus one.
+    /// The client's response to the challenge: the challenge plus one.
     pub(crate) challenge_plus_one: Option<u64>,
 }
 
-/// Reads an authorizer for one of `services`. `secret` finds the key that a ticket for that service is
-/// sealed under.
+/// Decodes and decrypts an authorizer for `service`. `secret` looks up the key of the ticket by its secret ID.
 pub(crate) fn open_authorizer<'k>(
     input: &mut Reader<'_>,
     service: EntityType,
@@ -177,13 +178,13 @@ pub(crate) fn open_authorizer<'k>(
 }
 
 impl Shown {
-    /// The payload that asks for an answer to `challenge`.
+    /// Returns the payload that sends `challenge` to the client.
     pub(crate) fn challenge(&self, challenge: u64, rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
         let challenge = Challenge { challenge };
         Ok(seal(&self.info.session_key, Usage::AuthorizeChallenge, &challenge, rng)?.into())
     }
 
-    /// The payload that ends the handshake.
+    /// Returns the payload that completes the handshake.
     pub(crate) fn reply(&self, secret: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
         let reply = Reply {
             nonce_plus_one: self.nonce.wrapping_add(1),

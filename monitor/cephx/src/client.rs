@@ -1,8 +1,8 @@
 //! The client's side of a handshake with a monitor.
 //!
-//! [`ClientHandshake::request`] gives the payload of `AUTH_REQUEST`, [`ClientHandshake::answer`] that of
-//! `AUTH_REQUEST_MORE`, and [`ClientHandshake::finish`] reads `AUTH_DONE`. What it got can reclaim its
-//! global id later: [`ClientHandshake::again`].
+//! [`ClientHandshake::request`] returns the payload of `AUTH_REQUEST`, [`ClientHandshake::respond_to_challenge`]
+//! that of `AUTH_REQUEST_MORE`, and [`ClientHandshake::finish`] reads `AUTH_DONE`. With the resulting session,
+//! [`ClientHandshake::reclaim`] can reclaim the global ID later.
 
 use bytes::Bytes;
 use mon_types::auth::RotatingSecrets;
@@ -30,32 +30,32 @@ pub struct ClientHandshake {
     old: Option<(GlobalId, Ticket)>,
 }
 
-/// What a client has after a handshake.
+/// The client's keys and tickets after a handshake.
 pub struct ClientSession {
-    /// Its cluster-wide id.
+    /// The client's global ID.
     pub global_id: GlobalId,
     /// The AUTH ticket, whose session key signs the handshake.
     pub auth: Ticket,
-    /// What the keys of secure mode are cut from; empty in crc mode.
+    /// The source of the secure mode keys; empty in crc mode.
     pub connection_secret: Zeroizing<Vec<u8>>,
     /// Tickets for services.
     pub tickets: Vec<Ticket>,
 }
 
-/// Why a monitor's answer is not accepted.
+/// The reason for a failed handshake or request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The monitor does not know our key, or the answer was changed on the way.
-    #[error("the monitor's answer does not open with our key: {0}; check the keyring")]
+    /// The monitor does not know the client's key, or the reply was altered in transit.
+    #[error("cannot decrypt the monitor's reply with the client's key: {0}; check the keyring")]
     Seal(#[from] SealError),
-    /// An answer to something else.
-    #[error("the monitor answered request {0:#x}, which was not asked")]
+    /// A reply to a different request.
+    #[error("the monitor replied to request {0:#x}, which was not sent")]
     OtherRequest(u16),
-    /// The monitor says no.
-    #[error("the monitor refused with error {0}")]
+    /// The monitor rejected the request.
+    #[error("the monitor rejected the request with error {0}")]
     Refused(i32),
-    /// No AUTH ticket in the answer.
-    #[error("the monitor gave no AUTH ticket")]
+    /// The reply contains no AUTH ticket.
+    #[error("the monitor's reply has no AUTH ticket")]
     NoTicket,
 }
 
@@ -65,24 +65,24 @@ impl From<mon_types::encode::DecodeError> for ClientError {
     }
 }
 
-/// Services that librados asks tickets for: MON, OSD and MGR, with AUTH.
+/// The services for which librados requests tickets: MON, OSD, MGR and AUTH.
 pub const USUAL_SERVICES: u32 =
     EntityType::Mon as u32 | EntityType::Osd as u32 | EntityType::Mgr as u32 | EntityType::Auth as u32;
 
 impl ClientHandshake {
-    /// As an entity with its key, asking for a new global id.
+    /// Starts a handshake that requests a new global ID.
     #[must_use]
     pub fn new(entity: EntityName, key: CryptoKey) -> Self {
         Self { entity, key, services: USUAL_SERVICES, old: None }
     }
 
-    /// As before, keeping the global id.
+    /// Starts a handshake that reclaims the global ID of `session`.
     #[must_use]
     pub fn again(entity: EntityName, key: CryptoKey, session: &ClientSession) -> Self {
         Self { old: Some((session.global_id, session.auth.clone())), ..Self::new(entity, key) }
     }
 
-    /// The payload of `AUTH_REQUEST`.
+    /// Returns the payload of `AUTH_REQUEST`.
     #[must_use]
     pub fn request(&self) -> Bytes {
         let mut out = Vec::new();
@@ -92,10 +92,10 @@ impl ClientHandshake {
         out.into()
     }
 
-    /// The payload of `AUTH_REQUEST_MORE`, given that of `AUTH_REPLY_MORE`.
+    /// Returns the payload of `AUTH_REQUEST_MORE`, given that of `AUTH_REPLY_MORE`.
     ///
     /// # Errors
-    /// When the challenge does not decode, or our key cannot be used.
+    /// When the challenge cannot be decoded, or the client's key is unusable.
     pub fn answer(&self, payload: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, ClientError> {
         let ServerChallenge { challenge: server } = ServerChallenge::from_bytes(payload)?;
         let client = rng.next_u64();
@@ -112,10 +112,10 @@ impl ClientHandshake {
         Ok(out.into())
     }
 
-    /// Reads the payload of `AUTH_DONE`, which names the global id beside it.
+    /// Reads the payload of `AUTH_DONE`. `global_id` comes from the same frame.
     ///
     /// # Errors
-    /// When the monitor does not know our key.
+    /// When the monitor does not know the client's key.
     pub fn finish(&self, global_id: GlobalId, payload: &[u8]) -> Result<ClientSession, ClientError> {
         let mut input = Reader::new(payload);
         let old_key = self.old.as_ref().map(|(_, ticket)| &ticket.session_key);
@@ -123,11 +123,11 @@ impl ClientHandshake {
         let tickets = decode_reply(&mut input, &self.key, old_key)?;
         let auth =
             tickets.into_iter().find(|t| t.service == EntityType::Auth).ok_or(ClientError::NoTicket)?;
-        let sealed = input.slice()?;
+        let encrypted = input.slice()?;
         let mut connection_secret = Zeroizing::default();
-        if !sealed.is_empty() {
+        if !encrypted.is_empty() {
             let secret: Secret =
-                open_prefixed(&auth.session_key, Usage::ConnectionSecret, &mut Reader::new(sealed))?;
+                open_prefixed(&auth.session_key, Usage::ConnectionSecret, &mut Reader::new(encrypted))?;
             connection_secret = secret.0;
         }
         let extra = input.slice()?;
@@ -140,7 +140,7 @@ impl ClientHandshake {
 }
 
 impl ClientSession {
-    /// The payload of a `MAuth` that asks for tickets for a set of services (entity type bits).
+    /// Returns the payload of a `MAuth` that requests tickets for a set of services (entity type bits).
     ///
     /// # Errors
     /// [`SealError::UnusableKey`].
@@ -156,10 +156,10 @@ impl ClientSession {
         Ok(out.into())
     }
 
-    /// Reads the answer to it.
+    /// Decodes the reply to [`Self::service_tickets_request`].
     ///
     /// # Errors
-    /// When it is no such answer.
+    /// When the reply is invalid or reports an error.
     pub fn service_tickets(&self, payload: &[u8]) -> Result<Vec<Ticket>, ClientError> {
         let mut input = Reader::new(payload);
         check_header(&mut input, GET_PRINCIPAL_SESSION_KEY)?;
@@ -167,31 +167,31 @@ impl ClientSession {
     }
 }
 
-/// The payload of a `MAuth` by which a daemon asks for its service's rotating secrets.
+/// Returns the payload of a `MAuth` with which a daemon requests its service's rotating secrets.
 #[must_use]
 pub fn rotating_secrets_request() -> Bytes {
     GET_ROTATING_KEY.to_bytes()
 }
 
-/// Reads the answer to it, with the daemon's own key.
+/// Decrypts the reply to [`rotating_secrets_request`] with the daemon's own key.
 ///
 /// # Errors
-/// When it is no such answer.
+/// When the reply is invalid or reports an error.
 pub fn rotating_secrets(payload: &[u8], key: &CryptoKey) -> Result<RotatingSecrets, ClientError> {
     let mut input = Reader::new(payload);
     check_header(&mut input, GET_ROTATING_KEY)?;
     Ok(open_prefixed(key, Usage::RotatingSecrets, &mut input)?)
 }
 
-fn check_header(input: &mut Reader<'_>, asked: u16) -> Result<(), ClientError> {
+fn check_header(input: &mut Reader<'_>, expected: u16) -> Result<(), ClientError> {
     match ResponseHeader::decode(input)? {
-        ResponseHeader { request, .. } if request != asked => Err(ClientError::OtherRequest(request)),
+        ResponseHeader { request, .. } if request != expected => Err(ClientError::OtherRequest(request)),
         ResponseHeader { status: 0, .. } => Ok(()),
         ResponseHeader { status, .. } => Err(ClientError::Refused(status)),
     }
 }
 
-/// A string of bytes that is wiped.
+/// A byte string that is zeroed on drop.
 struct Secret(Zeroizing<Vec<u8>>);
 
 impl Decode for Secret {

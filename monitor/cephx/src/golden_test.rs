@@ -1,4 +1,4 @@
-//! Whole handshakes of stock monitors (18.2.7 with an AES key, 20.2.4 with an aes256k key), replayed.
+//! Replays handshakes recorded from ceph-mon (18.2.7 with an AES key, 20.2.4 with an aes256k key).
 
 use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::encode::{Decode, Encode, Reader};
@@ -15,7 +15,7 @@ use crate::seal::{Usage, seal_prefixed};
 use crate::testing::{rng, unhex};
 use crate::ticket::{decode_reply, encode_reply};
 
-/// What the recording holds, cut out of the msgr2 frames.
+/// The payloads of a recording, extracted from the msgr2 frames.
 struct Recording {
     key: CryptoKey,
     session_key: Vec<u8>,
@@ -34,7 +34,7 @@ fn recordings() -> [Recording; 2] {
             let payload =
                 |name: &str, skip: usize| Reader::new(&bytes(name)[skip..]).slice().unwrap().to_vec();
             let done = bytes("auth_done_payload_hex");
-            // Before the payloads: method and a list of one mode; nothing; nothing; global id and mode.
+            // The skipped prefixes, in order: method and a list of one mode; none; none; global ID and mode.
             Recording {
                 key: json["client_key_base64"].as_str().unwrap().parse().unwrap(),
                 session_key: bytes("session_key_hex"),
@@ -57,14 +57,14 @@ fn session(recording: &Recording) -> ClientSession {
 }
 
 #[test]
-fn the_request_is_the_recorded_one() {
+fn request_matches_recording() {
     for recording in recordings() {
         assert_eq!(client(&recording).request(), recording.request);
     }
 }
 
 #[test]
-fn the_recorded_proof_is_derived_again() {
+fn proof_matches_recording() {
     for recording in recordings() {
         let server = ServerChallenge::from_bytes(&recording.challenge).unwrap().challenge;
         let mut input = Reader::new(&recording.answer);
@@ -83,7 +83,7 @@ fn the_recorded_proof_is_derived_again() {
 }
 
 #[test]
-fn the_recorded_answer_opens() {
+fn recorded_reply_decrypts() {
     for recording in recordings() {
         let session = session(&recording);
         assert_eq!(session.auth.session_key.secret(), recording.session_key);
@@ -103,29 +103,29 @@ fn the_recorded_answer_opens() {
     }
 }
 
-/// AES seals the same way every time, so our encoder must give the stock monitor's bytes.
+/// AES encryption is deterministic, so the encoder must reproduce the bytes that ceph-mon sent.
 #[test]
-fn an_aes_answer_encodes_to_the_recorded_bytes() {
+fn aes_reply_encodes_to_the_recorded_bytes() {
     let [recording, _] = recordings();
     assert_eq!(recording.key.kind(), CryptoKind::Aes);
     let session = session(&recording);
     let mut out = Vec::new();
     ResponseHeader { request: GET_AUTH_SESSION_KEY, status: 0 }.encode(&mut out);
     encode_reply(&mut out, std::slice::from_ref(&session.auth), &recording.key, None, &mut rng()).unwrap();
-    let mut sealed = Vec::new();
+    let mut encrypted = Vec::new();
     let secret = session.connection_secret.as_slice();
-    seal_prefixed(&mut sealed, &session.auth.session_key, Usage::ConnectionSecret, secret, &mut rng())
+    seal_prefixed(&mut encrypted, &session.auth.session_key, Usage::ConnectionSecret, secret, &mut rng())
         .unwrap();
-    sealed.as_slice().encode(&mut out);
+    encrypted.as_slice().encode(&mut out);
     let mut extra = Vec::new();
     encode_reply(&mut extra, &session.tickets, &session.auth.session_key, None, &mut rng()).unwrap();
     extra.as_slice().encode(&mut out);
     assert_eq!(out, recording.done);
 }
 
-/// aes256k never seals the same way twice; what it sealed must open to the same tickets.
+/// aes256k encryption is randomized, so the test checks that the output decrypts to the same tickets.
 #[test]
-fn an_aes256k_answer_round_trips_at_the_recorded_length() {
+fn aes256k_reply_round_trips_at_the_recorded_length() {
     let [_, recording] = recordings();
     assert_eq!(recording.key.kind(), CryptoKind::Aes256k);
     let session = session(&recording);
@@ -140,7 +140,7 @@ fn an_aes256k_answer_round_trips_at_the_recorded_length() {
 }
 
 #[test]
-fn cut_anywhere_or_with_another_key_it_is_an_error() {
+fn truncated_reply_or_wrong_key_is_an_error() {
     for recording in recordings() {
         for cut in 0..recording.done.len() {
             assert!(

@@ -1,4 +1,4 @@
-//! Handing out tickets.
+//! Ticket issuing.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::rotating::{SERVICES, generate_key};
 use crate::server::AuthView;
 use crate::ticket::{AuthTicket, Ticket, TicketBlob, TicketCaps, TicketInfo, encode_reply};
 
-/// The receiver of a ticket, and its time.
+/// The entity that a ticket is issued to, and the time of issue.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Owner<'a> {
     pub(crate) entity: &'a EntityName,
@@ -23,8 +23,8 @@ pub(crate) struct Owner<'a> {
     pub(crate) wall: UTime,
 }
 
-/// Appends the head of an answer and a new AUTH ticket, its session key sealed under the owner's `key`;
-/// gives that session key. `old_session_key` seals the blob when a ticket is renewed.
+/// Appends a response header and a new AUTH ticket, whose session key is encrypted with the owner's `key`. Returns
+/// that session key. `old_session_key` encrypts the blob when a ticket is renewed.
 pub(crate) fn encode_auth_ticket(
     out: &mut Vec<u8>,
     view: &AuthView,
@@ -40,8 +40,8 @@ pub(crate) fn encode_auth_ticket(
     Ok(session_key)
 }
 
-/// Appends tickets for a set of services, as far as those have secrets, under the AUTH session key. An
-/// empty set appends nothing. Returns how many there are.
+/// Appends tickets, encrypted with the AUTH session key, for those of `services` that have rotating secrets. An
+/// empty set appends nothing. Returns the number of tickets.
 pub(crate) fn encode_service_tickets(
     out: &mut Vec<u8>,
     view: &AuthView,
@@ -67,9 +67,9 @@ pub(crate) fn encode_service_tickets(
     Ok(tickets.len())
 }
 
-/// Makes one ticket. Its session key is of the type of `like`: the owner's own key, or the AUTH session
-/// key, which had that type. The blob has the type of the service's current secret. (Measured with aes and
-/// aes256k clients of a 20.2.4 cluster.)
+/// Issues one ticket. Its session key has the type of `like`: the owner's own key, or the AUTH session key, which
+/// has that type. The blob has the type of the service's current secret. (Measured with aes and aes256k clients of
+/// a 20.2.4 cluster.)
 pub(crate) fn make(
     view: &AuthView,
     owner: Owner<'_>,
@@ -79,7 +79,8 @@ pub(crate) fn make(
 ) -> Result<Ticket, Refusal> {
     let secrets = view.rotating.get(&service).ok_or(Refusal::NoServiceSecret)?;
     let (secret_id, secret) = secrets.current(owner.wall).ok_or(Refusal::NoServiceSecret)?;
-    // Services forget a secret when the one after it ends. With a ttl that was just raised, that is sooner.
+    // Services drop a secret when the next one expires. If the TTL was just raised, that is sooner than one TTL
+    // from now.
     let known_until = secrets.secrets.last_key_value().map_or(owner.wall, |(_, newest)| newest.expires);
     let known_for = known_until.to_duration().saturating_sub(owner.wall.to_duration());
     let validity = view.ttl_of(service).min(known_for);

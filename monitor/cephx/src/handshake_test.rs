@@ -1,4 +1,4 @@
-//! Client against server: every mixture of key types, reclaim of global ids, refusals, hostile bytes.
+//! Client and server handshake tests: all key type combinations, global ID reclaim, rejections and malformed input.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ fn the_mon_key_logs_in_as_a_client_too() {
 }
 
 #[test]
-fn wrong_keys_unknown_entities_and_empty_caps_are_refused() {
+fn wrong_keys_unknown_entities_and_empty_caps_are_rejected() {
     for kind in KINDS {
         let view = view(kind, kind);
         let refusal_of = |view: &AuthView, name: &EntityName, fill| {
@@ -95,7 +95,7 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_refused() {
                 Step::NeedGlobalId => refused(server.global_id(9)),
                 step => refused(step),
             };
-            assert_eq!(server.claimant(), Some(name), "the log can say who was refused");
+            assert_eq!(server.claimant(), Some(name), "the log can name the rejected entity");
             refusal
         };
         assert_eq!(refusal_of(&view, &admin(), 9), Refusal::WrongKey);
@@ -113,7 +113,7 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_refused() {
 }
 
 #[test]
-fn before_the_first_quorum_clients_come_back_later_and_monitors_get_in() {
+fn before_the_first_quorum_only_monitors_authenticate() {
     let view = AuthView { ready: false, ..view(CryptoKind::Aes, CryptoKind::Aes) };
     let client = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1));
     let refusal = refused(Server::new(&view).request(METHOD_CEPHX, &client.request()));
@@ -132,7 +132,7 @@ fn a_pending_key_is_accepted_beside_the_present_one() {
 }
 
 #[test]
-fn without_authentication_only_where_it_is_configured() {
+fn auth_none_is_accepted_only_if_configured() {
     let strict = view(CryptoKind::Aes, CryptoKind::Aes);
     let payload = ClientHandshake::new(admin(), CryptoKey::default()).request();
     let refusal = refused(Server::new(&strict).request(METHOD_NONE, &payload));
@@ -147,11 +147,11 @@ fn without_authentication_only_where_it_is_configured() {
 }
 
 #[test]
-fn monitors_without_proof_only_where_it_is_configured() {
-    // Clients may come without authentication here, which lets nobody pass for a monitor.
+fn unauthenticated_monitors_are_accepted_only_if_configured() {
+    // Clients may connect without authentication here, but that does not let a peer pose as a monitor.
     let view = AuthView { allow_none: true, ..view(CryptoKind::Aes, CryptoKind::Aes) };
     let payload = unproven_request(&"mon.a".parse().unwrap());
-    // As mon.a of stock 16.2.15 sends it.
+    // The payload that mon.a of Ceph 16.2.15 sends.
     assert_eq!(payload[..], *b"\x01\x01\0\0\0\x01\0\0\0a\0\0\0\0\0\0\0\0");
     let mut server = Server::new(&view);
     assert_eq!(refused(server.request(METHOD_NONE, &payload)), Refusal::Method(METHOD_NONE));
@@ -173,13 +173,13 @@ fn a_global_id_is_reclaimed_with_its_ticket() {
         assert_eq!((again.global_id, again.origin), (GlobalId(4101), IdOrigin::Reclaimed));
         let second = client.finish(again.global_id, &again.payload).unwrap();
         assert_ne!(second.auth.session_key, first.auth.session_key);
-        // Somebody who has the entity's key but not the old session key cannot read the new blob.
+        // A peer with the entity's key but without the old session key cannot decrypt the new blob.
         let stranger = ClientHandshake::new(admin(), key(kind, 1));
         assert!(stranger.finish(again.global_id, &again.payload).is_err());
     }
 }
 
-/// What a client of our making answers to a challenge.
+/// Responds to the challenge with a request modified by `change`, and returns the server's next step.
 fn crafted(view: &AuthView, id: u64, change: impl FnOnce(&mut Authenticate)) -> Step {
     let mut server = Server::new(view);
     let mut request = vec![10];
@@ -195,7 +195,7 @@ fn crafted(view: &AuthView, id: u64, change: impl FnOnce(&mut Authenticate)) -> 
     server.more(&payload)
 }
 
-/// The table of CVE-2021-20288: who may take back a global id, and with what.
+/// The cases of CVE-2021-20288: which client may reclaim a global ID, and with which ticket.
 #[test]
 fn a_global_id_is_not_reclaimed_without_its_ticket() {
     let secure = view(CryptoKind::Aes, CryptoKind::Aes);
@@ -237,7 +237,7 @@ fn monitor_log_in(view: &AuthView, mon_key: &CryptoKey) -> Result<(Authenticated
 }
 
 #[test]
-fn monitors_authenticate_each_other_whatever_their_clocks_say() {
+fn monitors_authenticate_each_other_despite_clock_skew() {
     for kind in KINDS {
         let view = view(kind, CryptoKind::Aes);
         let (server, client) = monitor_log_in(&view, &key(kind, 3)).unwrap();
@@ -296,7 +296,7 @@ fn debug_output_holds_no_key_bytes() {
 
 proptest! {
     #[test]
-    fn hostile_payloads_are_refused(mode in prop_oneof![Just(1u8), Just(10), any::<u8>()], tail in any_bytes(), next in any_bytes()) {
+    fn hostile_payloads_are_rejected(mode in prop_oneof![Just(1u8), Just(10), any::<u8>()], tail in any_bytes(), next in any_bytes()) {
         let view = view(CryptoKind::Aes, CryptoKind::Aes256k);
         let mut server = Server::new(&view);
         let mut payload = vec![mode];
@@ -308,7 +308,7 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_byte_in_the_proof_is_refused_or_harmless(at_byte in 0usize..60, flip in 1u8..) {
+    fn a_changed_byte_in_the_proof_is_rejected_or_harmless(at_byte in 0usize..60, flip in 1u8..) {
         let view = view(CryptoKind::Aes256k, CryptoKind::Aes256k);
         let mut server = Server::new(&view);
         let client = ClientHandshake::new(admin(), key(CryptoKind::Aes256k, 1));
@@ -325,7 +325,7 @@ proptest! {
     }
 
     #[test]
-    fn hostile_answers_do_not_fool_a_client(challenge in any_bytes(), payload in any_bytes()) {
+    fn client_rejects_hostile_replies(challenge in any_bytes(), payload in any_bytes()) {
         let client = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1));
         let _ = client.answer(&challenge, &mut rng());
         prop_assert!(client.finish(GlobalId(1), &payload).is_err());

@@ -1,10 +1,10 @@
-//! cephx: how clients, daemons and monitors prove who they are.
+//! cephx authentication of clients, daemons and monitors.
 //!
-//! Everything here is a function of bytes, keys, the wall time and randomness that the caller passes in;
-//! no clock, no sockets. Frames around the payloads belong to msgr2 (`mon-wire`).
+//! The crate uses no clock and no sockets: the caller passes in bytes, keys, the wall time and randomness. The
+//! frames around the payloads belong to msgr2 (`mon-wire`).
 //!
-//! Key material lives in types that wipe themselves and say nothing of it in `Debug`. Comparisons of
-//! secrets take the same time whatever differs.
+//! Key material is held in types that are zeroed on drop and omit it from `Debug` output. Secrets are compared in
+//! constant time.
 
 mod aes128;
 mod aes256k;

@@ -1,4 +1,4 @@
-//! The start of a login over msgr1, where the steps travel in `MAuth` and `MAuthReply`.
+//! The start of a login over msgr1, whose steps are carried by `MAuth` and `MAuthReply`.
 //!
 //! ```text
 //! client                                                   monitor
@@ -27,7 +27,7 @@ pub struct Hello {
     pub methods: Vec<u32>,
     /// The entity that it claims to be.
     pub entity: EntityName,
-    /// The global id that it reclaims, or 0.
+    /// The global ID that the client reclaims, or 0.
     pub global_id: GlobalId,
 }
 

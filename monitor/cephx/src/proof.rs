@@ -1,4 +1,4 @@
-//! The proof of a key: what a client computes from both challenges, and the server computes as well.
+//! Proof of key possession, which the client and the server both compute from the two challenges.
 
 use hmac::{Hmac, KeyInit, Mac};
 use mon_types::crypto_key::CryptoKey;
@@ -9,19 +9,19 @@ use subtle::ConstantTimeEq;
 use crate::aes128;
 use crate::seal::{Cipher, SealError, cipher, enveloped};
 
-/// What both sides have thrown in.
+/// The challenges of both sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Challenges {
-    /// The server's, never 0.
+    /// The server's challenge; never 0.
     pub(crate) server: u64,
-    /// The client's.
+    /// The client's challenge.
     pub(crate) client: u64,
 }
 
-/// `CephXAuthenticate.key`: the complete little-endian words of a MAC over the challenges, xored.
+/// Computes `CephXAuthenticate.key`: the XOR of the complete little-endian words of a MAC over the challenges.
 ///
-/// For AES-128 these are the words of the sealed challenges with their length prefix; for aes256k, whose
-/// seal is different every time, those of HMAC-SHA256 under the bare key.
+/// For AES-128 the MAC is the encrypted challenges with their length prefix. aes256k encryption is randomized, so
+/// its MAC is HMAC-SHA256 with the raw key.
 pub(crate) fn prove(key: &CryptoKey, challenges: Challenges) -> Result<u64, SealError> {
     let blob = (challenges.server, challenges.client);
     let mac = match cipher(key)? {
@@ -35,12 +35,12 @@ pub(crate) fn prove(key: &CryptoKey, challenges: Challenges) -> Result<u64, Seal
     }))
 }
 
-/// Whether a proof is the right one; takes the same time for every wrong one.
+/// Checks a proof in constant time.
 pub(crate) fn verify(key: &CryptoKey, challenges: Challenges, proof: u64) -> Result<bool, SealError> {
     Ok(prove(key, challenges)?.ct_eq(&proof).into())
 }
 
-/// HMAC-SHA256, as aes256k proofs and msgr2's signatures use it.
+/// Computes HMAC-SHA256, which aes256k proofs and msgr2 signatures use.
 fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
     #[expect(clippy::expect_used, reason = "HMAC takes keys of every length")]
     let mut mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key).expect("any length");

@@ -1,4 +1,4 @@
-//! The plain parts of cephx payloads, as they stand in CephxProtocol.h.
+//! The unencrypted parts of cephx payloads, as defined in CephxProtocol.h.
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 
@@ -6,23 +6,23 @@ use crate::ticket::TicketBlob;
 
 /// `CEPHX_GET_AUTH_SESSION_KEY`: prove a key, get an AUTH ticket.
 pub(crate) const GET_AUTH_SESSION_KEY: u16 = 0x0100;
-/// `CEPHX_GET_PRINCIPAL_SESSION_KEY`: show an AUTH ticket, get tickets for services.
+/// `CEPHX_GET_PRINCIPAL_SESSION_KEY`: present an AUTH ticket, get service tickets.
 pub(crate) const GET_PRINCIPAL_SESSION_KEY: u16 = 0x0200;
 /// `CEPHX_GET_ROTATING_KEY`: a daemon gets its service's secrets.
 pub(crate) const GET_ROTATING_KEY: u16 = 0x0400;
 
-/// First payload byte of a peer that shows an authorizer; it doubles as the authorizer's version.
+/// First payload byte of a peer that presents an authorizer; it doubles as the authorizer's version.
 pub(crate) const AUTH_MODE_AUTHORIZER: u8 = 1;
 /// First payload byte of a client or daemon that logs in at a monitor.
 pub const AUTH_MODE_MON: u8 = 10;
 
-/// Bytes of the secret that a connection in secure mode is given; 40 are used.
+/// Length in bytes of the connection secret in secure mode; 40 bytes are used.
 pub const CONNECTION_SECRET_BYTES: usize = 64;
 
-/// The head of an answer.
+/// The header of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct ResponseHeader {
-    /// The request that is answered.
+    /// The type of the request.
     pub(crate) request: u16,
     /// 0 or a negative errno.
     pub(crate) status: i32,
@@ -42,12 +42,12 @@ pub(crate) struct Authenticate {
     pub(crate) challenge: u64,
     /// The proof over both challenges.
     pub(crate) proof: u64,
-    /// The AUTH ticket that a known global id belongs to.
+    /// The AUTH ticket of the global ID that the client reclaims.
     pub(crate) old_ticket: TicketBlob,
-    /// Services that it wants tickets for, as a set of entity types.
+    /// The services for which the client requests tickets, as a set of entity types.
     pub(crate) other_keys: u32,
-    /// Whether the client is so old that it cannot be asked for its old ticket: before version 3, with
-    /// which the fix of CVE-2021-20288 came.
+    /// Whether the client predates version 3, which fixed CVE-2021-20288, and so cannot be required to present its
+    /// old ticket.
     pub(crate) is_legacy: bool,
 }
 
@@ -63,7 +63,7 @@ impl Encode for Authenticate {
 }
 
 impl Decode for Authenticate {
-    /// A version above ours may have a tail, which the payload's end bounds.
+    /// A newer version may append fields, which extend to the end of the payload.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let version = u8::decode(input)?;
         Ok(Self {

@@ -1,18 +1,18 @@
-//! Why a handshake or an in-session request is refused.
+//! Reasons for rejecting a handshake or an in-session request.
 
 use mon_types::crypto_key::CryptoKind;
 use mon_types::encode::DecodeError;
 
 use crate::seal::SealError;
 
-/// Why a peer is not let in. The text is for the monitor's log; the peer learns only the code.
+/// The reason for rejecting a peer. The text is for the monitor's log; the peer receives only the error code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The cluster has not had a quorum yet.
     #[error("no quorum has formed yet")]
     NotReady,
-    /// Quorum is lost and the preallocated global ids are used up.
-    #[error("no global id can be given out now")]
+    /// Quorum is lost and the preallocated global IDs are exhausted.
+    #[error("no global id can be allocated now")]
     NoGlobalId,
     /// A method that is unknown or not allowed.
     #[error("authentication method {0} is not supported")]
@@ -26,40 +26,40 @@ pub enum Refusal {
     /// A cephx request that does not exist.
     #[error("unknown cephx request {0:#x}")]
     UnknownRequest(u16),
-    /// A frame that does not belong to this point of the handshake.
-    #[error("the peer spoke out of turn")]
+    /// A frame that is unexpected at this step of the handshake.
+    #[error("the peer sent an unexpected handshake frame")]
     OutOfTurn,
     /// No such entity.
     #[error("no such entity")]
     UnknownEntity,
-    /// The proof does not fit the entity's key.
+    /// The proof does not match the entity's key.
     #[error("the peer does not have the key")]
     WrongKey,
     /// The entity's key is of a type that the cluster no longer allows.
     #[error("keys of type {0} are not allowed; give the entity a new key or widen auth_allowed_ciphers")]
     Cipher(CryptoKind),
-    /// The entity may do nothing with monitors.
+    /// The entity has no mon caps.
     #[error("the entity has no mon caps")]
     NoCaps,
-    /// A ticket came with a request for a new global id.
+    /// A request for a new global ID included a ticket.
     #[error("an old ticket came with a request for a new global id")]
     SuperfluousTicket,
-    /// A global id was claimed without its ticket.
-    #[error("a global id was claimed without showing its ticket")]
+    /// A global ID was claimed without its ticket.
+    #[error("a global id was claimed without its ticket")]
     TicketMissing,
-    /// A ticket that is not ours, not that entity's, or not for that global id.
+    /// The ticket was not issued by this cluster, to that entity, or for that global ID.
     #[error("the old ticket does not prove the claim to the global id")]
     TicketBad,
-    /// A ticket that has ended.
+    /// The ticket has expired.
     #[error("the ticket has expired")]
     TicketExpired,
-    /// There is no secret to seal a ticket for the service with.
+    /// The service has no secret with which to encrypt a ticket.
     #[error("the service has no rotating secrets")]
     NoServiceSecret,
     /// A payload that does not decode.
     #[error("malformed payload: {0}")]
     Malformed(#[from] DecodeError),
-    /// Something that should open or be sealed with a key was not.
+    /// Encryption or decryption failed.
     #[error("{0}")]
     Seal(#[from] SealError),
 }
@@ -72,7 +72,7 @@ const EOPNOTSUPP: i32 = 95;
 const EAGAIN: i32 = 11;
 
 impl Refusal {
-    /// The result for `AUTH_BAD_METHOD` or `MAuthReply`: a negative errno, as stock monitors give it.
+    /// Returns the result for `AUTH_BAD_METHOD` or `MAuthReply`: the negative errno that ceph-mon uses.
     #[must_use]
     pub fn code(&self) -> i32 {
         -match self {

@@ -1,8 +1,8 @@
-//! New keys, and the rule by which a service's rotating secrets follow each other.
+//! Key generation and the rotation of service secrets.
 //!
-//! A service holds three secrets: the previous one, under which tickets may still be in use; the current
-//! one, for new tickets; and the next one, so that services learn it before any ticket needs it. When the
-//! current one ends, a new secret is added and the oldest goes.
+//! A service holds three secrets: the previous one, whose tickets may still be in use; the current one, for new
+//! tickets; and the next one, so that services have it before any ticket needs it. When the current one expires, a
+//! new secret is added and the oldest is dropped.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 pub const SERVICES: [EntityType; 5] =
     [EntityType::Mon, EntityType::Mds, EntityType::Osd, EntityType::Mgr, EntityType::Auth];
 
-/// A new key; for kind `None` the absent one.
+/// Generates a key. Returns the empty key for kind `None`.
 pub fn generate_key(kind: CryptoKind, wall: UTime, rng: &mut dyn CryptoRng) -> CryptoKey {
     match kind {
         CryptoKind::None => CryptoKey::default(),
@@ -26,16 +26,16 @@ pub fn generate_key(kind: CryptoKind, wall: UTime, rng: &mut dyn CryptoRng) -> C
     }
 }
 
-/// Whether [`rotate`] would change something.
+/// Returns whether [`rotate`] would change the secrets.
 #[must_use]
 pub fn is_due(secrets: &RotatingSecrets, wall: UTime) -> bool {
-    // The second oldest, whatever the clock says: `RotatingSecrets::current` already skips an ended one.
+    // Take the second oldest regardless of the time: `RotatingSecrets::current` would skip an expired secret.
     let current = secrets.secrets.values().nth(1);
     secrets.secrets.len() < ROTATING_COUNT || current.is_none_or(|secret| secret.expires <= wall)
 }
 
-/// Adds secrets of a kind until three are there and the current one is valid, and drops the oldest.
-/// `ttl` is how long tickets of that service are valid. Returns whether anything changed.
+/// Adds secrets of type `kind` until there are three and the current one is valid, dropping the oldest. `ttl` is
+/// the ticket lifetime of the service. Returns whether anything changed.
 pub fn rotate(
     secrets: &mut RotatingSecrets,
     kind: CryptoKind,
@@ -44,7 +44,7 @@ pub fn rotate(
     rng: &mut dyn CryptoRng,
 ) -> bool {
     let mut changed = false;
-    // Three additions make every secret new; more cannot help, whatever clock and ttl are.
+    // Three additions replace every secret, so more cannot help for any clock value or TTL.
     for _ in 0..ROTATING_COUNT {
         if kind == CryptoKind::None || !is_due(secrets, wall) {
             break;
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn three_secrets_are_made_at_first_and_one_follows_per_ttl() {
+    fn creates_three_secrets_then_one_per_ttl() {
         let mut secrets = RotatingSecrets::default();
         assert!(rotate(&mut secrets, CryptoKind::Aes, TTL, at(1000), &mut rng()));
         assert_eq!(expirations(&secrets), [(1, 1100), (2, 1200), (3, 1300)]);
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends_at_the_end_of_time() {
+    fn rotation_terminates_at_the_maximum_time() {
         for ttl in [Duration::ZERO, TTL, Duration::MAX] {
             let mut secrets = RotatingSecrets::default();
             rotate(&mut secrets, CryptoKind::Aes, ttl, at(u32::MAX), &mut rng());

@@ -1,11 +1,11 @@
-//! Sealed values: what cephx encrypts, with either key type.
+//! Encryption of cephx values with either key type.
 //!
 //! ```text
 //! plaintext = u8 1 | le64 0xff009cad8826aa55 | value        ("encode_encrypt" in CephxProtocol.h)
 //! ```
 //!
-//! AES-128 has one way to seal; aes256k derives other keys for each [`Usage`], so that a blob of one kind
-//! cannot be passed off as another.
+//! AES-128 uses one key for everything. aes256k derives separate keys for each [`Usage`], so that a blob of one
+//! kind cannot be passed off as another.
 
 use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::encode::{Decode, DecodeError, Encode, Reader, prefixed};
@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use crate::{aes128, aes256k};
 
-/// What is sealed: the RFC 8009 key usage number. The numbers were found by decrypting what stock 20.2.4
+/// The RFC 8009 key usage number of an encrypted value. The numbers were found by decrypting what Ceph 20.2.4
 /// sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u32)]
@@ -29,33 +29,33 @@ pub enum Usage {
     Authorize = 0x10,
     /// The challenge to an authorizer, under a service session key.
     AuthorizeChallenge = 0x11,
-    /// The answer to an authorizer, under a service session key.
+    /// The reply to an authorizer, under a service session key.
     AuthorizeReply = 0x12,
     /// Rotating secrets for a daemon, under its own key.
     RotatingSecrets = 0x20,
-    /// The inside of a ticket, under the service's rotating secret or, between monitors, the `mon.` key.
+    /// The content of a ticket, under the service's rotating secret or, between monitors, the `mon.` key.
     TicketInfo = 0x30,
 }
 
-/// Why something cannot be sealed or opened. The receiver cannot tell a wrong key from damage, and
-/// must not tell the peer which it was.
+/// An encryption or decryption error. The receiver cannot distinguish a wrong key from corruption, and must not
+/// reveal to the peer which it was.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
-    /// The key is of no type that can seal, or its length is not its type's.
+    /// The key's type cannot encrypt, or its length does not match its type.
     #[error("a key of type {kind} cannot be used; replace it with an aes or aes256k key")]
     UnusableKey {
-        /// The type.
+        /// The key's type.
         kind: CryptoKind,
     },
-    /// Not sealed with this key (for this usage), or changed on the way.
-    #[error("sealed data does not open with this key")]
+    /// The data was not encrypted with this key and usage, or was altered in transit.
+    #[error("the data cannot be decrypted with this key")]
     Damaged,
-    /// It opened, but does not hold what it should.
-    #[error("sealed data holds something else: {0}")]
+    /// The data was decrypted, but cannot be decoded.
+    #[error("cannot decode the decrypted data: {0}")]
     Content(#[from] DecodeError),
 }
 
-/// Seals a value; no length prefix.
+/// Encrypts a value, without a length prefix.
 ///
 /// # Errors
 /// [`SealError::UnusableKey`].
@@ -72,14 +72,14 @@ pub fn seal(
     })
 }
 
-/// Opens a sealed value without length prefix. What is left after the value is ignored, as stock does.
+/// Decrypts a value that has no length prefix. Trailing bytes are ignored, as in Ceph.
 ///
 /// # Errors
 /// Any of [`SealError`].
-pub fn open<T: Decode>(key: &CryptoKey, usage: Usage, sealed: &[u8]) -> Result<T, SealError> {
+pub fn open<T: Decode>(key: &CryptoKey, usage: Usage, encrypted: &[u8]) -> Result<T, SealError> {
     let plain = match cipher(key)? {
-        Cipher::Aes128(key) => aes128::decrypt(key, sealed)?,
-        Cipher::Aes256k(key) => aes256k::decrypt(key, usage as u32, sealed)?,
+        Cipher::Aes128(key) => aes128::decrypt(key, encrypted)?,
+        Cipher::Aes256k(key) => aes256k::decrypt(key, usage as u32, encrypted)?,
     };
     let mut input = Reader::new(&plain);
     let envelope = <(u8, u64)>::decode(&mut input).map_err(|_| SealError::Damaged)?;
@@ -89,7 +89,7 @@ pub fn open<T: Decode>(key: &CryptoKey, usage: Usage, sealed: &[u8]) -> Result<T
     Ok(T::decode(&mut input)?)
 }
 
-/// Seals a value and appends it with a length prefix.
+/// Encrypts a value and appends it with a length prefix.
 pub(crate) fn seal_prefixed(
     out: &mut Vec<u8>,
     key: &CryptoKey,
@@ -97,12 +97,12 @@ pub(crate) fn seal_prefixed(
     value: &(impl Encode + ?Sized),
     rng: &mut dyn CryptoRng,
 ) -> Result<(), SealError> {
-    let sealed = seal(key, usage, value, rng)?;
-    prefixed(out, |out| out.extend_from_slice(&sealed));
+    let encrypted = seal(key, usage, value, rng)?;
+    prefixed(out, |out| out.extend_from_slice(&encrypted));
     Ok(())
 }
 
-/// Reads a length-prefixed sealed value and opens it.
+/// Reads and decrypts a length-prefixed value.
 pub(crate) fn open_prefixed<T: Decode>(
     key: &CryptoKey,
     usage: Usage,
@@ -114,7 +114,7 @@ pub(crate) fn open_prefixed<T: Decode>(
 const ENVELOPE_VERSION: u8 = 1;
 const MAGIC: u64 = 0xff00_9cad_8826_aa55;
 
-/// A value as it is before encryption.
+/// Returns the plaintext of a value: version, magic number and encoding.
 pub(crate) fn enveloped(value: &(impl Encode + ?Sized)) -> Zeroizing<Vec<u8>> {
     let mut plain = Zeroizing::new(Vec::with_capacity(256));
     ENVELOPE_VERSION.encode(&mut plain);
@@ -123,7 +123,7 @@ pub(crate) fn enveloped(value: &(impl Encode + ?Sized)) -> Zeroizing<Vec<u8>> {
     plain
 }
 
-/// A key's secret with the length that its type asks for.
+/// A key's secret, with the length that its type requires.
 pub(crate) enum Cipher<'a> {
     Aes128(&'a [u8; aes128::KEY_BYTES]),
     Aes256k(&'a [u8; aes256k::KEY_BYTES]),
@@ -144,16 +144,16 @@ mod tests {
     use crate::testing::{keys_of_both_types, rng};
 
     #[test]
-    fn both_key_types_round_trip_and_refuse_the_wrong_key() {
+    fn both_key_types_round_trip_and_reject_the_wrong_key() {
         for (key, other) in keys_of_both_types() {
-            let sealed = seal(&key, Usage::Authorize, &(7u64, 9u64), &mut rng()).unwrap();
-            assert_eq!(open(&key, Usage::Authorize, &sealed), Ok((7u64, 9u64)));
-            assert_eq!(open::<(u64, u64)>(&other, Usage::Authorize, &sealed), Err(SealError::Damaged));
+            let encrypted = seal(&key, Usage::Authorize, &(7u64, 9u64), &mut rng()).unwrap();
+            assert_eq!(open(&key, Usage::Authorize, &encrypted), Ok((7u64, 9u64)));
+            assert_eq!(open::<(u64, u64)>(&other, Usage::Authorize, &encrypted), Err(SealError::Damaged));
         }
     }
 
     #[test]
-    fn an_empty_key_seals_nothing() {
+    fn an_empty_key_cannot_encrypt() {
         let error = seal(&CryptoKey::default(), Usage::Authorize, &1u8, &mut rng());
         assert_eq!(error, Err(SealError::UnusableKey { kind: CryptoKind::None }));
     }

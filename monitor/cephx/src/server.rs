@@ -8,8 +8,8 @@
 //!                                                   (pause: NeedGlobalId, for a new one)
 //!                  <------  AUTH_DONE   AUTH ticket, connection secret, service tickets
 //! ```
-//! Another monitor sends an authorizer instead (see `authorizer`). A handshake is judged by an
-//! [`AuthView`], an immutable picture of the auth database; each step may get a newer one.
+//! Another monitor sends an authorizer instead (see `authorizer`). A handshake is checked against an [`AuthView`],
+//! an immutable snapshot of the auth database; each step may get a newer one.
 
 use bytes::Bytes;
 use mon_types::auth::EntityAuth;
@@ -33,26 +33,26 @@ use crate::seal::{Usage, seal_prefixed};
 use crate::ticket::SECRET_ID_MON;
 pub use crate::view::{AuthView, TicketTtl};
 
-/// The circumstances of one step.
+/// The inputs of one handshake step.
 pub struct Context<'a> {
-    /// The auth database as it is now.
+    /// The current snapshot of the auth database.
     pub view: &'a AuthView,
     /// Wall-clock time.
     pub wall: UTime,
     /// Whether the connection will be in secure mode, and needs a secret for it.
     pub secure: bool,
-    /// Whether monitors need not prove themselves (`auth_cluster_required = none`).
+    /// Whether monitors may connect without authentication (`auth_cluster_required = none`).
     pub monitors_unproven: bool,
-    /// Where challenges and keys come from.
+    /// The source of challenges and keys.
     pub rng: &'a mut dyn CryptoRng,
 }
 
-/// What to do after a step.
+/// The caller's next action after a handshake step.
 #[derive(Debug)]
 pub enum Step {
     /// Send `AUTH_REPLY_MORE` with this payload.
     More(Bytes),
-    /// The proof holds, but the client needs a new global id: call [`ServerHandshake::global_id`].
+    /// The proof is valid, but the client needs a new global ID: call [`ServerHandshake::global_id`].
     NeedGlobalId,
     /// Send `AUTH_DONE`.
     Done(Box<Authenticated>),
@@ -60,44 +60,44 @@ pub enum Step {
     Refused(Refusal),
 }
 
-/// A handshake that ended well.
+/// The result of a successful handshake.
 pub struct Authenticated {
     pub entity: EntityName,
-    /// Its cluster-wide id; 0 for a monitor.
+    /// The peer's global ID; 0 for a monitor.
     pub global_id: GlobalId,
-    /// Its capabilities with monitors, in text; empty for a monitor, which is above them.
+    /// The peer's mon caps as text; empty for a monitor, to which caps do not apply.
     pub caps: String,
-    /// The key to sign the handshake with; none without authentication.
+    /// The key that signs the handshake; `None` without authentication.
     pub session_key: Option<CryptoKey>,
-    /// What the keys of secure mode are cut from; empty in crc mode.
+    /// The source of the secure mode keys; empty in crc mode.
     pub connection_secret: Zeroizing<Vec<u8>>,
     /// The payload of `AUTH_DONE`.
     pub payload: Bytes,
-    /// Whether it showed the `mon.` ticket that only monitors can make.
+    /// Whether the peer presented the `mon.` ticket, which only monitors can issue.
     pub is_monitor: bool,
-    /// How it came by its global id.
+    /// How the peer obtained its global ID.
     pub origin: IdOrigin,
-    /// The key that is to replace its present one, when it proved that one.
+    /// The entity's pending key, if the peer authenticated with it.
     pub used_pending_key: Option<CryptoKey>,
 }
 
-/// How a client came by its global id (`global_id_status_t`).
+/// How a client obtained its global ID (`global_id_status_t`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IdOrigin {
-    /// Just allocated.
+    /// Newly allocated.
     New,
-    /// Just allocated, to one of whom it is not known whether it can take it back rightly.
+    /// Newly allocated, to a legacy client that may be unable to reclaim it securely.
     NewToLegacy,
-    /// Taken back with the ticket that it belongs to.
+    /// Reclaimed with the matching ticket.
     Reclaimed,
-    /// Taken back without, which `allow_insecure_reclaim` lets legacy clients do.
+    /// Reclaimed without a valid ticket, which `allow_insecure_reclaim` permits for legacy clients.
     ReclaimedInsecurely,
-    /// It has none (a monitor), or nothing was proven.
+    /// The peer is a monitor, which has no global ID, or did not authenticate.
     None,
 }
 
 impl IdOrigin {
-    /// Ceph's word for it.
+    /// Returns Ceph's name for the status.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -110,7 +110,7 @@ impl IdOrigin {
     }
 }
 
-/// One handshake with a peer that connected to us.
+/// The server side of a handshake on an incoming connection.
 #[derive(Debug, Default)]
 pub struct ServerHandshake {
     state: State,
@@ -137,9 +137,9 @@ enum State {
     Monitor {
         challenge: u64,
     },
-    /// A client has proven its key and waits for a global id.
+    /// A client has proven its key and waits for a global ID.
     Proven(Proven),
-    /// One without authentication waits for a global id.
+    /// An unauthenticated client waits for a global ID.
     Unauthenticated {
         entity: EntityName,
     },
@@ -150,7 +150,7 @@ enum State {
 #[derive(Debug)]
 struct Login {
     entity: EntityName,
-    /// The id that it claims to have already.
+    /// The global ID that the client reclaims.
     claimed: Option<GlobalId>,
 }
 
@@ -158,44 +158,44 @@ struct Login {
 #[derive(Debug)]
 struct Proven {
     entity: EntityName,
-    /// The key that it proved; the answer is sealed under it.
+    /// The key that the client proved; the reply is encrypted with it.
     key: CryptoKey,
     used_pending_key: bool,
     other_keys: u32,
     is_msgr1: bool,
     origin: IdOrigin,
-    /// Set when it showed its old AUTH ticket: the new one is sealed under its session key.
+    /// The session key of the old AUTH ticket, if the client presented one. The new ticket is encrypted with it.
     old_session_key: Option<CryptoKey>,
 }
 
 impl ServerHandshake {
-    /// One that has heard nothing yet.
+    /// Creates a handshake in its initial state.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The methods that a refusal should name.
+    /// Returns the allowed methods, which a rejection lists.
     #[must_use]
     pub fn methods(view: &AuthView) -> &'static [u32] {
         if view.allow_none { &[METHOD_CEPHX, METHOD_NONE] } else { &[METHOD_CEPHX] }
     }
 
-    /// The name that the peer claims, proven or not. The id is as the peer sent it.
+    /// Returns the name that the peer claims, verified or not. Its ID part is exactly as the peer sent it.
     #[must_use]
     pub fn claimant(&self) -> Option<&EntityName> {
         self.claimant.as_ref()
     }
 
-    /// Takes the method and payload of `AUTH_REQUEST`. A client may ask again with another method after
-    /// a refusal, so this starts over.
+    /// Handles `AUTH_REQUEST`. This restarts the handshake, because a client may retry with another method after a
+    /// rejection.
     pub fn request(&mut self, context: &mut Context<'_>, method: u32, payload: &[u8]) -> Step {
         self.state = State::Over;
         self.claimant = None;
         self.start(context, method, payload).unwrap_or_else(Step::Refused)
     }
 
-    /// Takes the payload of `AUTH_REQUEST_MORE`.
+    /// Handles the payload of `AUTH_REQUEST_MORE`.
     pub fn more(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Step {
         let step = match std::mem::replace(&mut self.state, State::Over) {
             State::Client { login, challenge } => self.check_proof(context, login, challenge, payload),
@@ -207,7 +207,7 @@ impl ServerHandshake {
         step.unwrap_or_else(Step::Refused)
     }
 
-    /// Goes on after [`Step::NeedGlobalId`]; without an id the client is refused for now.
+    /// Continues after [`Step::NeedGlobalId`]. Without an ID, the client is rejected with a temporary error.
     pub fn global_id(&mut self, context: &mut Context<'_>, id: Option<GlobalId>) -> Step {
         let state = std::mem::replace(&mut self.state, State::Over);
         let Some(id) = id.filter(|id| *id != GlobalId(0)) else { return Step::Refused(Refusal::NoGlobalId) };
@@ -260,9 +260,9 @@ impl ServerHandshake {
         if context.view.mon.key.is_empty() && !context.view.ready && !context.monitors_unproven {
             return Err(Refusal::NotReady);
         }
-        let shown = open_monitor(context.view, payload)?;
+        let received = open_monitor(context.view, payload)?;
         let challenge = context.rng.next_u64();
-        let payload = shown.challenge(challenge, context.rng)?;
+        let payload = received.challenge(challenge, context.rng)?;
         self.state = State::Monitor { challenge };
         Ok(Step::More(payload))
     }
@@ -330,8 +330,8 @@ impl Login {
     }
 }
 
-/// The key that the proof was made with: the present one or the pending one. Both are tried whatever the
-/// first says, so that time tells nothing.
+/// Returns the key that the proof was computed with, and whether it is the pending key. Both keys are always tried,
+/// to avoid a timing leak.
 fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(&CryptoKey, bool), Refusal> {
     let present = proof::verify(&auth.key, challenges, proof)?;
     let pending = match auth.pending() {
@@ -345,8 +345,8 @@ fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(
     }
 }
 
-/// Whether the old ticket belongs to the global id that is claimed; gives its session key. An ended
-/// ticket is good enough: it is as old as the id, and the secret that opens it is gone soon after.
+/// Verifies that the old ticket belongs to the claimed global ID, and returns its session key. An expired ticket is
+/// accepted: it is as old as the ID, and the secret that decrypts it is dropped soon after.
 pub(crate) fn reclaim(
     view: &AuthView,
     entity: &EntityName,
@@ -368,7 +368,7 @@ pub(crate) fn reclaim(
 fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Result<Step, Refusal> {
     let Context { view, wall, rng, secure, .. } = context;
     let caps = view.entity(&proven.entity).and_then(|auth| auth.caps_for(EntityType::Mon));
-    // A peer with the key of all monitors can do everything anyway; its keyring need not say so.
+    // A peer with the `mon.` key can do everything anyway, so its keyring need not list caps.
     let own = (proven.entity == EntityName::mon()).then(|| "allow *".to_owned());
     let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Refusal::NoCaps)?;
     let connection_secret = connection_secret(*secure, *rng);
@@ -378,14 +378,14 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
     let mut payload = Vec::new();
     let owner = Owner { entity: &entity, global_id: id, wall: *wall };
     let session_key = encode_auth_ticket(&mut payload, view, owner, &key, old_session_key.as_ref(), *rng)?;
-    // Clients before Nautilus ask for no other keys and know nothing of what follows.
+    // Clients before Nautilus request no other keys and do not expect the remaining fields.
     if other_keys != 0 {
-        let mut sealed = Vec::new();
+        let mut encrypted = Vec::new();
         if !is_msgr1 {
             let secret = connection_secret.as_slice();
-            seal_prefixed(&mut sealed, &session_key, Usage::ConnectionSecret, secret, *rng)?;
+            seal_prefixed(&mut encrypted, &session_key, Usage::ConnectionSecret, secret, *rng)?;
         }
-        sealed.as_slice().encode(&mut payload);
+        encrypted.as_slice().encode(&mut payload);
         let mut extra = Vec::new();
         encode_service_tickets(&mut extra, view, owner, other_keys, &session_key, *rng)?;
         extra.as_slice().encode(&mut payload);
@@ -428,27 +428,27 @@ fn unproven(entity: EntityName, is_monitor: bool) -> Authenticated {
 
 fn open_monitor(view: &AuthView, payload: &[u8]) -> Result<Shown, Refusal> {
     let mon_key = |id| (id == SECRET_ID_MON).then_some(&view.mon.key);
-    let shown = open_authorizer(&mut Reader::new(payload), EntityType::Mon, mon_key)?;
-    if shown.info.ticket.name != EntityName::mon() {
+    let received = open_authorizer(&mut Reader::new(payload), EntityType::Mon, mon_key)?;
+    if received.info.ticket.name != EntityName::mon() {
         return Err(Refusal::UnknownEntity);
     }
-    Ok(shown)
+    Ok(received)
 }
 
-/// The ticket's times are not looked at: whoever sealed it has the `mon.` key now, and clocks must not
-/// keep monitors apart.
+/// Completes a monitor's handshake. The ticket's times are ignored: the peer has proven that it has the `mon.` key
+/// now, and clock skew must not partition the monitors.
 fn finish_monitor(context: &mut Context<'_>, challenge: u64, payload: &[u8]) -> Result<Step, Refusal> {
-    let shown = open_monitor(context.view, payload)?;
-    if shown.challenge_plus_one != Some(challenge.wrapping_add(1)) {
+    let received = open_monitor(context.view, payload)?;
+    if received.challenge_plus_one != Some(challenge.wrapping_add(1)) {
         return Err(Refusal::WrongKey);
     }
     let connection_secret = connection_secret(context.secure, context.rng);
-    let payload = shown.reply(&connection_secret, context.rng)?;
+    let payload = received.reply(&connection_secret, context.rng)?;
     Ok(Step::Done(Box::new(Authenticated {
         entity: EntityName::mon(),
         global_id: GlobalId(0),
         caps: String::new(),
-        session_key: Some(shown.info.session_key),
+        session_key: Some(received.info.session_key),
         connection_secret,
         payload,
         is_monitor: true,

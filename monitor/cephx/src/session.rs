@@ -3,7 +3,7 @@
 //! ```text
 //! 0x0100 | Authenticate                              -> as in the handshake, without connection secret
 //! 0x0200 | authorizer for AUTH | u8 1, u32 services  -> 0x0200, 0 | service_ticket_reply
-//! 0x0400                                             -> 0x0400, 0 | sealed RotatingSecrets
+//! 0x0400                                             -> 0x0400, 0 | encrypted RotatingSecrets
 //! ```
 
 use bytes::Bytes;
@@ -27,11 +27,11 @@ use crate::server::{AuthView, reclaim};
 #[derive(Debug, Clone, Copy)]
 pub struct Principal<'a> {
     pub entity: &'a EntityName,
-    /// The cluster-wide id.
+    /// The session's global ID.
     pub global_id: GlobalId,
 }
 
-/// Answers the payload of a `MAuth`; gives the payload of the `MAuthReply` with result 0.
+/// Handles the payload of a `MAuth`. Returns the payload of the `MAuthReply` with result 0.
 ///
 /// # Errors
 /// A [`Refusal`], whose code is the reply's result; its payload is then empty.
@@ -55,9 +55,9 @@ pub fn answer(
     }
 }
 
-/// Renews the AUTH ticket. The proof in the request is made with the challenge of a handshake that is
-/// over and forgotten, and is not needed: the session is authenticated, the old ticket is shown, and only
-/// who has the entity's key can open the answer.
+/// Renews the AUTH ticket. The proof in the request uses the challenge of a finished handshake, which is no longer
+/// known. It is not needed: the session is authenticated, the old ticket is presented, and decrypting the reply
+/// requires the entity's key.
 fn renew(
     view: &AuthView,
     owner: Owner<'_>,
@@ -88,8 +88,8 @@ fn service_tickets(
     rng: &mut dyn CryptoRng,
 ) -> Result<Bytes, Refusal> {
     let secrets = view.rotating.get(&EntityType::Auth);
-    let shown = open_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
-    let ticket = &shown.info.ticket;
+    let received = open_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
+    let ticket = &received.info.ticket;
     if ticket.name != *owner.entity || ticket.global_id != owner.global_id {
         return Err(Refusal::TicketBad);
     }
@@ -99,7 +99,7 @@ fn service_tickets(
     let ServiceTicketRequest { keys } = ServiceTicketRequest::decode(input)?;
     let mut out = Vec::new();
     ResponseHeader { request: GET_PRINCIPAL_SESSION_KEY, status: 0 }.encode(&mut out);
-    match encode_service_tickets(&mut out, view, owner, keys, &shown.info.session_key, rng)? {
+    match encode_service_tickets(&mut out, view, owner, keys, &received.info.session_key, rng)? {
         0 => Err(Refusal::NoServiceSecret),
         _ => Ok(out.into()),
     }

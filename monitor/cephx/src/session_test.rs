@@ -1,4 +1,4 @@
-//! Requests inside a session, asked by our client.
+//! Tests of in-session requests, sent by this crate's client.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::session::{Principal, answer};
 use crate::testing::{KINDS, NOW, admin, any_bytes, at, key, log_in, osd, rng, view};
 
 #[test]
-fn tickets_for_more_services_are_had_inside_the_session() {
+fn more_service_tickets_are_issued_inside_the_session() {
     for kind in KINDS {
         let view = view(kind, CryptoKind::Aes256k);
         let (_, client) = log_in(&view, &admin(), &key(kind, 1));
@@ -32,9 +32,9 @@ fn tickets_for_more_services_are_had_inside_the_session() {
     }
 }
 
-/// Somebody raises `auth_service_ticket_ttl`: the secrets that there are end as they would have.
+/// Raising `auth_service_ticket_ttl` does not change the expiry of the existing secrets.
 #[test]
-fn a_ticket_does_not_outlive_what_services_know_it_by() {
+fn a_ticket_does_not_outlive_its_rotating_secret() {
     let mut view = view(CryptoKind::Aes256k, CryptoKind::Aes256k);
     let before = Duration::from_secs(3600);
     assert_eq!(view.ttl.service, before);
@@ -82,7 +82,7 @@ fn a_daemon_gets_its_services_secrets_and_a_client_none() {
 
 proptest! {
     #[test]
-    fn hostile_session_requests_are_refused(kind in prop_oneof![Just(0x100u16), Just(0x200), any::<u16>()], tail in any_bytes()) {
+    fn hostile_session_requests_are_rejected(kind in prop_oneof![Just(0x100u16), Just(0x200), any::<u16>()], tail in any_bytes()) {
         let view = view(CryptoKind::Aes, CryptoKind::Aes256k);
         let mut payload = kind.to_bytes().to_vec();
         payload.extend(tail);

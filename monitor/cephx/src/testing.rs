@@ -38,7 +38,7 @@ pub(crate) fn key(kind: CryptoKind, fill: u8) -> CryptoKey {
     CryptoKey::new(kind, at(1), vec![fill; kind.secret_len()]).unwrap()
 }
 
-/// For each type a key and another one.
+/// Returns two different keys of each type.
 pub(crate) fn keys_of_both_types() -> [(CryptoKey, CryptoKey); 2] {
     [CryptoKind::Aes, CryptoKind::Aes256k].map(|kind| (key(kind, 0x41), key(kind, 0x42)))
 }
@@ -110,7 +110,7 @@ impl<'a> Server<'a> {
         Self { view, secure: true, monitors_unproven: false, handshake: ServerHandshake::new(), rng: rng() }
     }
 
-    /// One whose challenges and keys differ.
+    /// Creates a server with a different random seed, and so different challenges and keys.
     pub(crate) fn another(view: &'a AuthView) -> Self {
         Self { rng: ChaCha8Rng::seed_from_u64(1), ..Self::new(view) }
     }
@@ -149,21 +149,21 @@ impl<'a> Server<'a> {
 pub(crate) fn more(step: Step) -> Bytes {
     match step {
         Step::More(payload) => payload,
-        other => panic!("no challenge but {other:?}"),
+        other => panic!("expected a challenge, got {other:?}"),
     }
 }
 
 pub(crate) fn done(step: Step) -> Authenticated {
     match step {
         Step::Done(authenticated) => *authenticated,
-        other => panic!("not done but {other:?}"),
+        other => panic!("expected Done, got {other:?}"),
     }
 }
 
 pub(crate) fn refused(step: Step) -> Refusal {
     match step {
         Step::Refused(refusal) => refusal,
-        other => panic!("not refused but {other:?}"),
+        other => panic!("expected a rejection, got {other:?}"),
     }
 }
 

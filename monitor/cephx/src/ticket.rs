@@ -1,16 +1,16 @@
-//! Tickets: what the monitor hands out, and what lets a client talk to a service.
+//! Tickets, which the monitor issues and a client presents to a service.
 //!
 //! ```text
-//! service_ticket_reply: u8 1 | u32 n | n * { u32 service | u8 1 | sealed ServiceTicket
-//!                                          | u8 0, bl TicketBlob   or   u8 1, sealed bl TicketBlob }
+//! service_ticket_reply: u8 1 | u32 n | n * { u32 service | u8 1 | encrypted ServiceTicket
+//!                                          | u8 0, bl TicketBlob   or   u8 1, encrypted bl TicketBlob }
 //! ServiceTicket: u8 1 | CryptoKey session_key | utime validity
-//! TicketBlob:    u8 1 | u64 secret_id | bl sealed TicketInfo        (opaque to the client)
+//! TicketBlob:    u8 1 | u64 secret_id | bl encrypted TicketInfo        (opaque to the client)
 //! TicketInfo:    u8 1 | AuthTicket | CryptoKey session_key
 //! AuthTicket:    u8 2 | EntityName | u64 global_id | u64 auid | utime created | utime expires
 //!                     | AuthCapsInfo | u32 flags
 //! ```
-//! The client opens the `ServiceTicket`, the service opens the `TicketInfo`, and both find the same
-//! session key.
+//! The client decrypts the `ServiceTicket` and the service decrypts the `TicketInfo`. Both contain the same session
+//! key.
 
 use std::time::Duration;
 
@@ -27,36 +27,36 @@ use crate::seal::{SealError, Usage, open, open_prefixed, seal, seal_prefixed};
 /// A ticket with its session key, as its owner holds it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
-    /// The service that it is for; `Auth` for the one that gets others.
+    /// The target service; `Auth` for the ticket that obtains other tickets.
     pub service: EntityType,
-    /// What owner and service share.
+    /// The key shared by the owner and the service.
     pub session_key: CryptoKey,
-    /// How long it is valid from when it was handed out.
+    /// The lifetime, counted from the time of issue.
     pub validity: Duration,
-    /// What the owner shows to the service.
+    /// The part that the owner presents to the service.
     pub blob: TicketBlob,
 }
 
-/// A ticket as it travels: sealed for the service.
+/// A ticket on the wire, encrypted for the service.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct TicketBlob {
-    /// Which of the service's rotating secrets opens it; [`SECRET_ID_MON`] for the `mon.` key.
+    /// The ID of the rotating secret that decrypts the ticket; [`SECRET_ID_MON`] for the `mon.` key.
     pub secret_id: u64,
-    /// The sealed [`TicketInfo`].
+    /// The encrypted [`TicketInfo`].
     pub sealed: Bytes,
 }
 
-/// The secret id of tickets that monitors make for each other.
+/// The secret ID of the tickets that monitors issue for each other.
 pub const SECRET_ID_MON: u64 = u64::MAX;
 
-/// What a service finds in a ticket.
+/// The content of a ticket, as decrypted by the service.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct TicketInfo {
-    /// Its holder.
+    /// The ticket's holder, lifetime and caps.
     pub ticket: AuthTicket,
-    /// What owner and service share.
+    /// The key shared by the owner and the service.
     pub session_key: CryptoKey,
 }
 
@@ -65,13 +65,13 @@ pub struct TicketInfo {
 pub struct AuthTicket {
     /// The owner.
     pub name: EntityName,
-    /// Its cluster-wide id; 0 between monitors.
+    /// The owner's global ID; 0 between monitors.
     pub global_id: GlobalId,
-    /// When it was made, by the wall clock of the monitor that made it.
+    /// The time of issue, by the issuing monitor's wall clock.
     pub created: UTime,
-    /// When it ends, by the same clock.
+    /// The expiry time, by the issuing monitor's wall clock.
     pub expires: UTime,
-    /// What the owner may do with the service.
+    /// The owner's caps for the service.
     pub caps: TicketCaps,
 }
 
@@ -79,14 +79,14 @@ pub struct AuthTicket {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct TicketCaps {
-    /// Whether everything is allowed, whatever `caps` says (`AUTH_NONE`).
+    /// Whether everything is allowed, regardless of `caps` (`AUTH_NONE`).
     pub allow_all: bool,
     /// The caps: an encoded string, or empty.
     pub caps: Bytes,
 }
 
 impl AuthTicket {
-    /// Whether it has ended.
+    /// Returns whether the ticket has expired at `wall`.
     #[must_use]
     pub fn is_expired(&self, wall: UTime) -> bool {
         self.expires < wall
@@ -94,7 +94,7 @@ impl AuthTicket {
 }
 
 impl TicketBlob {
-    /// Seals a ticket for its service.
+    /// Encrypts a ticket for its service.
     ///
     /// # Errors
     /// [`SealError::UnusableKey`].
@@ -107,7 +107,7 @@ impl TicketBlob {
         Ok(Self { secret_id, sealed: seal(secret, Usage::TicketInfo, info, rng)?.into() })
     }
 
-    /// Opens a ticket with the secret that its id names.
+    /// Decrypts a ticket with the secret that `secret_id` identifies.
     ///
     /// # Errors
     /// Any of [`SealError`].
@@ -116,8 +116,8 @@ impl TicketBlob {
     }
 }
 
-/// Appends a `service_ticket_reply`: session keys sealed under `key`, blobs under `blob_key` if there is
-/// one (the old session key, when a ticket is renewed).
+/// Appends a `service_ticket_reply`. Session keys are encrypted with `key`, and blobs with `blob_key` if it is set
+/// (the old session key, when a ticket is renewed).
 pub(crate) fn encode_reply(
     out: &mut Vec<u8>,
     tickets: &[Ticket],
@@ -181,7 +181,7 @@ struct ServiceTicket {
 }
 
 const AUTH_TICKET_VERSION: u8 = 2;
-/// The user id of an abandoned feature; 20.2.4 refuses tickets with another value.
+/// The user ID of an abandoned feature; Ceph 20.2.4 rejects tickets with any other value.
 const AUID: u64 = u64::MAX;
 const NO_FLAGS: u32 = 0;
 

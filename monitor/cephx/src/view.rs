@@ -1,4 +1,4 @@
-//! The picture of the auth database that handshakes and in-session requests are judged by.
+//! The snapshot of the auth database against which handshakes and in-session requests are checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,15 +9,15 @@ use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::key_server::Entities;
 
-/// What handshakes are judged by.
+/// An immutable snapshot of the auth database and the auth settings.
 #[derive(Debug, Clone)]
 pub struct AuthView {
-    /// Whether the auth database can be trusted to be the cluster's: false before the first quorum, when
-    /// clients are told to come back. Monitors authenticate each other regardless.
+    /// Whether the auth database is known to be the cluster's. False before the first quorum, when clients have to
+    /// retry later. Monitors authenticate each other regardless.
     pub ready: bool,
     /// Keys and caps. `mon.` is among them once a command has changed it.
     pub entities: Entities,
-    /// The secrets that tickets are sealed with, by service.
+    /// The secrets that encrypt tickets, by service.
     pub rotating: Arc<BTreeMap<EntityType, RotatingSecrets>>,
     /// The key with which monitors authenticate each other, with its caps. Empty until the store is loaded.
     pub mon: EntityAuth,
@@ -27,39 +27,39 @@ pub struct AuthView {
     pub allowed_ciphers: BTreeSet<CryptoKind>,
     /// Type of new rotating secrets (monmap `auth_service_cipher`).
     pub service_cipher: CryptoKind,
-    /// Whether clients may come without authentication (`auth_client_required` has `none`).
+    /// Whether clients may connect without authentication (`auth_client_required` has `none`).
     pub allow_none: bool,
-    /// Whether clients older than the fix of CVE-2021-20288 may take back a global id without showing the
-    /// ticket that it belongs to (`auth_allow_insecure_global_id_reclaim`).
+    /// Whether clients older than the fix of CVE-2021-20288 may reclaim a global ID without presenting its ticket
+    /// (`auth_allow_insecure_global_id_reclaim`).
     pub allow_insecure_reclaim: bool,
-    /// How long tickets are valid.
+    /// Ticket lifetimes.
     pub ttl: TicketTtl,
 }
 
-/// How long tickets are valid.
+/// Ticket lifetimes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TicketTtl {
-    /// AUTH tickets (`auth_mon_ticket_ttl`).
+    /// The lifetime of AUTH tickets (`auth_mon_ticket_ttl`).
     pub auth: Duration,
-    /// Tickets for services (`auth_service_ticket_ttl`).
+    /// The lifetime of service tickets (`auth_service_ticket_ttl`).
     pub service: Duration,
 }
 
 impl Default for TicketTtl {
-    /// Ceph's: 72 hours and one hour.
+    /// Returns Ceph's defaults: 72 hours and one hour.
     fn default() -> Self {
         Self { auth: Duration::from_secs(72 * 3600), service: Duration::from_secs(3600) }
     }
 }
 
 impl AuthView {
-    /// Keys and caps of an entity, `mon.` among them.
+    /// Returns the keys and caps of an entity, which may be `mon.`.
     #[must_use]
     pub fn entity(&self, name: &EntityName) -> Option<&EntityAuth> {
         self.entities.get(name).or_else(|| (*name == EntityName::mon()).then_some(&self.mon))
     }
 
-    /// How long a ticket for a service is valid.
+    /// Returns the lifetime of a ticket for `service`.
     #[must_use]
     pub fn ttl_of(&self, service: EntityType) -> Duration {
         if service == EntityType::Auth { self.ttl.auth } else { self.ttl.service }
