@@ -1,11 +1,11 @@
-//! Planted bugs: named switches that break the core on purpose, to prove that the simulator would notice.
+//! Planted bugs: named switches that break the core on purpose, to prove that the simulator detects each failure.
 //!
-//! They exist only in builds with the feature `planted-bugs`, which only the simulator uses; elsewhere `is_on` is the
-//! constant `false`. docs/internals/testing.md says how to add one.
+//! They exist only in builds with the feature `planted-bugs`, which only the simulator uses; elsewhere `is_on` is
+//! the constant `false`. docs/internals/testing.md describes how to add one.
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// A switch, with the file that it breaks and, if there was one, a real bug of the same kind.
+        /// A planted bug. Each names the file that it breaks and, if there was one, a real bug of the same kind.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bug {
             $($(#[$doc])* $name,)*
@@ -18,149 +18,154 @@ macro_rules! bugs {
 }
 
 bugs! {
-    /// `paxos/requirement.rs`: one acceptance less than a majority chooses a value.
+    /// `paxos/requirement.rs`: a value is chosen with one accept fewer than a majority.
     CommitWithMinority,
-    /// `paxos/requirement.rs`: the majority is of those in quorum, not of the monmap.
+    /// `paxos/requirement.rs`: the majority is computed from the quorum, not from the monmap.
     MajorityOfQuorum,
-    /// `paxos/requirement.rs`: a replaced member needs no more than a majority of the old map.
-    /// Single-server change safety, Raft dissertation 4.1 and the erratum of 2015.
+    /// `paxos/requirement.rs`: replacing a member needs only a majority of the old map. See single-server change
+    /// safety, Raft dissertation 4.1 and the erratum of 2015.
     ReplaceByOldMajority,
-    /// `paxos/begin.rs`: the leader counts its own acceptance before its disk has it.
+    /// `paxos/begin.rs`: the leader counts its own accept before the value is on its disk.
     OwnAcceptEarly,
-    /// `paxos/begin.rs`: a peon accepts before its disk has the value. Ack before fsync; etcd 14370 lost an
-    /// acknowledged write so.
+    /// `paxos/begin.rs`: a peon accepts before the value is on its disk. This is ack before fsync, by which etcd
+    /// 14370 lost an acknowledged write.
     AcceptBeforeSync,
-    /// `paxos/begin.rs`: a peon accepts under a lower number than it promised.
+    /// `paxos/begin.rs`: a peon accepts a lower proposal number than it promised.
     AcceptLowerNumber,
     /// `paxos/begin.rs`: a peon that lacks values accepts a later one.
     AcceptWithGap,
-    /// `paxos/begin.rs`: an acceptance for another version counts.
+    /// `paxos/begin.rs`: an accept for another version is counted.
     AcceptOfOtherVersion,
-    /// `paxos/begin.rs`: an acceptance under an earlier number counts. Its sender may have promised more since.
+    /// `paxos/begin.rs`: an accept with an earlier proposal number is counted. Its sender may have promised a
+    /// higher one since.
     AcceptOfOtherNumber,
-    /// `paxos/begin.rs`: learners that follow count as if they had accepted.
+    /// `paxos/begin.rs`: following learners are counted as if they had accepted.
     LearnerCounts,
-    /// `consensus/leaving.rs`: one of more than two commits a change of the monmap by itself.
+    /// `consensus/leaving.rs`: a single monitor out of more than two commits a monmap change alone.
     SurvivorOfMany,
     /// `paxos/collect.rs`: a promise is not written.
     PromiseNotStored,
-    /// `paxos/collect.rs`: a promise leaves before it is on disk.
+    /// `paxos/collect.rs`: a promise is sent before it is on disk.
     PromiseBeforeSync,
-    /// `paxos/collect.rs`: a leader uses its number before it is on disk.
+    /// `paxos/collect.rs`: a leader uses its proposal number before it is on disk.
     CollectBeforeSync,
-    /// `paxos/collect.rs`: one promise less than a majority ends phase 1.
+    /// `paxos/collect.rs`: phase 1 completes with one promise fewer than a majority.
     CollectFromMinority,
     /// `paxos/collect.rs`: a new leader ignores values that peons accepted.
     UncommittedOfPeonDropped,
     /// `paxos/collect.rs`: a new leader ignores the value that it accepted itself.
     UncommittedOfLeaderDropped,
-    /// `paxos/collect.rs`: of two accepted values the one under the lower number is taken up.
+    /// `paxos/collect.rs`: of two accepted values, the one with the lower proposal number is adopted.
     LowerUncommittedPreferred,
-    /// `paxos/collect.rs`: an accepted value is reported under the promise's number rather than its own. Ceph had
-    /// this before `pending_pn` was stored.
+    /// `paxos/collect.rs`: an accepted value is reported with the promised proposal number rather than its own.
+    /// Ceph had this bug before `pending_pn` was stored.
     UncommittedNumberForgotten,
-    /// `paxos/log.rs`: a number that was proposed under is not stored, and used again after a restart.
+    /// `paxos/log.rs`: a used proposal number is not stored, and is reused after a restart.
     NumberReused,
-    /// `paxos/log.rs`: a committed value is not stored where another one was accepted in its place.
+    /// `paxos/log.rs`: a committed value is not stored if another value was accepted for its version.
     ValueNotStored,
-    /// `paxos/log.rs`: `last_committed` moves without the value's changes. Ceph keeps both in one transaction.
+    /// `paxos/log.rs`: `last_committed` advances without the value's changes. Ceph writes both in one transaction.
     ChangesNotApplied,
-    /// `paxos/log.rs`: trimming takes one value more than it says.
+    /// `paxos/log.rs`: a trim deletes one value more than it records.
     TrimTooFar,
-    /// `paxos/commit.rs`: a committed value is reported before the store shows it.
+    /// `paxos/commit.rs`: a committed value is reported before it is readable in the store.
     CommittedBeforeApplied,
-    /// `paxos/read_index.rs`: no majority confirms reads. Raft's read-index without its round.
+    /// `paxos/read_index.rs`: reads are not confirmed by a majority. This is Raft's read-index without its round.
     ReadWithoutRound,
-    /// `paxos/read_index.rs`: reads join a round that began before they came in.
+    /// `paxos/read_index.rs`: reads join a round that began before they arrived.
     ReadJoinsRound,
-    /// `paxos/read_index.rs`: a confirmed read does not wait until the store shows its index.
+    /// `paxos/read_index.rs`: a confirmed read does not wait until its index is applied to the store.
     ReadNotAwaitingIndex,
-    /// `paxos/read_index.rs`: a new leader answers before the values of earlier terms are settled. Raft, 6.4 step 1.
+    /// `paxos/read_index.rs`: a new leader serves reads before the values of earlier terms are recovered. See Raft,
+    /// 6.4 step 1.
     ReadBeforeSettled,
-    /// `paxos/lease.rs`: accepting a value does not end the lease.
+    /// `paxos/lease.rs`: accepting a value does not revoke the lease.
     LeaseNotRevoked,
     /// `paxos/heartbeats.rs`: a peon acknowledges heartbeats of a leader that it has not promised to.
     AcknowledgeWithoutPromise,
-    /// `paxos.rs`: a committed monmap is not synced, but already shown to the member that it removes.
+    /// `paxos.rs`: a committed monmap is sent to the member that it removes before it is synced.
     MonmapNotSynced,
-    /// `consensus/leaving.rs`: a removed member stops as soon as one other member has the map.
+    /// `consensus/leaving.rs`: a removed member exits as soon as one other member has the map.
     LeavesTooEarly,
-    /// `probe.rs`: a removed member stops when others have the map, though they lack values before it.
+    /// `probe.rs`: a removed member exits when others have the map, although they lack earlier values.
     LeavesWithValues,
     /// `election.rs`: the election epoch is not stored.
     EpochNotStored,
     /// `election/propose.rs`: a second candidate is acknowledged in the same epoch.
     VoteTwice,
-    /// `election/propose.rs`: the acknowledgement leaves before the epoch is on disk.
+    /// `election/propose.rs`: the acknowledgement is sent before the epoch is on disk.
     VoteBeforeSync,
-    /// `election/finish.rs`: one acknowledgement less than a majority wins.
+    /// `election/finish.rs`: a candidate wins with one acknowledgement fewer than a majority.
     ElectedByMinority,
-    /// `consensus/quorum.rs`: a leader goes on when too few peons are left.
+    /// `consensus/quorum.rs`: a leader continues when too few peons are left.
     QuorumShrinksTooFar,
     /// `sync/marks.rs`: a member whose store must be synced takes part in elections.
     UnsyncedVotes,
-    /// `sync/marks.rs`: the store is not marked while it is filled.
+    /// `sync/marks.rs`: the store is not marked as incomplete during a sync.
     HalfSyncedUnmarked,
-    /// `sync/requester.rs`: the values that came during a full sync are not applied again at its end.
+    /// `sync/requester.rs`: the values that arrived during a full sync are not replayed at its end.
     SyncWithoutReplay,
     /// `sync/provider.rs`: values that are committed while a requester reads are not sent to it.
     ProviderMovesOn,
-    /// `sync.rs`: a provider sends values that it has not synced itself, to a member that deletes its own.
+    /// `sync.rs`: a provider sends values that it has not synced to disk itself, to a member that deletes its own.
     ProvidesUnsynced,
-    /// `paxos/log.rs`: the wipe takes the promises with it.
+    /// `paxos/log.rs`: wiping the store also deletes the promises.
     SyncForgetsPromises,
-    /// `paxos/log.rs`: the provider's promises are taken over as our own.
+    /// `paxos/log.rs`: the requester adopts the provider's promises as its own.
     SyncCopiesPromises,
-    /// `sync.rs`: the store is wiped when a sync is asked for. Members that sync from each other lose everything.
+    /// `sync.rs`: the store is wiped as soon as a sync is requested. Members that sync from each other lose
+    /// everything.
     WipeBeforeConsent,
     /// `sync/marks.rs`: the value at the floor is not restored after a sync.
     FloorValueDropped,
     /// `sync/marks.rs`: an accepted value is not restored after a sync.
     AcceptedLostInSync,
-    /// `probe.rs`: a store that was cut short in a sync takes a peer that has less.
+    /// `probe.rs`: a monitor whose sync was interrupted syncs from a peer that has less data.
     FloorIgnored,
-    /// `operations/subscribe.rs`: a subscription for one time does not end.
+    /// `operations/subscribe.rs`: a one-time subscription is not removed.
     OneTimeGoesOn,
     /// `consensus/route.rs`: a member votes after `quorum exit`.
     ExitedVotes,
-    /// `operations/propose.rs`: an operation is answered when its value is proposed, not when it is chosen. Ack before
-    /// commit, the oldest of them all.
+    /// `operations/propose.rs`: an operation is answered when its value is proposed, not when it is chosen. This is
+    /// the classic ack before commit.
     AnsweredBeforeCommit,
-    /// `operations.rs`: operations in flight at the end of a quorum are answered as done. Ceph once lost pending
-    /// changes of a service at a change of leaders.
+    /// `operations.rs`: operations in flight when the quorum is lost are reported as successful. Ceph once lost
+    /// pending changes of a service at a leader change.
     UncertainTakenForDone,
-    /// `operations/propose.rs`: operations in flight at the end of a quorum are prepared again, without looking whether
-    /// they were committed.
+    /// `operations/propose.rs`: operations in flight when the quorum is lost are prepared again, without checking
+    /// whether they were committed.
     UncertainTakenForLost,
-    /// `operations/propose.rs`: a leader that lost its quorum sends forwarded operations again, as the peons do, too.
+    /// `operations/propose.rs`: a leader that lost its quorum resubmits forwarded operations, which the peons
+    /// resend too.
     ForwardedAskedForAgain,
-    /// `service/monmap/change.rs`: several changes of the members go into one epoch. Single-server change, Raft
+    /// `service/monmap/change.rs`: several membership changes go into one epoch. See single-server change, Raft
     /// dissertation 4.1.
     MembersChangedTogether,
-    /// `operations/reply_cache.rs`: a write that arrives again is carried out again.
+    /// `operations/reply_cache.rs`: a resent write is executed again.
     DoneAgain,
-    /// `operations/reply_cache.rs`: the result of a write that changed nothing is not kept. A late copy may find
-    /// something to change.
+    /// `operations/reply_cache.rs`: the result of a write that changed nothing is not cached. A delayed duplicate
+    /// may then change something.
     RefusalForgotten,
-    /// `operations/forward.rs`: the answer to a forwarded command goes to the client that waits longest.
+    /// `operations/forward.rs`: the reply to a forwarded command goes to the client that has waited longest.
     RoutedToAnother,
-    /// `operations/understand.rs`: the peon leaves the check of caps to the leader, and the leader assumes that the
-    /// peon made it.
+    /// `operations/parse_and_authorize.rs`: the peon leaves the caps check to the leader, and the leader assumes
+    /// that the peon did it.
     CapsUncheckedOnForward,
-    /// `operations/propose.rs`: a leader whose disk is full takes writes.
+    /// `operations/propose.rs`: a leader whose disk is full accepts writes.
     FullDiskIgnored,
     /// `operations/submit.rs`: reads are answered from the local store without confirmation. Jepsen's first finding in
     /// etcd and Consul.
     ReadUnconfirmed,
-    /// `operations/subscribe.rs`: a resumed subscription skips what it missed. etcd 15220 lost events so.
+    /// `operations/subscribe.rs`: a resumed subscription skips the versions that it missed. etcd 15220 lost events
+    /// this way.
     SubscriptionGap,
     /// `operations/subscribe.rs`: the last version that was sent is sent again.
     SubscriptionRepeats,
     /// `operations/subscribe.rs`: a new subscription is answered without a confirmed read.
     SubscriptionUnconfirmed,
-    /// `service/kv/subscribe.rs`: caps for one key also show longer keys that begin with it.
+    /// `service/kv/subscribe.rs`: caps for one key also expose longer keys that begin with it.
     SubscriptionIgnoresCaps,
-    /// `operations/subscribe.rs`: subscribers get content of a store that a sync has filled in part.
+    /// `operations/subscribe.rs`: subscribers are served from a partially synced store.
     HalfSyncedServed,
     /// `service/state.rs`: services load a half-synced store.
     HalfSyncedLoaded,
@@ -170,74 +175,76 @@ bugs! {
     RevisionOfTwoValues,
     /// `service/kv.rs`: of several keys in one value the last is left out.
     BatchDropsLast,
-    /// `service/kv.rs`: subscribers are not told of removed keys.
+    /// `service/kv.rs`: subscribers are not notified of removed keys.
     RemovalNotTold,
     /// `service/monmap.rs`: a change of the learners alone is not loaded.
     LearnersNotRefreshed,
-    /// `service/monmap/change.rs`: an operation with an id is carried out again.
+    /// `service/monmap/change.rs`: an operation with an ID is executed again.
     SameOperationTwice,
-    /// `service/monmap/change.rs`: an operation is carried out though its expected epoch is over.
+    /// `service/monmap/change.rs`: an operation is executed although its expected epoch is stale.
     StaleEpochAccepted,
-    /// `service/monmap/learner.rs`: a learner that is far behind takes a voter's place.
+    /// `service/monmap/learner.rs`: a learner that is far behind replaces a voter.
     ReplacedByLaggard,
     /// `service/monmap/learner.rs`: the only voter is replaced in one step.
     OnlyVoterReplaced,
-    /// `service/auth/global_id/share.rs`: ids from before the start of the process are given out without a confirmed
+    /// `service/auth/global_id/share.rs`: IDs reserved before the process started are allocated without a confirmed
     /// read.
     GlobalIdsGivenAgain,
-    /// `paxos/lease.rs`: reads go on when the lease has ended. Ceph's `is_readable` compares the time.
+    /// `paxos/lease.rs`: reads continue after the lease has expired. Ceph's `is_readable` compares the time.
     LeaseNeverEnds,
-    /// `paxos/lease.rs`, `paxos/lease_wait.rs`: leases end by the stamp on them, for a peon whose wall clock may have been
-    /// set back and for a new leader that waits for it.
+    /// `paxos/lease.rs`, `paxos/lease_wait.rs`: leases expire by their wall-clock timestamp, both on a peon whose
+    /// clock may have been set back and on a new leader that waits for that peon.
     LeaseByWallClock,
     /// `paxos/lease_wait.rs`: a new leader does not wait for members that may still read under an old lease.
     OldLeasesIgnored,
     /// `service/osd/daemons/failure.rs`: a report from before an OSD's last boot marks it down again.
     OldReportCounts,
-    /// `service/osd/daemons/failure.rs`: one peer that misses an OSD marks it down.
+    /// `service/osd/daemons/failure.rs`: the failure report of a single peer marks an OSD down.
     OneReporterSuffices,
-    /// `service/osd/epoch/seal.rs`: the whole map lacks what sealing adds to the step that leads to it.
+    /// `service/osd/epoch/seal.rs`: the full map lacks the changes that finalizing an epoch adds to its
+    /// incremental.
     MapWithoutCleanup,
     /// `service/osd/pool/create.rs`: a pool of the same round does not count as existing.
     PendingPoolUnseen,
-    /// `service/osd/epoch/load.rs`: a monitor that starts does not read which groups are still to be made.
+    /// `service/osd/epoch/load.rs`: a starting monitor does not load the PGs that are still to be created.
     CreatingGroupsLost,
-    /// `service/mgr/failover.rs`: a manager that is replaced may go on writing.
+    /// `service/mgr/failover.rs`: a replaced manager is not blocklisted and can keep writing.
     ManagerNotBlocklisted,
-    /// `service/fs/blocklist.rs`: a metadata server that loses its rank before it is active may go on writing.
+    /// `service/fs/blocklist.rs`: an MDS that loses its rank before it is active is not blocklisted and can keep
+    /// writing.
     RecoveringMdsNotBlocklisted,
-    /// `service/fs/ranks.rs`: a rank that got a daemon still waits for one, and gets a second.
+    /// `service/fs/ranks.rs`: a rank that was assigned an MDS stays failed, and is assigned a second one.
     RankStaysFailed,
-    /// `service/fs/pending.rs`: a file system changes under its old epoch, so that its daemons do not hear of it.
+    /// `service/fs/pending.rs`: a file system changes without a new epoch, so its daemons are not notified.
     MdsNotTold,
-    /// `service/fs/pending.rs`: the map of file systems leaves an epoch out.
+    /// `service/fs/pending.rs`: the FSMap skips an epoch.
     FsEpochSkipped,
     /// `operations/daemon_watch.rs`: a daemon that closes its session counts as dead.
     ClosedSessionProvesDeath,
-    /// `operations/daemon_watch.rs`: a daemon behind a cut link counts as dead.
+    /// `operations/daemon_watch.rs`: a daemon behind a network partition counts as dead.
     TimeoutProvesDeath,
-    /// `operations/daemon_watch.rs`: a refusal counts from an address that never accepted a connection.
+    /// `operations/daemon_watch.rs`: a refused connection counts although the address never accepted one.
     FirewallProvesDeath,
     /// `operations/daemon_watch.rs`: one member's refused connection is enough.
     OneRefusalProvesDeath,
-    /// `consensus/disks.rs`: timeouts do not grow with the time that syncs take.
+    /// `consensus/disks.rs`: timeouts do not grow with disk sync latency.
     SlowDisksTimeOut,
-    /// `paxos/collect.rs`: a number that was promised to one leader is promised to the next, too.
+    /// `paxos/collect.rs`: a proposal number that was promised to one leader is also promised to the next.
     PromisedTwice,
-    /// `operations/reply_cache.rs`: results are looked for in the newest segment alone.
+    /// `operations/reply_cache.rs`: only the newest segment is searched for results.
     OlderResultsIgnored,
-    /// `operations/reply_cache.rs`: results that are packed are not looked for.
+    /// `operations/reply_cache.rs`: packed results are not searched.
     PackedResultsIgnored,
-    /// `wire/session.rs`: after a reconnect the session accepts messages again that it has received already.
+    /// `wire/session.rs`: after a reconnect the session delivers messages that it has already received.
     FramesReplayedTwice,
-    /// `sim/world/faults.rs`: breaks no line, but a rule for administrators: a machine that lost its disk comes back
-    /// empty under its old name. It then forgets what it accepted, and deleted data folders have cost etcd users writes
-    /// so.
+    /// `sim/world/faults.rs`: breaks an operational rule rather than code: a machine that lost its disk rejoins
+    /// empty under its old name, having forgotten what it accepted. etcd users have lost writes this way by
+    /// deleting data directories.
     WipedRejoins,
 }
 
 impl Bug {
-    /// Whether only the whole monitor shows the bug, as it is in the services or concerns only them.
+    /// Returns whether the bug shows only in a whole monitor, because it is in the services or affects only them.
     #[must_use]
     pub fn needs_services(self) -> bool {
         matches!(
@@ -276,7 +283,7 @@ impl Bug {
         )
     }
 
-    /// Whether only OSDs, managers or metadata servers show the bug.
+    /// Returns whether the bug shows only with OSDs, managers or MDS daemons.
     #[must_use]
     pub fn needs_daemons(self) -> bool {
         matches!(
@@ -298,7 +305,7 @@ impl Bug {
         )
     }
 
-    /// Whether the bug is in the sessions between monitors, which only the `wire` mode has.
+    /// Returns whether the bug is in the sessions between monitors, which only the `wire` mode has.
     #[must_use]
     pub fn needs_frames(self) -> bool {
         matches!(self, Self::FramesReplayedTwice)
@@ -321,7 +328,7 @@ mod switch {
         ON.set(bug);
     }
 
-    /// Whether a bug is on in this thread.
+    /// Returns whether a bug is on in this thread.
     #[must_use]
     pub fn is_on(bug: Bug) -> bool {
         ON.get() == Some(bug)
@@ -330,7 +337,7 @@ mod switch {
 
 #[cfg(not(feature = "planted-bugs"))]
 mod switch {
-    /// No bug is ever on.
+    /// Returns false: this build has no planted bugs.
     #[must_use]
     pub const fn is_on(_bug: super::Bug) -> bool {
         false

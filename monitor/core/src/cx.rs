@@ -7,7 +7,7 @@ use crate::now::Now;
 
 pub struct Cx<'a> {
     pub now: Now,
-    /// See [`KvRead`] for which writes it shows.
+    /// The store. See [`KvRead`] for which writes are visible.
     pub store: &'a dyn KvRead,
     pub out: &'a mut Effects,
 }

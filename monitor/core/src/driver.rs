@@ -1,23 +1,24 @@
-//! The loop around a core, which the daemon, the simulator and the tests share: an event goes in, effects come out, and a
-//! message that depends on a write is held back until that is persisted.
+//! The event loop that the daemon, the simulator and the tests share. It passes events to a core and executes the
+//! effects. A message that depends on a write is held back until the write is persisted.
 
 use std::collections::VecDeque;
 
 use crate::effect::{Effect, WriteId};
 use crate::event::Event;
 
-/// Runs a core, and has its clock, disk and network.
+/// Runs a core, and provides its clock, disk and network.
 pub trait Driver {
-    /// None once the process has ended, which any effect may bring about. The remaining effects are dropped then.
+    /// Returns the queue, or `None` once the process has exited, which any effect may cause. The remaining effects
+    /// are then dropped.
     fn durability(&mut self) -> Option<&mut DurabilityQueue>;
 
-    /// Gives the event to the core, and returns its effects.
+    /// Passes the event to the core, and returns its effects.
     fn handle(&mut self, event: Event) -> Vec<Effect>;
 
-    /// The effect waits for nothing any more.
+    /// Executes an effect that no longer waits for a write.
     fn carry_out(&mut self, effect: Effect);
 
-    /// One turn of the loop.
+    /// Runs one iteration of the loop.
     fn feed(&mut self, event: Event) {
         if let Event::Persisted(id) = event {
             let released = self.durability().map(|queue| queue.persisted(id));
@@ -29,7 +30,7 @@ pub trait Driver {
         }
     }
 
-    /// Carries out effects in order, except those that wait for a write.
+    /// Executes effects in order, except those that wait for a write.
     fn dispatch(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             if let Some(effect) = self.durability().and_then(|queue| queue.admit(effect)) {
@@ -39,8 +40,8 @@ pub trait Driver {
     }
 }
 
-/// Messages that wait keep their order. Later ones that depend on no write may overtake them, which the core allows
-/// for.
+/// Messages that wait for a write, in order. Later messages that depend on no write may overtake them, which the
+/// core tolerates.
 #[derive(Debug, Clone, Default)]
 pub struct DurabilityQueue {
     persisted: WriteId,
@@ -48,12 +49,12 @@ pub struct DurabilityQueue {
 }
 
 impl DurabilityQueue {
-    /// Messages that wait for a write.
+    /// Returns the messages that wait for a write.
     pub fn waiting(&self) -> impl Iterator<Item = &Effect> {
         self.waiting.iter().map(|(_, effect)| effect)
     }
 
-    /// Returns the effect if it may be carried out now, and keeps it otherwise.
+    /// Returns the effect if it may be executed now, and queues it otherwise.
     #[must_use]
     fn admit(&mut self, effect: Effect) -> Option<Effect> {
         let after = match &effect {
@@ -69,7 +70,7 @@ impl DurabilityQueue {
         }
     }
 
-    /// All writes up to `id` are persisted: returns the messages that waited for them, in order.
+    /// Records that all writes up to `id` are persisted. Returns the messages that waited for them, in order.
     #[must_use]
     fn persisted(&mut self, id: WriteId) -> Vec<Effect> {
         self.persisted = self.persisted.max(id);

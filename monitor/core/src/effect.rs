@@ -1,8 +1,8 @@
-//! What a monitor does, as data: the outputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
+//! Effects: the outputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
 //!
-//! The daemon carries them out in order, and writes reach the store in the order of their ids, synced or not. A message
-//! with `after: Some(id)` must not leave the process before write `id` was reported persisted; [`crate::driver`] holds it
-//! back.
+//! The daemon executes them in order, and writes reach the store in the order of their IDs, synced or not. A
+//! message with `after: Some(id)` must not leave the process before write `id` was reported persisted;
+//! [`crate::driver`] holds it back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,22 +32,23 @@ pub enum Effect {
     Persist {
         id: WriteId,
         transaction: Transaction,
-        /// Whether to report only when the write is on the disk. Without this it is reported as soon as it can be read;
-        /// a crash may undo it, and then undoes all later ones too.
+        /// Whether to report the write only once it is on disk. Otherwise it is reported as soon as it is readable;
+        /// a crash may then undo it, together with all later writes.
         sync: bool,
     },
-    /// Keep a copy of the store beside it, as the next write gives up its content. If that fails, the process must stop
-    /// instead.
+    /// Save a copy of the store next to it, because the next write discards its content. If that fails, the process
+    /// must exit instead.
     KeepCopy,
     /// Run a job outside of the event loop, then report `Event::Computed`.
     Compute(Job),
-    /// Send to another monitor, and connect if necessary. The session sends again what a lost connection took along.
+    /// Send to another monitor, and connect if necessary. The session resends messages that were lost with a
+    /// connection.
     Send {
         to: AddrVec,
         message: Box<Envelope>,
         /// This write must be persisted first.
         after: Option<WriteId>,
-        /// How long it may wait for the next message to the same monitor, to share a packet with it.
+        /// Time that the message may wait for the next one to the same monitor, to share a packet with it.
         linger: Duration,
     },
     /// Send to a client, if its session still exists.
@@ -61,23 +62,24 @@ pub enum Effect {
     CloseSession { session: SessionId },
     /// The monmap has changed. Keep sessions with exactly these monitors, and close all others.
     Peers {
-        /// This monitor's rank; none if it is not in the monmap.
+        /// This monitor's rank; `None` if it is not in the monmap.
         rank: Option<Rank>,
         peers: Vec<AddrVec>,
     },
-    /// Replace the session with a peer, and drop what is queued in it: the peer knows this monitor by an earlier rank.
+    /// Replace the session with a peer and drop its queued messages, because the peer knows this monitor by an
+    /// earlier rank.
     RenewPeer { peer: AddrVec },
     /// Use the connection to the active manager.
     Mgr(Box<MgrEffect>),
     /// Connect to the address of a manager or MDS, then report `Event::DaemonProbed`.
     ProbeDaemon(DaemonProbe),
-    /// The answer to `Event::GlobalIdWanted`.
+    /// The reply to `Event::GlobalIdRequested`.
     GlobalId {
         request: RequestId,
-        /// None without a quorum: the client must try again later.
+        /// `None` without a quorum: the client must retry later.
         id: Option<GlobalId>,
     },
-    /// The answer to `Event::Admin`.
+    /// The reply to `Event::Admin`.
     AdminReply { request: RequestId, reply: CommandReply },
     /// Run a command about the process itself, such as `log reopen`. The requester's caps were checked.
     ProcessCommand {
@@ -92,7 +94,7 @@ pub enum Effect {
     RequireFeatures(Features),
     /// The state that the HTTP endpoint shows has changed.
     PublishStatus(Arc<Status>),
-    /// The options that the configuration database has for this monitor: at the start, and after each change.
+    /// This monitor's options in the config database, at startup and after each change.
     PublishOptions(mon_options::Stored),
     /// The entries of a newly committed version of the cluster log.
     ClusterLog(StoredLog),
@@ -104,7 +106,7 @@ pub enum Effect {
     Halt(Halt),
 }
 
-/// The receiver of the answer to a [`Effect::ProcessCommand`].
+/// The receiver of the reply to an [`Effect::ProcessCommand`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asker {
     /// The admin socket or the HTTP endpoint.
@@ -112,12 +114,12 @@ pub enum Asker {
     /// A client that used `ceph tell`.
     Client {
         session: SessionId,
-        /// The client's number for the command.
+        /// The client's transaction ID for the command.
         tid: u64,
     },
 }
 
-/// What a version of the key/value service has changed.
+/// The changes in one version of the key/value service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KvVersion {
     pub version: mon_types::id::Version,
@@ -125,7 +127,7 @@ pub struct KvVersion {
 }
 
 impl KvVersion {
-    /// The changes of keys that begin with a text.
+    /// Returns the changes of keys that begin with `prefix`.
     pub fn changes(&self, prefix: &str) -> impl Iterator<Item = KvChange> {
         self.delta.under(prefix).map(|(key, value)| KvChange {
             version: self.version,
@@ -141,7 +143,7 @@ pub struct KvChange {
     /// The version of the key/value service that made the change.
     pub version: mon_types::id::Version,
     pub key: String,
-    /// None if the key was removed.
+    /// `None` if the key was removed.
     pub value: Option<Bytes>,
 }
 
@@ -156,7 +158,7 @@ pub enum Level {
     Error,
 }
 
-/// Collects effects, and numbers the writes.
+/// Collects effects, and assigns write IDs.
 #[derive(Debug, Clone, Default)]
 pub struct Effects {
     list: Vec<Effect>,
@@ -179,7 +181,7 @@ impl Effects {
         id
     }
 
-    /// The newest write that asked for a sync.
+    /// Returns the newest write that requested a sync.
     #[must_use]
     pub fn last_sync(&self) -> WriteId {
         self.last_sync
@@ -194,7 +196,7 @@ impl Effects {
         });
     }
 
-    /// For a message that nobody waits for.
+    /// Sends a message that is not urgent, delaying it by at most `linger`.
     pub fn send_within(&mut self, to: &AddrVec, message: impl Into<Box<Envelope>>, linger: Duration) {
         self.list.push(Effect::Send { to: to.clone(), message: message.into(), after: None, linger });
     }

@@ -1,4 +1,4 @@
-//! What can happen to a monitor: the inputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
+//! Events: the inputs of [`Monitor::handle`](crate::monitor::Monitor::handle).
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -22,11 +22,11 @@ pub use crate::status::DiskUse;
 
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The daemon is listening. This is the first event, and comes once.
+    /// The daemon is listening. This is the first event, and occurs once.
     Started,
-    /// The time that `Monitor::next_deadline` gave has come. Being early or late does no harm.
+    /// The time returned by `Monitor::next_deadline` has been reached. Early or late delivery is harmless.
     Deadline,
-    /// This write and all before it are in the store, and on the disk if they asked for a sync.
+    /// This write and all earlier ones are in the store, and on disk if they requested a sync.
     Persisted(WriteId),
     /// The job of an `Effect::Compute` is done.
     Computed(Computed),
@@ -37,50 +37,51 @@ pub enum Event {
         /// The msgr2 features that both sides have.
         features: u64,
     },
-    /// Another monitor has ended or cannot be reached: its connection closed, or a new one failed. `PeerConnected`
+    /// Another monitor has exited or is unreachable: its connection closed, or a new one failed. `PeerConnected`
     /// follows if it comes back.
     PeerDown {
         peer: AddrVec,
-        /// Its host refused a new connection, as no process listens there. Only this tells a process that has ended
-        /// from a network that fails.
+        /// Whether its host refused a new connection because no process listens there. Only this distinguishes an
+        /// exited process from a network failure.
         refused: bool,
     },
     /// A message from another monitor.
     PeerMessage { peer: AddrVec, message: Box<Envelope> },
-    /// The same for a command that [`Event::from_peer`] has parsed.
+    /// A command from another monitor, parsed by [`Event::from_peer`].
     PeerCommand { peer: AddrVec, message: Box<Envelope>, parsed: Box<Parsed> },
 
     /// A client, OSD, MDS or mgr finished its handshake.
     ClientOpened { session: SessionId, client: Box<ClientInfo> },
     /// A message from a client session.
     ClientMessage { session: SessionId, message: Box<Envelope> },
-    /// The same for a command that [`Event::from_client`] has parsed.
+    /// A command from a client session, parsed by [`Event::from_client`].
     ClientCommand { session: SessionId, message: Box<Envelope>, parsed: Box<Parsed> },
-    /// A keepalive. Sessions that are silent for too long are closed.
+    /// A keepalive. Sessions that are idle for too long are closed.
     ClientAlive { session: SessionId },
-    /// A client session ended.
+    /// A client session was closed.
     ClientClosed { session: SessionId },
 
-    /// Something happened on a connection to the manager.
+    /// An event on a connection to the manager.
     Mgr { connection: ConnectionId, event: MgrEvent },
 
     /// The result of an `Effect::ProbeDaemon`.
     DaemonProbed { probe: DaemonProbe, result: ProbeResult },
 
-    /// A handshake needs a new global id. `Effect::GlobalId` is the answer.
+    /// A handshake needs a new global ID. The reply is `Effect::GlobalId`.
     GlobalIdWanted { request: RequestId },
-    /// A request from the admin socket or the HTTP endpoint. `Effect::AdminReply` is the answer.
+    /// A request from the admin socket or the HTTP endpoint. The reply is `Effect::AdminReply`.
     Admin { request: RequestId, command: AdminCommand },
-    /// The disk under the store was measured.
+    /// A new measurement of the usage of the store's disk.
     Disk(DiskUse),
     /// The settings have changed.
     Settings(Box<Config>),
-    /// The process was asked to end. The monitor hands over its leadership and halts.
+    /// Shutdown was requested. The monitor hands over its leadership and halts.
     Terminate,
 }
 
 impl Event {
-    /// The event for a client's message to a monitor of this release. The caller's thread does what needs no state.
+    /// Creates the event for a client's message to a monitor of `release`. Stateless parsing runs on the caller's
+    /// thread.
     #[must_use]
     pub fn from_client(session: SessionId, message: Box<Envelope>, release: Release) -> Self {
         match Parsed::ahead(release, &message.message) {
@@ -89,7 +90,7 @@ impl Event {
         }
     }
 
-    /// The same for a message of another monitor.
+    /// Creates the event for a message from another monitor, like [`Event::from_client`].
     #[must_use]
     pub fn from_peer(peer: AddrVec, message: Box<Envelope>, release: Release) -> Self {
         match Parsed::ahead(release, &message.message) {
@@ -99,32 +100,32 @@ impl Event {
     }
 }
 
-/// What a connection to the address of a manager or MDS shows.
+/// The result of a test connection to the address of a manager or MDS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProbeResult {
-    /// A Ceph daemon answers, and nothing says that it is another one.
+    /// A Ceph daemon responds, and nothing indicates that it is a different one.
     Alive,
-    /// The connection is refused, or another process answers.
+    /// The connection is refused, or another process responds.
     Gone,
     /// A timeout, or any other error.
     Unknown,
 }
 
-/// What is known about a client after its handshake.
+/// The properties of a client after its handshake.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientInfo {
     pub entity: EntityName,
     pub global_id: GlobalId,
-    /// Whether the global id is new, or was reclaimed and how.
+    /// Whether the global ID is new, or was reclaimed and how.
     pub id_origin: IdOrigin,
     pub caps: MonCap,
     /// The addresses that the client claims to have.
     pub addrs: AddrVec,
-    /// Where the connection really comes from. Network clauses of caps are checked against this.
+    /// The actual source address of the connection. Network clauses of caps are checked against it.
     pub socket: Option<SocketAddr>,
     /// The msgr2 features that both sides have.
     pub features: u64,
-    /// The key, if the client logged in with the one that is to replace its present one (`auth get-or-create-pending`).
+    /// The entity's pending key (`auth get-or-create-pending`), if the client logged in with it.
     pub used_pending_key: Option<CryptoKey>,
     /// The release that its features belong to, for `ceph features`; 0 if unknown.
     pub release: u8,
@@ -133,12 +134,12 @@ pub struct ClientInfo {
 /// A command from inside the process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AdminCommand {
-    /// A command as the Ceph CLI sends it (JSON with a `prefix`). It runs with full rights.
+    /// A command as the Ceph CLI sends it (JSON with a `prefix`). It runs with full caps.
     Monitor {
         command: String,
         /// The content of `-i FILE`.
         input: bytes::Bytes,
-        /// None for the process itself.
+        /// `None` for the process itself.
         caller: Option<Caller>,
     },
     /// A command of the admin socket (`mon_status`, `quorum enter`, `sync_force`, `sessions`, `ops` ...).

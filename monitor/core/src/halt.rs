@@ -3,28 +3,28 @@
 use mon_types::addr::AddrVec;
 use mon_types::release::ReleaseNumber;
 
-/// Why the process must stop. Each reason has an exit code (docs/reference/exit-codes.md).
+/// The reason for the process to exit. Each reason has an exit code (docs/reference/exit-codes.md).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Halt {
-    #[error("terminated as asked")]
+    #[error("terminated on request")]
     Terminated,
-    /// This monitor was in the monmap, and is no more.
+    /// This monitor was removed from the monmap.
     #[error("this monitor was removed from the monmap; wipe its data directory before using the name again")]
     Removed,
     #[error("{0}")]
     StoreDamaged(#[from] mon_types::kv::StoreError),
-    /// The cluster has been raised to a release that this one is too old for.
+    /// The cluster was upgraded to a release that needs features which this one lacks.
     #[error("the cluster requires features that this release lacks: {0}; run a newer release")]
     FeaturesMissing(String),
-    /// This monitor has learned the cluster's release, and must not go on with the one that it presents.
+    /// The cluster's release is now known, and is incompatible with the one that this monitor advertises.
     #[error(
-        "the cluster is at release {0}, which does not fit the one that this monitor presents; check mon_release"
+        "the cluster is at release {0}, which does not match the one that this monitor advertises; check mon_release"
     )]
     ReleaseMismatch(ReleaseNumber),
     /// This monitor was never in a quorum, and has the address of another one.
     #[error(
         "the address {addrs} belongs to mon.{holder} in the monmap, but this is mon.{name}: start it as `{holder}`; or \
-         run `ceph mon rm {holder}`, then make this monitor again with mkfs and the new monmap"
+         run `ceph mon rm {holder}`, then recreate this monitor with mkfs and the new monmap"
     )]
     AddressOfAnother {
         /// This monitor's name.
@@ -33,7 +33,7 @@ pub enum Halt {
         holder: String,
         addrs: AddrVec,
     },
-    /// The program contradicts itself. To continue could return wrong data.
+    /// An internal invariant is violated. Continuing could return wrong data.
     #[error("broken invariant: {0}; please report it with the log")]
     Invariant(String),
 }

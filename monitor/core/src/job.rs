@@ -1,6 +1,8 @@
-//! Work that takes too long for the core's turn. It leaves as `Effect::Compute`, and comes back as `Event::Computed`.
+//! Background jobs: work that is too slow for the event loop. A job is started by `Effect::Compute`, and its result
+//! arrives as `Event::Computed`.
 //!
-//! A job owns copies of the maps that it needs, and depends on nothing else. So only the moment of its result is an input.
+//! A job owns copies of the maps that it needs, and depends on nothing else. So only the timing of its result is an
+//! input.
 
 use std::sync::Arc;
 
@@ -14,18 +16,18 @@ use crate::halt::Halt;
 #[derive(Clone)]
 pub struct Job {
     work: Arc<dyn Fn() -> Computed + Send + Sync>,
-    /// Writes wait for it, so it must not wait for other jobs.
+    /// Whether writes wait for this job, in which case it must not queue behind other jobs.
     pub is_urgent: bool,
 }
 
-/// The result of a job. One job of each kind is under way at most.
+/// The result of a job. At most one job of each kind runs at a time.
 #[derive(Debug, Clone)]
 pub enum Computed {
-    /// The answer to a command that prints a whole map.
+    /// The reply to a command that prints a whole map.
     Reply(CommandReply),
-    /// Where all placement groups are.
+    /// The mapping of all PGs to OSDs.
     Groups(Arc<GroupsByOsd>),
-    /// What the next value still lacks: the epoch of a large OSD map.
+    /// The remainder of the next Paxos value: the epoch of a large OSD map.
     Rest(Result<Transaction, Halt>),
 }
 
@@ -42,7 +44,7 @@ impl Job {
         Self { is_urgent: true, ..Self::new(move || Computed::Rest(work())) }
     }
 
-    /// May take seconds, on all threads of rayon's current pool.
+    /// Runs the job. This may take seconds, on all threads of rayon's current pool.
     #[must_use]
     pub fn run(&self) -> Computed {
         (self.work)()

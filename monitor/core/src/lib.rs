@@ -1,4 +1,4 @@
-//! The monitor as a pure state machine: [`monitor::Monitor::handle`] takes an [`event::Event`] and gives
+//! The monitor as a pure state machine: [`monitor::Monitor::handle`] takes an [`event::Event`] and produces
 //! [`effect::Effect`]s. It has no sockets, files, clock or randomness of its own, so that a simulator can run whole
 //! clusters of it. ARCHITECTURE.md shows how the modules fit together; read `monitor` first.
 

@@ -4,20 +4,20 @@ use mon_types::addr::AddrVec;
 use mon_types::message::Envelope;
 use mon_types::message::mgr_client::DaemonHealthMetric;
 
-/// Numbers the connections, so that late events of an earlier one are recognised.
+/// ID of a connection, by which late events of an earlier connection are recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ConnectionId(pub u64);
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum MgrEvent {
-    /// The connection is authenticated, and takes messages.
+    /// The connection is authenticated, and accepts messages.
     Connected,
     Message(Box<Envelope>),
-    /// The connection failed or ended. No event of it follows.
+    /// The connection failed or was closed. This is its last event.
     Closed,
 }
 
-/// There is one connection at most. Messages without one are dropped.
+/// An action on the connection to the manager. There is at most one connection; without it, messages are dropped.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MgrEffect {
     /// Close the connection, and try once to open another.

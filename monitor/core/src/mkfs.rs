@@ -1,4 +1,4 @@
-//! The first content of a monitor's store, as `ceph-mon --mkfs` writes it.
+//! The initial content of a monitor's store, as `ceph-mon --mkfs` writes it.
 //!
 //! Such a monitor knows its cluster only from `mkfs/`: the monmap, to find the others, and the keys for the first Paxos
 //! value (all but `mon.`, which stays in the file `keyring` beside the store).
@@ -14,7 +14,8 @@ use mon_types::monmap::MonMap;
 /// Content of `monitor/magic`.
 pub const MAGIC: &str = "ceph mon volume v012\n";
 
-/// The first writes to an empty store. They set the monmap's epoch to 0, as no quorum has agreed on this map yet.
+/// Returns the first writes to an empty store. They set the monmap's epoch to 0, as no quorum has agreed on this
+/// map yet.
 #[must_use]
 pub fn mkfs(monmap: &MonMap, keyring: &Keyring) -> Transaction {
     let mut monmap = monmap.clone();

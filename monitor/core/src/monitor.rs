@@ -1,4 +1,4 @@
-//! The whole monitor: consensus and operations put together. The only file that knows both halves.
+//! The complete monitor, which connects consensus and operations. No other file depends on both.
 //!
 //! ```text
 //!            Event                                          Effect
@@ -8,8 +8,8 @@
 //!              +--> route --> Operations <--------+---+ ------+
 //! ```
 //!
-//! After every event the two halves exchange what they have for each other until neither has more: the operations get
-//! the outcomes of the consensus, and the consensus gets reads to confirm and values to propose.
+//! After every event the two halves exchange pending work until both are idle: the operations receive the outcomes
+//! of the consensus, and the consensus receives reads to confirm and values to propose.
 
 use std::time::Duration;
 
@@ -32,13 +32,13 @@ use crate::now::Now;
 use crate::operations::Operations;
 use crate::service::command::help;
 
-/// The commands of a release as a leader hands them to its quorum, with our help texts.
+/// Returns the command table of a release as a leader shares it with its quorum, with moncluster's help texts.
 #[must_use]
 pub fn command_table(release: Release) -> Bytes {
     Table::for_release(release).sharing(help)
 }
 
-/// A monitor's whole state. The same events, clock readings and seed give the same effects.
+/// A monitor's whole state. The same events, clock readings and seed produce the same effects.
 #[derive(Debug)]
 pub struct Monitor {
     consensus: Consensus,
@@ -65,7 +65,7 @@ impl Monitor {
         })
     }
 
-    /// Handles one event. `store` shows all writes that were reported persisted. Take the results from
+    /// Handles one event. `store` contains all writes that were reported persisted. Take the results from
     /// [`Monitor::effects`].
     pub fn handle(&mut self, now: Now, store: &dyn KvRead, event: Event) {
         if self.halted {
@@ -81,7 +81,7 @@ impl Monitor {
         }
     }
 
-    /// When [`Event::Deadline`] is due, on the monotonic clock.
+    /// Returns the time at which [`Event::Deadline`] is due, on the monotonic clock.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
         match (self.consensus.next_deadline(), self.operations.next_deadline()) {
@@ -90,18 +90,18 @@ impl Monitor {
         }
     }
 
-    /// The effects since they were last drained, in order.
+    /// Drains the accumulated effects, in order.
     pub fn effects(&mut self) -> std::vec::Drain<'_, Effect> {
         self.effects.drain()
     }
 
-    /// For status and tests.
+    /// Returns the consensus state, for status and tests.
     #[must_use]
     pub fn consensus(&self) -> &Consensus {
         &self.consensus
     }
 
-    /// For status and tests.
+    /// Returns the operations state, for status and tests.
     #[must_use]
     pub fn operations(&self) -> &Operations {
         &self.operations
@@ -198,7 +198,7 @@ fn route_peer(
     Ok(())
 }
 
-/// Lets the halves exchange what they have for each other until neither has more.
+/// Passes pending work between consensus and operations until both are idle.
 fn run_until_idle(
     cx: &mut Cx<'_>,
     consensus: &mut Consensus,
@@ -225,8 +225,8 @@ fn run_until_idle(
         }
         if consensus.can_propose() {
             let last = consensus.last_committed().0;
-            let lacks = |(name, has): (&str, Version)| (name.to_owned(), last.saturating_sub(has.0));
-            operations.note_followers(consensus.following_learners().map(lacks).collect());
+            let lag = |(name, has): (&str, Version)| (name.to_owned(), last.saturating_sub(has.0));
+            operations.note_followers(consensus.following_learners().map(lag).collect());
         }
         if consensus.can_propose()
             && !operations.gathers(cx.now)
@@ -236,7 +236,7 @@ fn run_until_idle(
             consensus.propose(cx, value)?;
             busy = true;
         }
-        // Some of what was prepared may need a confirmed read or an order to the consensus instead of a value.
+        // A prepared operation may need a confirmed read or a consensus command instead of a value.
         busy |= operations.wants_read() || operations.has_consensus_commands();
         if !busy {
             operations.publish(cx, consensus);

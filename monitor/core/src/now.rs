@@ -7,8 +7,9 @@ use mon_types::time::UTime;
 /// The two clocks at the moment of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Now {
-    /// Time since an arbitrary start. It never jumps; timeouts, leases and deadlines use it.
+    /// Monotonic time since an arbitrary start. Timeouts, leases and deadlines use it.
     pub mono: Duration,
-    /// Time of day, for what people and stock monitors read: stamps, tickets, the check for clock skew.
+    /// Wall-clock time, for values that administrators and ceph-mon read: timestamps, tickets and the clock skew
+    /// check.
     pub wall: UTime,
 }

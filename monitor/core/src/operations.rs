@@ -1,17 +1,18 @@
-//! What every request goes through, whatever service it is for: sessions, forwarding, group commit, retries, audit.
+//! Request handling common to all services: sessions, forwarding, group commit, retries and audit.
 //!
 //! ```text
-//!  client ---> understand --- read ----> wait for ReadReady ---> answer
-//!                        \-- write --> leader: queue ---> take_proposal ---> committed ---> answer
-//!                                      peon:   Forward ---> Route ---> answer
+//!  client ---> parse/auth --- read ----> wait for ReadReady ---> reply
+//!                        \-- write --> leader: queue ---> take_proposal ---> committed ---> reply
+//!                                      peon:   Forward ---> Route ---> reply
 //! ```
 //!
-//! Writes that arrive while a value is in flight wait in the queue, and are prepared together, in order, for the next
-//! value (`gather.rs`). A write that turns out to change nothing waits for a confirmed read, like every read.
+//! Writes that arrive while a value is in flight wait in the queue, and are prepared together, in order, for the
+//! next value (`batch_delay.rs`). A write that turns out to change nothing waits for a confirmed read, like every
+//! read.
 //!
 //! An operation is applied at most once, however often a client sends it: the leader stores its result in the same
-//! value (`reply_cache.rs`). When a quorum ends while a value is in flight, a counter in the store tells later whether
-//! that value was committed (`propose.rs`).
+//! value (`reply_cache.rs`). When the quorum is lost while a value is in flight, a counter in the store later shows
+//! whether that value was committed (`propose.rs`).
 
 mod admin;
 mod answer;
@@ -76,7 +77,7 @@ use crate::service::osd::Osd;
 use crate::service::{Service, State, auth, log, monmap};
 use crate::status::Status;
 
-/// Counters that are shown from the start.
+/// Counters that are exported from startup, even while they are zero.
 const COUNTERS: [&str; 7] = [
     "election_call",
     "election_win",
@@ -87,7 +88,7 @@ const COUNTERS: [&str; 7] = [
     client::UNHANDLED,
 ];
 
-/// The services of a monitor, its sessions, and the operations under way.
+/// The services of a monitor, its sessions, and its pending operations.
 #[derive(Debug)]
 pub struct Operations {
     state: State,
@@ -98,18 +99,18 @@ pub struct Operations {
     pacer: pacing::Pacer,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
-    /// When subscribers that are far behind get their next OSD maps.
+    /// The time at which lagging subscribers are sent their next OSD maps.
     next_backlog: Option<Duration>,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
-    /// Values that were in flight when a quorum ended. Whether they were committed is not known yet.
+    /// Values that were in flight when the quorum was lost. Whether they were committed is not known yet.
     uncertain: Vec<propose::InFlight>,
     highest: reply_cache::Highest,
     reads: read::Reads,
-    /// Bytes of input in all operations that wait.
+    /// Input bytes of all pending operations.
     held: Held,
     history: history::History,
-    /// On a peon: operations that were sent to the leader, by the number that this monitor gave them.
+    /// On a peon: operations that were forwarded to the leader, by their forward tid.
     forwarded: BTreeMap<u64, Box<Operation>>,
     forward_counter: u64,
     /// Operations that arrived without a quorum, and wait for one.
@@ -118,7 +119,7 @@ pub struct Operations {
     mgr_proxy: mgr_proxy::MgrProxy,
     /// Counts of elections and dropped messages since the process started, for the metrics.
     counters: BTreeMap<&'static str, u64>,
-    /// Message types without a handler that a warning was logged for.
+    /// Message types without a handler for which a warning was logged.
     unhandled: BTreeSet<u16>,
     consensus_commands: Vec<ConsensusCommand>,
     /// A larger clock skew is a health warning.
@@ -133,7 +134,7 @@ pub struct Operations {
 }
 
 impl Operations {
-    /// Starts from the content of `store`. `seed` must be unpredictable: keys are made from it.
+    /// Starts from the content of `store`. `seed` must be unpredictable: keys are generated from it.
     ///
     /// # Errors
     /// If the store is damaged.
@@ -187,12 +188,13 @@ impl Operations {
         self.next_tick = cx.now.mono;
     }
 
-    /// The store was filled again, from another history if `anew`. [`Operations::refresh`] follows.
+    /// Drops the cached maps after a sync has refilled the store, from a different history if `anew`.
+    /// [`Operations::refresh`] must follow.
     pub fn forget_maps(&mut self, anew: bool) {
         self.state.forget_maps(anew);
     }
 
-    /// Loads what was committed or synced, and tells subscribers.
+    /// Loads committed or synced state, and notifies subscribers.
     ///
     /// # Errors
     /// When the store is damaged.
@@ -213,7 +215,7 @@ impl Operations {
             cx.out.push(Effect::PublishOptions(self.state.stored.clone()));
         }
         if self.in_flight.is_none() || self.unproposed.is_some() {
-            // The value was made by somebody else.
+            // The value was not proposed by these operations.
             self.highest.forget();
         }
         self.abandon_overtaken_value(cx);
@@ -235,29 +237,29 @@ impl Operations {
         if changed.contains(&Osd::NAME) { self.tell_an_osd(cx) } else { Ok(()) }
     }
 
-    /// Takes from the consensus which learners follow this leader, and how many committed values each lacks.
+    /// Records which learners follow this leader, and how many committed values each lacks.
     pub fn note_followers(&mut self, followers: BTreeMap<String, u64>) {
         self.state.live.monmap.followers = followers;
     }
 
-    /// Before the first quorum: takes the members that probing has found, for the first monmap.
+    /// Before the first quorum: records the members that probing has found, for the first monmap.
     pub fn learn_members(&mut self, map: &MonMap) {
         monmap::learn(&mut self.state.maps.monmap, map);
     }
 
-    /// The committed monmap, or before that the one from mkfs.
+    /// Returns the committed monmap or, before the first commit, the one from mkfs.
     #[must_use]
     pub fn monmap(&self) -> &MonMap {
         &self.state.maps.monmap.map
     }
 
-    /// The committed OSD map.
+    /// Returns the committed OSD map.
     #[must_use]
     pub fn osdmap(&self) -> &mon_osdmap::OsdMap {
         &self.state.maps.osd.map
     }
 
-    /// Monitors without a vote, with their addresses.
+    /// Returns the non-voting monitors, with their addresses.
     #[must_use]
     pub fn learners(&self) -> &BTreeMap<String, AddrVec> {
         &self.state.maps.monmap.learners
@@ -272,7 +274,7 @@ impl Operations {
         log::report_scrub(&mut self.state.here(cx), report);
     }
 
-    /// This monitor is in a quorum now, and continues with the operations that waited for one.
+    /// Handles joining a quorum, and resumes the operations that waited for one.
     ///
     /// # Errors
     /// When the store is damaged.
@@ -293,14 +295,14 @@ impl Operations {
         self.notify_subscribers(cx, |_| true)
     }
 
-    /// The quorum continues without a member that died. Operations in flight are not affected.
+    /// Handles a quorum that continues without a failed member. Operations in flight are not affected.
     pub fn quorum_changed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) {
         self.state.quorum = Some(view.clone());
         self.recount_refusals(cx);
         self.state.upkeep_due = true;
     }
 
-    /// The quorum has ended, or this monitor is out of it. All operations wait for the next one.
+    /// Handles the loss of the quorum, or this monitor's exit from it. All operations wait for the next quorum.
     pub fn quorum_lost(&mut self, cx: &mut Cx<'_>) {
         if self.state.quorum.take().is_some() {
             self.state.quorum_changed = cx.now.mono;
@@ -321,10 +323,10 @@ impl Operations {
         self.waiting.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
     }
 
-    /// Does what is due at [`Operations::next_deadline`].
+    /// Runs the timers that are due at [`Operations::next_deadline`].
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
         self.release_paced(cx.now.mono);
-        // A wait must end also when nothing can be proposed.
+        // The batch delay must expire even when nothing can be proposed.
         self.gathers(cx.now);
         self.tick_mgr(cx);
         if cx.now.mono < self.next_tick {
@@ -347,7 +349,8 @@ impl Operations {
         self.send_digests(cx);
     }
 
-    /// Shorter without a quorum, as clients must soon be told to try another monitor.
+    /// Returns the tick interval. It is shorter without a quorum, so that clients are soon disconnected and try
+    /// another monitor.
     fn tick_interval(&self) -> Duration {
         let settings = &self.state.settings;
         match self.state.quorum {
@@ -356,7 +359,7 @@ impl Operations {
         }
     }
 
-    /// When [`Operations::tick`] is due, on the monotonic clock.
+    /// Returns the time at which [`Operations::tick`] is due, on the monotonic clock.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
         [
@@ -371,7 +374,8 @@ impl Operations {
         .min()
     }
 
-    /// Whether the next value should wait for more writes, until [`Operations::next_deadline`] at the latest.
+    /// Returns whether the next value should wait for more writes, until [`Operations::next_deadline`] at the
+    /// latest.
     pub fn gathers(&mut self, now: Now) -> bool {
         self.gather.waits(now.mono, self.queue.len())
     }
@@ -389,7 +393,7 @@ impl Operations {
         !self.consensus_commands.is_empty()
     }
 
-    /// What commands ask of the consensus.
+    /// Takes the commands that are queued for the consensus.
     pub fn take_consensus_commands(&mut self) -> Vec<ConsensusCommand> {
         std::mem::take(&mut self.consensus_commands)
     }
@@ -402,7 +406,7 @@ impl Operations {
         *self.counters.entry(what).or_default() += 1;
     }
 
-    /// Versions of the services by name.
+    /// Returns the versions of the services, by name.
     #[must_use]
     pub fn versions(&self) -> BTreeMap<&'static str, Version> {
         self.state.maps.versions()

@@ -1,4 +1,5 @@
-//! What consensus and operations tell each other: [`Outcome`]s one way, [`ConsensusCommand`]s the other.
+//! The interface between consensus and operations: [`Outcome`]s in one direction, [`ConsensusCommand`]s in the
+//! other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +8,14 @@ use mon_types::features::{Features, MonFeatures};
 use mon_types::id::{Epoch, Rank, Version};
 use mon_types::message::ScrubResult;
 
-/// A read that waits until this member's store is recent enough to answer it.
+/// ID of a read that waits until this member's store is recent enough to serve it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ReadId(pub u64);
 
 /// The quorum that this monitor belongs to, or follows as a learner.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QuorumView {
-    /// The election epoch: even, as no election is under way.
+    /// The election epoch; even, because no election is in progress.
     pub epoch: Epoch,
     pub leader: Rank,
     pub leader_addrs: AddrVec,
@@ -26,17 +27,17 @@ pub struct QuorumView {
     pub features: Features,
     /// The monitor features that all members have.
     pub mon_features: MonFeatures,
-    /// The number of the oldest release among the members; 0 if one of them did not tell.
+    /// The number of the oldest release among the members; 0 if one of them did not report it.
     pub release_min: u8,
-    /// What members told of themselves (`ceph mon metadata`). Only the leader has it.
+    /// The metadata that members reported (`ceph mon metadata`). Only the leader has it.
     pub metadata: BTreeMap<Rank, BTreeMap<String, String>>,
-    /// Whether there is no stock monitor among the members, so that features beyond Ceph's can be used.
+    /// Whether no member is a ceph-mon, so that features beyond Ceph's can be used.
     pub all_ours: bool,
-    /// Whether every monitor of the monmap has said that it reads packed results. Only the leader knows.
+    /// Whether every monitor of the monmap has reported that it reads packed results. Only the leader knows.
     pub all_read_packed: bool,
 }
 
-/// What a command asks of the consensus.
+/// A request from a command to the consensus.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsensusCommand {
     /// Hand over leadership. Without effect on a peon.
@@ -53,7 +54,7 @@ pub enum ConsensusCommand {
     Scrub,
 }
 
-/// What the consensus reports.
+/// An event that the consensus reports to the operations.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
     /// This monitor is in a quorum, or follows one. Reads and proposals are possible from now on.
@@ -62,16 +63,16 @@ pub enum Outcome {
     ElectionCalled,
     /// The quorum continues without a member that died. Nothing in flight is lost.
     QuorumChanged(QuorumView),
-    /// The quorum has ended. A value in flight may or may not be committed later; requested reads are dropped.
+    /// The quorum was lost. A value in flight may or may not be committed later; requested reads are dropped.
     QuorumLost,
-    /// The store shows all values up to this version.
+    /// All values up to this version are readable in the store.
     Committed { version: Version },
     /// A sync has replaced the content of the store.
     StoreReplaced {
-        /// The new content has another history, so that versions from before mean nothing.
+        /// Whether the new content has a different history, which invalidates earlier version numbers.
         anew: bool,
     },
-    /// The store shows every write that was acknowledged before this read was requested.
+    /// The store contains every write that was acknowledged before this read was requested.
     ReadReady(ReadId),
     /// The stores of all members were compared.
     Scrubbed(ScrubReport),
@@ -92,8 +93,8 @@ pub struct ScrubReport {
 pub struct Difference {
     pub leader: Rank,
     pub member: Rank,
-    /// The leader's keys, only of prefixes that differ.
+    /// The leader's result, only for prefixes that differ.
     pub ours: ScrubResult,
-    /// The member's.
+    /// The member's result for the same prefixes.
     pub theirs: ScrubResult,
 }

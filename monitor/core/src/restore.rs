@@ -1,7 +1,8 @@
 //! Turns the content of a backup into a store that is safe to run.
 //!
-//! The cluster went on after the backup, so OSDs have seen numbers that the backup has not issued yet. The changes here keep
-//! them from being issued twice. They depend only on the backup, so all monitors restored from it have the same store.
+//! The cluster continued after the backup, so OSDs have seen IDs and epochs that the backup has not issued yet. The
+//! changes here keep them from being issued twice. They depend only on the backup, so all monitors restored from it
+//! have the same store.
 
 use mon_types::encode::Encode;
 use mon_types::fsmap::FsMap;
@@ -14,17 +15,17 @@ use crate::effect::Halt;
 use crate::service::osd;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, stored};
 
-/// An OSD acknowledges a write without applying it if its PG log has the same client id and transaction id. A client's id is
-/// its global id, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
+/// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
+/// client's ID is its global ID, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
 const GLOBAL_IDS_SKIPPED: u64 = 1_000_000_000;
 const FSMAP_EPOCHS_SKIPPED: u64 = 1_000_000;
 
-/// The store prefixes that a backup contains: everything that monitors agree on, and the identity of the store.
+/// Returns the store prefixes that a backup contains: all replicated state, and the identity of the store.
 pub fn prefixes() -> impl Iterator<Item = &'static str> {
     sync::PREFIXES.iter().copied().chain(["monitor"])
 }
 
-/// The write that completes a restore. `value` has further changes, such as a new monmap.
+/// Returns the write that completes a restore. `value` has further changes, such as a new monmap.
 ///
 /// All of it becomes the next Paxos value. A monitor with a surviving store, or one restored from another backup, then
 /// sees that its history differs.

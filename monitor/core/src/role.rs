@@ -1,28 +1,28 @@
-//! What a monitor is to the quorum.
+//! A monitor's role in the quorum.
 
 use serde::Serialize;
 
-/// What we are to the quorum.
+/// The monitor's role in the quorum.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Finding out who is there.
+    /// Discovering the other monitors.
     #[default]
     Probing,
-    /// Copying the store from another.
+    /// Copying the store from another monitor.
     Synchronizing,
-    /// Choosing a leader.
+    /// Taking part in an election.
     Electing,
     /// Leading a quorum.
     Leader,
-    /// In a quorum that another leads.
+    /// In a quorum that another monitor leads.
     Peon,
     /// Following a quorum without a vote.
     Learner,
 }
 
 impl Role {
-    /// Ceph's word for it, as `mon_status` shows it. Ceph has no learners.
+    /// Returns Ceph's name for the role, as `mon_status` shows it. Ceph has no learners.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -13,16 +13,16 @@ use crate::role::Role;
 pub struct Status {
     /// The monitor's name, without `mon.`.
     pub name: String,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// Number of the presented release.
+    /// Number of the advertised release.
     pub release: u8,
     /// Number of the cluster's release, from the monmap; 0 before the first quorum.
     pub min_mon_release: u8,
     pub state: Role,
-    /// Whether the monitor is in a quorum and serves reads and writes. `/readyz` answers this.
+    /// Whether the monitor is in a quorum and serves reads and writes. `/readyz` reports this.
     pub ready: bool,
-    /// None while the monitor is not in the monmap.
+    /// The monitor's rank; `None` while it is not in the monmap.
     pub rank: Option<Rank>,
     pub leader: Option<String>,
     /// Names of the monitors in quorum, by rank.
@@ -33,7 +33,7 @@ pub struct Status {
     pub monmap_epoch: MapEpoch,
     /// All monitors of the monmap by rank, then learners.
     pub members: Vec<Member>,
-    /// Where Paxos stands.
+    /// The Paxos state.
     pub paxos: PaxosStatus,
     /// Progress of a running sync.
     pub sync: Option<SyncStatus>,
@@ -52,7 +52,7 @@ pub struct Status {
 /// Details for the status page. Without a quorum they are the last known ones.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Overview {
-    /// Why the quorum last changed, as this monitor saw it.
+    /// The cause of the last quorum change, as observed by this monitor.
     pub election_cause: String,
     /// The monitors of the monmap, by name.
     pub peers: BTreeMap<String, PeerOverview>,
@@ -66,11 +66,11 @@ pub struct Overview {
 pub struct PeerOverview {
     /// Number of committed values that the monitor lacks. Only the leader knows.
     pub lag: Option<u64>,
-    /// Seconds by which its clock differs from the leader's.
+    /// Seconds by which the monitor's clock differs from the leader's.
     pub clock_skew: Option<f64>,
     /// Round-trip time from the leader in seconds.
     pub round_trip: Option<f64>,
-    /// Whether it reaches each other monitor, as it last reported.
+    /// Whether the monitor can reach each other monitor, as it last reported.
     pub reaches: BTreeMap<String, bool>,
 }
 
@@ -86,22 +86,22 @@ pub struct OsdCounts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Member {
     pub name: String,
-    /// None for a learner.
+    /// The monitor's rank; `None` for a learner.
     pub rank: Option<Rank>,
     /// Addresses as Ceph prints them.
     pub addrs: String,
-    /// Whether it is in the quorum.
+    /// Whether the monitor is in the quorum.
     pub in_quorum: bool,
-    /// Number of committed values that it lacks. Only the leader knows.
+    /// Number of committed values that the monitor lacks. Only the leader knows.
     pub behind: Option<u64>,
 }
 
-/// Where Paxos stands.
+/// The Paxos state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct PaxosStatus {
-    /// The oldest value that is kept.
+    /// The oldest version that is kept.
     pub first_committed: Version,
-    /// The newest.
+    /// The newest committed version.
     pub last_committed: Version,
     /// The highest proposal number that the monitor has promised.
     pub accepted_pn: Pn,
@@ -127,12 +127,12 @@ pub struct Health {
     pub severities: BTreeMap<String, &'static str>,
 }
 
-/// The state of the disk under the store.
+/// The usage of the store's disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
 pub struct DiskUse {
     pub bytes_total: u64,
-    /// Free for this process.
+    /// Bytes available to this process.
     pub bytes_available: u64,
-    /// Taken by the store.
+    /// Bytes used by the store.
     pub bytes_store: u64,
 }

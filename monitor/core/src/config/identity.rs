@@ -1,4 +1,4 @@
-//! This monitor's identity: what does not change while the process lives.
+//! This monitor's identity, which is constant for the lifetime of the process.
 
 use std::collections::BTreeMap;
 
@@ -9,33 +9,33 @@ use mon_types::id::Fsid;
 use mon_types::message::MMonJoin;
 use mon_types::release::Release;
 
-/// What we show of ourselves to peers and clients.
+/// The identity that this monitor presents to peers and clients.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Identity {
-    /// Our name, without `mon.`.
+    /// The monitor's name, without `mon.`.
     pub name: String,
-    /// Where we listen.
+    /// The listen addresses.
     pub addrs: AddrVec,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// The release that we show.
+    /// The advertised release.
     pub release: Release,
-    /// The wire features that we show.
+    /// The advertised wire features.
     pub features: Features,
-    /// The monitor features that we show.
+    /// The advertised monitor features.
     pub mon_features: MonFeatures,
-    /// Where we are in CRUSH terms, such as datacenter=a; the map is told once after a start.
+    /// The CRUSH location, such as datacenter=a. It is submitted to the monmap once after startup.
     pub crush_location: BTreeMap<String, String>,
-    /// What `mon metadata` tells of us.
+    /// The metadata that `mon metadata` shows.
     pub metadata: BTreeMap<String, String>,
-    /// The encoded command table that a leader shares with its peons; stock peers insist that it is not empty.
+    /// The encoded command table that a leader shares with its peons. ceph-mon peers require it to be non-empty.
     pub command_table: Bytes,
-    /// Monitors to probe besides those in the monmap: the seeds of a first start, hints of the admin socket.
+    /// Monitors to probe besides those in the monmap: the seeds of a first start, and hints from the admin socket.
     pub extra_probe_peers: Vec<AddrVec>,
 }
 
 impl Identity {
-    /// What we ask for to be listed in the map as who and where we are.
+    /// Returns the request to list this monitor's name, addresses and location in the monmap.
     pub(crate) fn join_request(&self) -> MMonJoin {
         MMonJoin {
             fsid: self.fsid,

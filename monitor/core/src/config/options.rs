@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_defaults_of_fields_are_those_of_their_options() {
+    fn field_defaults_match_option_defaults() {
         for release in Release::ALL {
             let mut settings = Settings::default();
             settings.set_options(

@@ -14,8 +14,8 @@ use crate::event::{AdminCommand, Caller, RequestId};
 use crate::service::request::Requester;
 
 impl Operations {
-    /// Handles a request from inside the process. `Effect::AdminReply` answers it: at once, or for a command to the
-    /// quorum when that is done.
+    /// Handles a request from inside the process. The reply is `Effect::AdminReply`: immediate, or for a cluster
+    /// command when that completes.
     ///
     /// # Errors
     /// When the store is damaged.

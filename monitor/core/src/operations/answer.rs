@@ -1,4 +1,4 @@
-//! Answers from committed state, and sending every answer to where its operation came from.
+//! Serves reads from committed state, and routes each reply to the origin of its operation.
 
 use mon_types::id::MapEpoch;
 use mon_types::message::{
@@ -15,7 +15,7 @@ use crate::service::osd;
 use crate::service::request::{Answer, answered};
 
 impl Operations {
-    /// Answers a read from committed state.
+    /// Serves a read from committed state.
     pub(super) fn query(&mut self, cx: &mut Cx<'_>, operation: Operation) -> Result<(), Halt> {
         if let (Message::Subscribe(subscribe), Origin::Client(session)) =
             (&operation.message, &operation.origin)
@@ -33,7 +33,7 @@ impl Operations {
         };
         match call.command.run {
             Run::Read(run) | Run::Fixed(run) => {
-                let reply = answered(run(&self.state.read(cx), call), |refusal| refusal)?;
+                let reply = answered(run(&self.state.read(cx), call), |rejection| rejection)?;
                 self.deliver(cx, &operation, Answer::Command(reply));
                 Ok(())
             }
@@ -47,18 +47,18 @@ impl Operations {
                         cx.out.push(Effect::Compute(job));
                         self.reads.computing = Some(operation);
                     }
-                    Err(refusal) => self.deliver(cx, &operation, Answer::Command(refusal)),
+                    Err(rejection) => self.deliver(cx, &operation, Answer::Command(rejection)),
                 }
                 Ok(())
             }
             // `submit` puts these into the leader's queue instead.
             Run::Write(_) | Run::Consensus(..) => {
-                Err(Halt::Invariant(format!("'{}' changes something, but was read", call.name())))
+                Err(Halt::Invariant(format!("'{}' is a write, but was run as a read", call.name())))
             }
         }
     }
 
-    /// A job is done.
+    /// Handles the result of a background job.
     ///
     /// # Errors
     /// When the store is damaged.
@@ -87,7 +87,7 @@ impl Operations {
         self.send_answer(cx, operation, answer);
     }
 
-    /// For those who ask what became of it.
+    /// Records a completed operation in the history and the command trace.
     pub(super) fn note_end(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
         self.history.note(cx.now, operation, &self.state.settings.history);
         self.tell_answered(cx, operation, answer);
@@ -118,7 +118,7 @@ impl Operations {
                 }
             }
             Origin::Peer { addrs, tid, .. } => {
-                // The peon has the maps, too. Copies for thousands of OSDs would keep heartbeats waiting.
+                // The peon has the maps too. Sending copies for thousands of OSDs would delay heartbeats.
                 let send_osdmap_first = if let Answer::OsdMaps(from) = &answer { from.0.max(1) } else { 0 };
                 let message = to_message(operation, answer).map(|message| message.with_tid(operation.tid));
                 let route = MRoute {
@@ -133,7 +133,7 @@ impl Operations {
         }
     }
 
-    /// The OSD maps from an epoch on, for a client or OSD that needs them.
+    /// Returns the OSD maps starting at epoch `from`, for a client or OSD that needs them.
     fn osd_maps(&mut self, cx: &mut Cx<'_>, operation: &Operation, from: MapEpoch) -> Answer {
         let session = if let Origin::Client(session) = operation.origin { Some(session) } else { None };
         let sent = session.and_then(|id| self.state.sessions.find(id)).map(|found| found.osdmap_sent);
@@ -149,8 +149,8 @@ impl Operations {
             }
             Ok(None) => Answer::Nothing,
             Err(halt) => {
-                // The next read finds the damage, too, and stops the process.
-                cx.out.log(Level::Error, format!("no OSD maps for {}: {halt}", operation.requester.entity));
+                // The next read also detects the corruption, and stops the process.
+                cx.out.log(Level::Error, format!("cannot load OSD maps for {}: {halt}", operation.requester.entity));
                 Answer::Nothing
             }
         }

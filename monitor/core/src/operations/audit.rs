@@ -1,17 +1,19 @@
-//! The audit channel of the cluster log: who changed what.
+//! The audit channel of the cluster log, which records each change and the client that requested it.
 //!
 //! ```text
 //! from='client.4123 ADDR' entity='client.admin' cmd=[{"prefix": "auth rm", "entity": "client.x"}]: dispatch
 //! from='client.4123 ADDR' entity='client.admin' cmd='[{"prefix": "auth rm", "entity": "client.x"}]': finished
 //! from='client.4124 ADDR' entity='client.x' cmd=[{"prefix": "auth ls"}]:  access denied
 //! ```
-//! (From 20 on `cmd={...} : dispatch`, without the brackets.)
+//! (Since Ceph 20 the format is `cmd={...} : dispatch`, without the brackets.)
 //!
-//! As stock words it (`Monitor::handle_command`, `C_Command`), with these differences. Commands that change nothing are
-//! noted only if they print secrets, and then once a minute: an entry for each would make every read a write. A peon notes
-//! what it answers itself; the rest is the leader's, which knows the client's address. And values are left out: stock shows
-//! neither argument of `config-key set`, and both of its twin `config-key put`; here both commands come without the value.
-//! Keys of entities are in no command's arguments. A denied `tell` is logged too, which ceph-mon does not do.
+//! The wording is ceph-mon's (`Monitor::handle_command`, `C_Command`), with these differences:
+//! - Read-only commands are logged only if they print secrets, and then once a minute: an entry for each would turn
+//!   every read into a write.
+//! - A peon logs the commands that it serves itself. The leader, which knows the client's address, logs the rest.
+//! - Values are omitted. ceph-mon shows neither argument of `config-key set`, and both of its alias `config-key
+//!   put`; here both commands are logged without the value. No command has an entity's key among its arguments.
+//! - A denied `tell` is logged too, which ceph-mon does not do.
 
 use std::borrow::Cow;
 use std::fmt::{self, Write};
@@ -36,12 +38,12 @@ use crate::service::{find, log};
 pub(super) struct Audited<'a> {
     from: Sender<'a>,
     command: Cow<'a, str>,
-    /// Stock says no more than that they are done, and they are the many.
+    /// Whether only the `finished` line is logged. ceph-mon does the same for these commands, which are frequent.
     only_the_end: bool,
 }
 
 impl<'a> Audited<'a> {
-    /// None for what is no command.
+    /// Returns `None` if the operation is not a command.
     pub(super) fn of(operation: &'a Operation) -> Option<Self> {
         let (Some(call), Message::MonCommand(message)) = (&operation.call, &operation.message) else {
             return None;
@@ -71,7 +73,7 @@ fn line(release: Release, from: &Sender<'_>, command: &str, outcome: &str) -> St
 }
 
 impl Operations {
-    /// A command was looked at on the leader; what it changes is in the value that takes this along.
+    /// Logs a command that the leader has prepared. The entries are committed in the same value as its changes.
     pub(super) fn audit(&mut self, cx: &mut Cx<'_>, operation: &Operation, changed: bool) {
         if !changed && reveals(operation) {
             return self.audit_read(cx, operation);
@@ -89,7 +91,7 @@ impl Operations {
         }
     }
 
-    /// A command is about to be answered without a change: noted if the answer has secrets.
+    /// Logs a command that changes nothing, if its reply contains secrets.
     pub(super) fn audit_read(&mut self, cx: &mut Cx<'_>, operation: &Operation) {
         if reveals(operation)
             && let Some(audited) = Audited::of(operation)
@@ -99,7 +101,8 @@ impl Operations {
         }
     }
 
-    /// This monitor alone was told to do something else from now on. Arguments may be secret, as values of options are.
+    /// Logs an admin socket or `tell` command that changes this monitor. Arguments are omitted, because they may be
+    /// secret, as option values are.
     pub(super) fn audit_told(&mut self, cx: &mut Cx<'_>, asker: Asker, words: &str) {
         let from = match asker {
             Asker::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
@@ -130,7 +133,7 @@ impl Operations {
         let desc = self.table.find(name);
         let perm = desc.map(|desc| &desc.perm).or_else(|| Some(&self.mgr_command(name)?.permissions));
         let priority = if perm.is_some_and(|perm| perm == "r") { Priority::DEBUG } else { Priority::INFO };
-        // Only a command that is served here says which of its arguments are secret.
+        // Secret arguments are known only for commands that this monitor implements.
         let is_shown = |argument: &str| {
             desc.zip(find(name)).is_some_and(|(desc, command)| {
                 desc.signature.params.iter().any(|param| param.name == argument)
@@ -174,7 +177,7 @@ impl Operations {
     }
 }
 
-/// Who asked.
+/// The requester, formatted for the audit log.
 #[derive(Debug)]
 struct Sender<'a>(&'a Requester);
 
@@ -188,17 +191,18 @@ fn reveals(operation: &Operation) -> bool {
     operation.call.as_ref().is_some_and(|call| call.command.reveals)
 }
 
-/// What a client sent, in its order: what the command's signature knows, without what may be secret, and not too long.
+/// Formats a command for logs: the arguments in its signature, in the client's order, without secrets, and
+/// truncated.
 pub(super) fn shown(call: &Call, sent: &str) -> String {
     Sent::parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
 }
 
-/// The same for a text that is parsed already.
+/// Like `redact`, for a command that is already parsed.
 pub(super) fn shown_parsed(call: &Call, sent: &Sent) -> String {
     shortened(format::spaced(&Shown { call, sent }))
 }
 
-/// The same for a command from which what may be secret was removed.
+/// Formats and truncates a command whose secrets were already removed.
 pub(super) fn shown_object(command: &Map<String, Value>) -> String {
     shortened(format::spaced(command))
 }
@@ -226,9 +230,9 @@ impl Serialize for Shown<'_> {
     }
 }
 
-/// What a line takes besides its command, mostly.
+/// Typical length in bytes of a line, excluding its command.
 const LINE_BYTES: usize = 128;
-/// Bytes of a command that are shown.
+/// Maximum number of bytes of a command that are logged.
 const SHOWN_MAX: usize = 1024;
 
 #[cfg(test)]
@@ -246,17 +250,17 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_shown_as_it_was_sent() {
+    fn command_is_logged_as_it_was_sent() {
         let sent = r#"{"prefix": "auth get-or-create", "entity": "client.x", "caps": ["mon", "allow r"]}"#;
         assert_eq!(show(sent), sent);
         let sent =
             "{\n\"prefix\":\"mon rm\",\"name\":\"a\",\"operation_id\":\"1\",\"other\":1,\"format\":\"json\"}";
         let one_line = r#"{"prefix": "mon rm", "name": "a", "operation_id": "1", "format": "json"}"#;
-        assert_eq!(show(sent), one_line, "what no signature knows is left out, and so are line ends");
+        assert_eq!(show(sent), one_line, "unknown arguments and line breaks are omitted");
     }
 
     #[test]
-    fn values_are_not_shown() {
+    fn values_are_not_logged() {
         for prefix in ["config-key set", "config-key put", "config-key cas"] {
             let sent = format!(r#"{{"prefix":"{prefix}","val":"secret","key":"k","expected_version":1}}"#);
             let text = show(&sent);
@@ -266,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_long_is_cut() {
+    fn long_commands_are_truncated() {
         let sent = format!(r#"{{"prefix":"log","logtext":["{}"]}}"#, "ä".repeat(2000));
         let text = show(&sent);
         assert!(text.len() <= SHOWN_MAX + 3 && text.ends_with("ä..."), "{}", text.len());

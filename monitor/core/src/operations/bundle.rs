@@ -1,7 +1,7 @@
-//! The answers that a commit owes to a peon share one message.
+//! Reply bundles: after a commit, the leader sends its replies to a peon in one message.
 //!
-//! A `Route` for each would be encoded twice, sealed, opened and decoded twice, and would carry its command back to the peon,
-//! which still has it.
+//! A `Route` per reply would be encoded twice, encrypted, decrypted and decoded twice, and would carry its command
+//! back to the peon, which still has it.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,12 @@ use crate::cx::Cx;
 use crate::effect::CommandReply;
 use crate::service::request::Answer;
 
-/// A text may repeat what a client sent. A bundle must stay far below the largest message that a peon takes.
+/// Longest reply text in a bundle, in bytes. A text may echo client input, and a bundle must stay far below the
+/// largest message that a peon accepts.
 const TEXT_BYTES_MAX: usize = 1024;
 
 impl Operations {
-    /// As [`Operations::deliver`] for each. Every peon gets its answers in their order.
+    /// Delivers each reply like [`Operations::deliver`]. Every peon receives its replies in order.
     pub(super) fn deliver_all(&mut self, cx: &mut Cx<'_>, answers: Vec<(Operation, Answer)>) {
         let mut bundles = BTreeMap::<AddrVec, Bundle>::new();
         for (operation, answer) in answers {
@@ -43,7 +44,7 @@ impl Operations {
         bundles.into_iter().for_each(|(addrs, bundle)| cx.out.send(&addrs, bundle, None));
     }
 
-    /// On a peon: takes the leader's answers.
+    /// On a peon: handles a bundle of the leader's replies.
     pub(super) fn take_bundle(&mut self, cx: &mut Cx<'_>, bundle: Bundle) {
         for Bundled { session_mon_tid, code, message } in bundle.answers {
             if let Some(operation) = self.take_forwarded(session_mon_tid) {

@@ -1,4 +1,4 @@
-//! Sessions of clients, and their messages.
+//! Client sessions and their messages.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -21,7 +21,7 @@ use crate::service::{auth, config, osd};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
 pub(super) const UNHANDLED: &str = "unhandled_messages";
-/// A client that tries every type number must not fill the log.
+/// Limits warnings, so that a client that tries every message type cannot fill the log.
 const UNHANDLED_WARNINGS_MAX: usize = 100;
 
 impl Operations {
@@ -37,7 +37,7 @@ impl Operations {
         let (kind, features) = (client.entity.kind, Features(client.features));
         let requester = Requester::from(client);
         if requester.uses_msgr1() {
-            // librados does not ask for the monmap after a msgr1 login, because ceph-mon sends it.
+            // librados does not request the monmap after a msgr1 login, because ceph-mon sends it.
             cx.out.reply(session, self.monmap_for(&requester), None);
         }
         self.daemon_watch.opened(session, &requester);
@@ -56,7 +56,7 @@ impl Operations {
         }
     }
 
-    /// Its operations that are not prepared yet are dropped when their turn comes.
+    /// Handles a closed session. Its queued operations are dropped when they reach the front of the queue.
     pub fn client_closed(&mut self, cx: &mut Cx<'_>, session: SessionId) {
         self.daemon_session_closed(cx, session);
         if self.state.sessions.close(session).is_some() {
@@ -64,17 +64,17 @@ impl Operations {
         }
     }
 
-    /// Ends sessions of OSDs that belong to other monitors, which they find by themselves.
+    /// Closes the sessions of OSDs that belong to other monitors. The OSDs find those monitors by themselves.
     pub(super) fn send_home(&mut self, cx: &mut Cx<'_>) {
         let elsewhere = self.osds_elsewhere(cx);
         if elsewhere.is_empty() {
             return;
         }
         let sessions = self.state.sessions.iter();
-        let strangers = sessions.filter(|(_, session)| {
+        let misplaced = sessions.filter(|(_, session)| {
             osd_of(&session.requester.entity).is_some_and(|osd| elsewhere.contains(&osd))
         });
-        for session in strangers.map(|(id, _)| id).collect::<Vec<_>>() {
+        for session in misplaced.map(|(id, _)| id).collect::<Vec<_>>() {
             self.close_session(cx, session);
         }
     }
@@ -90,7 +90,7 @@ impl Operations {
         }
     }
 
-    /// Answers a client's message at once, or makes an operation of it.
+    /// Replies to a client's message immediately, or creates an operation for it.
     ///
     /// # Errors
     /// If the store is damaged.
@@ -111,10 +111,10 @@ impl Operations {
         let Envelope { tid, message } = envelope;
         let answer: Message = match message {
             Message::Ping(_) => MPing { report: Some(self.ping_report(cx)) }.into(),
-            // Without a quorum these two are answered from what is here, as clients need them to find one.
+            // Without a quorum these two are served from local state, because clients need them to find a quorum.
             Message::MonGetMap(_) if self.state.quorum.is_none() => self.monmap_for(&requester).into(),
-            Message::GetConfig(asked) if self.state.quorum.is_none() => {
-                config::answer(&self.state.read(cx), &asked).into()
+            Message::GetConfig(request) if self.state.quorum.is_none() => {
+                config::answer(&self.state.read(cx), &request).into()
             }
             Message::Subscribe(subscribe) => {
                 let Some(rest) = self.subscribe_without_quorum(cx, session, subscribe)? else {
@@ -166,7 +166,8 @@ pub(super) fn osd_of(entity: &EntityName) -> Option<OsdId> {
     (entity.kind == EntityType::Osd).then(|| entity.id.parse().ok().map(OsdId)).flatten()
 }
 
-/// Whether a message is a command or for a service. Monitors ask to join in their own sessions, not as clients.
+/// Returns whether a message is a command or is for a service. Join requests are accepted only in monitor sessions,
+/// not from clients.
 fn is_operation(message: &Message) -> bool {
     matches!(message, Message::MonCommand(_))
         || (handle_of(message).is_some() && !matches!(message, Message::Join(_)))

@@ -1,12 +1,14 @@
-//! Proves that a manager or MDS is dead, so that it is replaced without the beacon grace.
+//! Fast failure detection for managers and MDS daemons: proves that one is dead, so that it is replaced without
+//! waiting for the beacon grace.
 //!
 //! ```text
 //!  the daemon's monitor                each member of the quorum                      leader
 //!  session open     --- Watch --->     connects to the daemon; remembers success
 //!  session closed   --- Lost ---->     connects again; refused after success --- Gone ---> from every member: dead
 //! ```
-//! A closed session proves nothing: daemons move between monitors. Nor does one refusal, or one from an address that never
-//! accepted: firewalls refuse connections, too. Whatever is not proven here is left to the beacon grace.
+//! A closed session proves nothing, because daemons move between monitors. Neither does a single refused
+//! connection, or one to an address that never accepted any, because firewalls refuse connections too. Failures
+//! that are not proven here are left to the beacon grace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -28,23 +30,23 @@ use crate::quorum::QuorumView;
 use crate::service::request::Requester;
 use crate::service::{fs, mgr};
 
-/// How often a running daemon is probed, and how long a success counts.
+/// The probe interval for a running daemon, and the time for which a successful probe stays valid.
 const WATCH_INTERVAL: Duration = Duration::from_secs(20);
 const REACHED_VALID: Duration = Duration::from_secs(45);
-/// All members must be refused within this time.
+/// The connections of all members must be refused within this time.
 const REFUSAL_VALID: Duration = Duration::from_secs(3);
 /// A session that closed this recently is announced again to a new quorum.
 const LOST_VALID: Duration = Duration::from_secs(10);
 
-/// Everything is by the daemon's global id, and only for daemons in a map.
+/// Probe state, keyed by the daemon's global ID. Only daemons in a map are tracked.
 #[derive(Debug, Default)]
 pub(super) struct DaemonWatch {
     sessions: BTreeMap<SessionId, Local>,
     /// Daemons whose session with any monitor has closed.
     lost: BTreeMap<GlobalId, (AddrVec, Duration)>,
-    /// When this monitor last connected to a daemon.
+    /// The time of this monitor's last successful connection to each daemon.
     reached: BTreeMap<GlobalId, (AddrVec, Duration)>,
-    /// On the leader: when each member was refused.
+    /// On the leader: the time at which each member's connection was refused.
     refusals: BTreeMap<GlobalId, BTreeMap<Rank, Duration>>,
 }
 
@@ -66,7 +68,7 @@ impl DaemonWatch {
 }
 
 impl Operations {
-    /// Asks the quorum to probe the daemons that are connected here, where that is due.
+    /// Requests the quorum to probe the daemons that are connected to this monitor and are due for a probe.
     pub(super) fn watch_daemons(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.mono;
         let watch = &mut self.daemon_watch;
@@ -87,7 +89,8 @@ impl Operations {
         }
     }
 
-    /// A new quorum may have members that have probed nothing, and a leader that has heard nothing.
+    /// Repeats all announcements for a new quorum, whose members may not have probed yet and whose leader has no
+    /// reports.
     pub(super) fn restart_daemon_watch(&mut self, cx: &mut Cx<'_>) {
         self.daemon_watch.refusals.clear();
         self.daemon_watch.sessions.values_mut().for_each(|local| local.next_watch = Duration::ZERO);
@@ -106,7 +109,7 @@ impl Operations {
         self.announce(cx, DaemonProbeOp::Lost, local.gid, addrs);
     }
 
-    /// A message of another monitor, or of this one to itself.
+    /// Handles a probe message from another monitor, or from this one.
     pub(super) fn take_daemon_probe(&mut self, cx: &mut Cx<'_>, from: Option<Rank>, probe: DaemonProbe) {
         if !self.state.option(opt::MON_FAST_FAILOVER) {
             return;
@@ -167,14 +170,14 @@ impl Operations {
         }
         self.daemon_watch.refusals.remove(&gid);
         let text =
-            format!("daemon with gid {} is dead: no monitor of the quorum finds it at its address", gid.0);
+            format!("daemon with gid {} is dead: no monitor in the quorum can reach it at its address", gid.0);
         cx.out.log(Level::Info, text);
         let here = &mut self.state.here(cx);
         mgr::proven_dead(here, gid.0);
         fs::proven_dead(here, Gid(gid.0));
     }
 
-    /// The quorum has shrunk, and the members that are left may all have been refused.
+    /// Recounts after the quorum has shrunk: the connections of all remaining members may have been refused.
     pub(super) fn recount_refusals(&mut self, cx: &mut Cx<'_>) {
         for gid in self.daemon_watch.refusals.keys().copied().collect::<Vec<_>>() {
             self.count_refusals(cx, gid);
@@ -193,7 +196,8 @@ impl Operations {
         self.take_daemon_probe(cx, me, probe);
     }
 
-    /// None beside ceph-mon, which knows no probes.
+    /// Returns the quorum if fast failover applies. Returns `None` in a quorum with ceph-mon, which does not
+    /// support probes.
     fn watching_quorum(&self) -> Option<&QuorumView> {
         self.state
             .quorum
@@ -201,14 +205,15 @@ impl Operations {
             .filter(|quorum| quorum.all_ours && self.state.option(opt::MON_FAST_FAILOVER))
     }
 
-    /// Only on the host that the session comes from: a daemon must not make monitors connect to other hosts.
+    /// Returns the daemon's addresses only if they are on the session's source host: a daemon must not be able to
+    /// direct monitors to other hosts.
     fn probed_addrs(&self, local: &Local) -> Option<AddrVec> {
         let addrs = self.addrs_in_map(local.gid).filter(|addrs| !addrs.is_blank())?;
         let mut ips = addrs.0.iter().map(|addr| addr.socket.map(|socket| socket.ip().to_canonical()));
         ips.all(|ip| ip == Some(local.ip.to_canonical())).then(|| addrs.clone())
     }
 
-    /// Standby managers have no address.
+    /// Returns the daemon's addresses in its map. Standby managers have none.
     fn addrs_in_map(&self, gid: GlobalId) -> Option<&AddrVec> {
         let maps = &self.state.maps;
         match maps.fs.map.daemon(Gid(gid.0)) {

@@ -1,5 +1,5 @@
-//! `mgrdigest`: the active manager gets health and the monitors' status every few seconds, and at once when health
-//! changes. Its modules show them, among others the one for Prometheus.
+//! `mgrdigest`: sends health and monitor status to the active manager every few seconds, and immediately when
+//! health changes. Manager modules such as Prometheus export them.
 
 use bytes::Bytes;
 use mon_types::message::MMgrDigest;
@@ -9,11 +9,11 @@ use crate::cx::Cx;
 use crate::event::SessionId;
 use crate::service::health::{self, render};
 
-/// What managers subscribe to. It has no versions: there is always something to tell.
+/// The name of the managers' subscription. It has no versions: there is always a digest to send.
 pub(crate) const SUBSCRIPTION: &str = "mgrdigest";
 
 impl Operations {
-    /// Sends it to every subscriber. Without a quorum there is nothing certain to send.
+    /// Sends the digest to every subscriber. Nothing is sent without a quorum, because the state may be stale.
     pub(super) fn send_digests(&mut self, cx: &mut Cx<'_>) {
         let sessions = self.state.sessions.iter();
         let all = sessions.filter(|(_, session)| session.subscriptions.contains_key(SUBSCRIPTION));

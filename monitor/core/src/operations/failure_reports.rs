@@ -23,7 +23,7 @@ pub(super) struct FailureReports(BTreeMap<(SessionId, OsdId), (MOSDFailure, Dura
 impl Operations {
     pub(super) fn note_failure_report(&mut self, now: Duration, session: SessionId, report: &MOSDFailure) {
         let key = (session, report.target);
-        // An immediate report is decided by the first leader that gets it.
+        // An immediate report is decided by the first leader that receives it.
         if report.flags == FailureFlags::FAILED && is_open(self.osdmap(), report) {
             self.failure_reports.0.insert(key, (report.clone(), now));
         } else {
@@ -54,7 +54,7 @@ impl Operations {
     }
 }
 
-/// Whether the process that the report is about is still up.
+/// Returns whether the OSD process that the report is about is still up.
 fn is_open(map: &OsdMap, report: &MOSDFailure) -> bool {
     map.osd(report.target).is_some_and(|osd| {
         osd.is_up() && osd.addrs.client == report.target_addrs && osd.info.up_from <= report.epoch

@@ -1,12 +1,12 @@
-//! Writes at a peon: they go to the leader, and the answer comes back.
+//! Forwarding of writes from a peon to the leader, and routing of the replies.
 //!
 //! ```text
-//!   client --> peon --- Forward(number) ---> leader: prepared, result put into the same value (see `reply_cache`)
-//!                 <---- Route(number) ------ or with others in a `bundle`
+//!   client --> peon --- Forward(tid) ------> leader: prepared, result put into the same value (see `reply_cache`)
+//!                 <---- Route(tid) --------- or with others in a `bundle`
 //! ```
-//! After an election, or when the session with the leader was replaced, the peon sends all unanswered operations again.
-//! A leader that finds an operation's result in the store returns that, and does nothing else. The upper half of a
-//! number is random and chosen when the peon's process starts, the lower half counts.
+//! After an election, or when the session with the leader was replaced, the peon resends all unanswered operations.
+//! A leader that finds an operation's result in the store returns it and does nothing else. The upper half of a
+//! forward tid is random and chosen once per process; the lower half is a counter.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ impl Operations {
     pub(super) fn forward(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
         if operation.forwarded == 0 {
             if self.forward_counter == 0 {
-                // Random, and not the time: a process that starts again within a second, or with its clock set back,
-                // must not use the numbers of the earlier one, whose results are kept.
+                // Random rather than time-based: a process that restarts within a second, or with its clock set
+                // back, must not reuse the tids of its predecessor, whose results are still cached.
                 self.forward_counter = u64::from(self.state.rng.next_u32()) << 32;
             }
             self.forward_counter += 1;
@@ -63,26 +63,27 @@ impl Operations {
             entity_name: requester.entity.clone(),
         };
         self.tell_of(cx, operation, || {
-            format!("goes to the leader at {} as number {}", quorum.leader_addrs, operation.forwarded)
+            format!("forwarded to the leader at {} with tid {}", quorum.leader_addrs, operation.forwarded)
         });
         cx.out.send(&quorum.leader_addrs, forward, None);
     }
 
-    /// After an election: sends the new leader what the old one has not answered.
+    /// After an election: resends to the new leader the operations that the old one has not answered.
     pub(super) fn resume_forwarded(&mut self, cx: &mut Cx<'_>) {
         for (_, operation) in std::mem::take(&mut self.forwarded) {
             self.resubmit(cx, *operation);
         }
     }
 
-    /// Whether clients here wait for answers of the leader.
+    /// Returns whether clients of this monitor wait for replies from the leader.
     #[must_use]
     pub fn owes_answers(&self) -> bool {
         self.forwarded.values().any(|operation| self.is_wanted(operation))
     }
 
-    /// The session with another monitor was replaced. If that is the leader, forwarded operations or their answers may
-    /// be lost, and are sent again. Not to a stock leader: it does not recognise what it has done already.
+    /// Handles a new session with another monitor. If that is the leader, forwarded operations or their replies may
+    /// have been lost, so the operations are resent. They are not resent to a ceph-mon leader, which does not
+    /// detect duplicates.
     pub fn peer_connected(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let leads = |quorum: &QuorumView| quorum.all_ours && !quorum.we_lead && quorum.leader_addrs == *peer;
         if self.state.quorum.as_ref().is_some_and(leads) {
@@ -90,7 +91,7 @@ impl Operations {
         }
     }
 
-    /// On the leader: takes an operation from a peon.
+    /// On the leader: handles an operation forwarded by a peon.
     pub(super) fn take_forward(
         &mut self,
         cx: &mut Cx<'_>,
@@ -99,7 +100,7 @@ impl Operations {
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
         if !self.we_lead() {
-            // The peon sends it again when it knows the leader.
+            // The peon resends it once it knows the leader.
             return Ok(());
         }
         let envelope = match forward.message.envelope() {
@@ -109,7 +110,7 @@ impl Operations {
                     Level::Warn,
                     format!("cannot decode the message that the monitor at {from} forwarded: {error}"),
                 );
-                // Without an answer the peon would wait for one.
+                // Reply anyway, or the peon would keep waiting.
                 let route = MRoute { session_mon_tid: forward.tid, ..MRoute::default() };
                 cx.out.send(from, route, None);
                 return Ok(());
@@ -131,23 +132,23 @@ impl Operations {
         self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
-    /// On a peon: takes the leader's answer.
+    /// On a peon: handles the leader's reply.
     pub(super) fn take_route(&mut self, cx: &mut Cx<'_>, route: MRoute) {
         let Some(operation) = self.take_forwarded(route.session_mon_tid) else { return };
         if route.message.is_none() && route.send_osdmap_first > 0 {
-            // As a read, because the map that answers it may still be on its way into our store.
+            // Wait for a confirmed read, because the map for the reply may not be in the local store yet.
             return self.reads.answered(*operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
         }
         self.deliver_route(cx, &operation, route);
     }
 
-    /// The operation that an answer of the leader is for, unless it has had one.
-    pub(super) fn take_forwarded(&mut self, number: u64) -> Option<Box<Operation>> {
-        let number = match self.forwarded.first_key_value() {
+    /// Removes and returns the operation that a reply of the leader is for; `None` if it was already answered.
+    pub(super) fn take_forwarded(&mut self, forward_tid: u64) -> Option<Box<Operation>> {
+        let forward_tid = match self.forwarded.first_key_value() {
             Some((oldest, _)) if bug::is_on(Bug::RoutedToAnother) => *oldest,
-            _ => number,
+            _ => forward_tid,
         };
-        self.forwarded.remove(&number)
+        self.forwarded.remove(&forward_tid)
     }
 
     fn deliver_route(&mut self, cx: &mut Cx<'_>, operation: &Operation, route: MRoute) {
@@ -157,7 +158,7 @@ impl Operations {
             Some(Err(error)) => {
                 cx.out.log(
                     Level::Warn,
-                    format!("cannot decode the leader's answer to a forwarded message: {error}"),
+                    format!("cannot decode the leader's reply to a forwarded message: {error}"),
                 );
                 return self.deliver(cx, operation, Answer::Nothing);
             }
@@ -171,7 +172,7 @@ impl Operations {
         }
     }
 
-    /// This monitor's name with its number, as messages carry it.
+    /// Returns this monitor's entity type and rank, as messages carry them.
     pub(super) fn instance(&self) -> EntityInstanceName {
         let rank = self.monmap().rank_of(&self.state.identity.name);
         EntityInstanceName { kind: EntityType::Mon as u8, number: rank.map_or(-1, |rank| rank.0.into()) }

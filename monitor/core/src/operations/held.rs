@@ -1,13 +1,13 @@
-//! Counts the bytes of input in all operations that wait, wherever they wait.
+//! Counts the input bytes of all pending operations, across all queues.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The sum.
+/// The total in bytes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Held(Arc<AtomicUsize>);
 
-/// The part of one operation. Dropping it subtracts its bytes.
+/// The share of one operation. Dropping it subtracts its bytes.
 #[derive(Debug)]
 pub(super) struct Hold {
     held: Held,

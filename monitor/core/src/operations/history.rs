@@ -1,5 +1,5 @@
-//! Operations that have ended, for `dump_historic_ops` and similar commands. As Ceph's `OpTracker` it keeps the longest
-//! of the last ten minutes, and also those that were slow.
+//! The history of completed operations, for `dump_historic_ops` and similar commands. Like Ceph's `OpTracker`, it
+//! keeps the longest operations of the last ten minutes, and the slow ones.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -15,21 +15,21 @@ use crate::command::stamp;
 use crate::config::HistoryLimits;
 use crate::now::Now;
 
-/// What ended.
+/// Completed operations.
 #[derive(Debug, Default)]
 pub(super) struct History {
     last: u64,
-    /// By duration, then number.
+    /// The longest operations, by duration and then sequence number.
     longest: BTreeMap<(Duration, u64), Ended>,
     slow: VecDeque<Ended>,
-    /// None of them arrived earlier.
+    /// A lower bound on the arrival times of all entries.
     oldest: Duration,
 }
 
-/// An operation that has ended, without its input.
+/// A completed operation, without its input.
 #[derive(Debug, Clone)]
 struct Ended {
-    /// Monotonic.
+    /// Monotonic time of arrival.
     arrived: Duration,
     number: u64,
     shown: Shown,
@@ -57,7 +57,7 @@ impl History {
         let is_full = self.longest.len() >= limits.size;
         let is_slow = duration >= limits.slow_threshold;
         let shortest = self.longest.first_key_value().map(|(key, _)| *key);
-        // Most operations are not kept, so no description is made for them.
+        // Most operations are not kept, so no description is built for them.
         let enters =
             limits.size > 0 && (!is_full || shortest.is_some_and(|shortest| (duration, number) > shortest));
         if !enters && !is_slow {
@@ -87,7 +87,7 @@ impl History {
             self.longest.values().chain(&self.slow).map(|ended| ended.arrived).min().unwrap_or(now.mono);
     }
 
-    /// `dump_historic_ops`, in the order in which they came, or the longest first.
+    /// Returns the output of `dump_historic_ops`, in order of arrival or longest first.
     pub(super) fn dump(
         &mut self,
         now: Now,
@@ -107,7 +107,7 @@ impl History {
         })
     }
 
-    /// `dump_historic_slow_ops`.
+    /// Returns the output of `dump_historic_slow_ops`.
     pub(super) fn dump_slow(&mut self, now: Now, limits: &HistoryLimits, form: Form) -> Value {
         self.forget_old(now, limits);
         json!({
@@ -118,7 +118,7 @@ impl History {
     }
 }
 
-/// The form of a release.
+/// The output format of a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Form {
     /// Whether each operation has the field `continuous`, as in Ceph 20. It is always false here.
@@ -131,7 +131,7 @@ impl From<Release> for Form {
     }
 }
 
-/// `ops`: operations that are not answered yet.
+/// Returns the output of `ops`: the operations that are not answered yet.
 pub(super) fn in_flight<'a>(now: Now, form: Form, waiting: impl Iterator<Item = &'a Operation>) -> Value {
     let mut waiting: Vec<&Operation> = waiting.collect();
     waiting.sort_by_key(|operation| operation.arrived);

@@ -16,7 +16,7 @@ use crate::mgr_client::{ConnectionId, MgrEffect, MgrEvent};
 
 #[derive(Debug, Default)]
 pub(super) struct MgrClient {
-    /// The global id and addresses of the available manager.
+    /// The global ID and addresses of the available manager.
     target: Option<(u64, AddrVec)>,
     connection: ConnectionId,
     state: State,
@@ -33,7 +33,7 @@ enum State {
     Connecting,
     /// Commands can be sent.
     Connected,
-    /// `MMgrOpen` is sent, too. Reports start when the manager asks for them.
+    /// `MMgrOpen` was sent too. Reports start when the manager requests them.
     Open(Option<Reports>),
 }
 
@@ -44,7 +44,7 @@ struct Reports {
     next: Duration,
 }
 
-/// A manager that rejects the monitor at once must not make it spin.
+/// Prevents a busy loop when a manager rejects the monitor immediately.
 const RETRY_INTERVAL_MIN: Duration = Duration::from_millis(50);
 
 impl MgrClient {
@@ -78,7 +78,7 @@ pub(super) fn emit(cx: &mut Cx<'_>, effect: MgrEffect) {
 }
 
 impl Operations {
-    /// Called when the MgrMap or the monmap has changed.
+    /// Connects to the active manager after a change of the MgrMap or the monmap.
     pub(super) fn follow_mgr(&mut self, cx: &mut Cx<'_>) {
         let map = &self.state.maps.mgr.map;
         let target = map.available.then(|| (map.active_gid, map.active_addrs.clone()));
@@ -130,7 +130,8 @@ impl Operations {
         emit(cx, MgrEffect::Report { name, priority_min, slow_ops });
     }
 
-    /// The manager knows only monitors of the monmap. It would close the connection of a learner that reports.
+    /// Sends `MMgrOpen` if this monitor is in the monmap. The manager knows no other monitors, and would close the
+    /// connection of a learner that reports.
     fn open_reports(&mut self, cx: &mut Cx<'_>) {
         let identity = &self.state.identity;
         if !matches!(self.mgr.state, State::Connected) || self.monmap().rank_of(&identity.name).is_none() {
@@ -139,7 +140,7 @@ impl Operations {
         self.mgr.state = State::Open(None);
         emit(cx, MgrEffect::Open { name: identity.name.clone() });
         // Otherwise a manager reads metadata only with a new monmap, and shows the old version after an upgrade.
-        // Features do not tell 17.2.0, which lacks the message, from 18, so the cluster's release decides.
+        // Features do not distinguish 17.2.0, which lacks the message, from 18, so the cluster's release decides.
         let has_update = Features(self.state.maps.mgr.map.active_features).contains(Features::SERVER_QUINCY)
             && self.monmap().min_mon_release.0 >= 18;
         if has_update {
@@ -162,7 +163,7 @@ impl Operations {
         self.tick_mgr(cx);
     }
 
-    /// The manager raises `SLOW_OPS` from this.
+    /// Returns the metric from which the manager raises `SLOW_OPS`.
     fn slow_ops(&self, cx: &mut Cx<'_>) -> DaemonHealthMetric {
         let limit = self.state.read(cx).option(opt::MON_OP_COMPLAINT_TIME);
         let ages = self.ops_in_flight().map(|operation| cx.now.mono.saturating_sub(operation.arrived));

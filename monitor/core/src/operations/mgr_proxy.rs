@@ -1,4 +1,5 @@
-//! Manager commands that arrive as `MMonCommand`: any monitor passes them on to the active manager, as ceph-mon does.
+//! Proxy for manager commands that arrive as `MMonCommand`: any monitor passes them on to the active manager, as
+//! ceph-mon does.
 //!
 //! The manager lets a monitor do anything, so the client's `mon` caps are the only check. A client's command waits
 //! while no manager is available, and is sent again on each new connection until it has a reply.
@@ -24,7 +25,7 @@ use crate::mgr_client::MgrEffect;
 use crate::service::find;
 use crate::service::request::{Answer, Errno, Requester};
 
-/// Commands without a reply, by their transaction id towards the manager.
+/// Commands without a reply, by their transaction ID towards the manager.
 #[derive(Debug, Default)]
 pub(super) struct MgrProxy {
     waiting: BTreeMap<u64, Proxied>,
@@ -42,14 +43,15 @@ struct Proxied {
 /// A manager command that the client's caps allow.
 #[derive(Debug)]
 pub(super) struct MgrCall {
-    /// Encoded again from what was checked, so that the manager's JSON parser cannot read something else in it.
+    /// The command, re-encoded from the checked arguments so that the manager's JSON parser cannot interpret it
+    /// differently.
     text: String,
-    /// For the audit log and `ops`.
+    /// The redacted command, for the audit log and `ops`.
     shown: String,
     only_reads: bool,
 }
 
-/// Fewer than a connection can queue.
+/// Maximum number of pending commands; fewer than a connection can queue.
 const COMMANDS_MAX: usize = 8192;
 
 impl MgrProxy {
@@ -66,15 +68,16 @@ impl MgrProxy {
 
 impl Proxied {
     fn send(&self, cx: &mut Cx<'_>, tid: u64) {
-        let Message::MonCommand(asked) = &self.operation.message else { return };
+        let Message::MonCommand(request) = &self.operation.message else { return };
         let command =
-            MCommand { cmd: vec![self.text.clone()], input: asked.input.clone(), ..MCommand::default() };
+            MCommand { cmd: vec![self.text.clone()], input: request.input.clone(), ..MCommand::default() };
         emit(cx, MgrEffect::Send(Message::from(MMgrCommand(command)).with_tid(tid).into()));
     }
 }
 
 impl Operations {
-    /// Checks the caps for a command of the manager; none if it is not one. The manager checks the arguments.
+    /// Checks the caps for a manager command. Returns `None` for any other command. The manager checks the
+    /// arguments.
     pub(super) fn mgr_call(
         &self,
         requester: &Requester,
@@ -104,7 +107,7 @@ impl Operations {
             return Some(Err(CommandReply::refused(Errno::EOPNOTSUPP, text)));
         }
         let text = Value::Object(arguments.clone()).to_string();
-        // Nothing says which arguments of a module's command are secret.
+        // A module's command does not declare which of its arguments are secret.
         let is_public = |argument: &str| {
             built_in.is_some_and(|desc| desc.signature.params.iter().any(|param| param.name == argument))
         };
@@ -116,7 +119,7 @@ impl Operations {
         }))
     }
 
-    /// A command that the last available manager has listed.
+    /// Looks up a command in the list of the last available manager.
     pub(super) fn mgr_command(&self, name: &str) -> Option<&MgrCommandDesc> {
         let all = &self.state.maps.mgr.commands().0;
         all.iter().find(|desc| desc.signature.starts_with(name) && desc.prefix() == name)
@@ -138,7 +141,7 @@ impl Operations {
         if !self.can_wait_for_mgr(&operation) {
             return self.deliver(cx, &operation, no_manager());
         }
-        self.tell_of(cx, &operation, || "goes to the manager");
+        self.tell_of(cx, &operation, || "forwarded to the manager");
         let (proxied, proxy) = (Proxied { operation, text, bytes }, &mut self.mgr_proxy);
         proxy.last_tid += 1;
         if self.mgr.is_connected() {
@@ -160,7 +163,8 @@ impl Operations {
         }
     }
 
-    /// A command whose client has gone must not run when a manager returns hours later.
+    /// Drops commands that can no longer wait: a command whose client has disconnected must not run when a manager
+    /// returns hours later.
     pub(super) fn drop_abandoned_mgr_commands(&mut self, cx: &mut Cx<'_>) {
         let waiting = self.mgr_proxy.waiting.iter();
         let abandoned = waiting.filter(|(_, proxied)| !self.can_wait_for_mgr(&proxied.operation));
@@ -171,7 +175,8 @@ impl Operations {
         }
     }
 
-    /// Only a session shows whether its client still waits.
+    /// Returns whether an operation may wait for a manager. Only a local session shows whether its client still
+    /// waits.
     fn can_wait_for_mgr(&self, operation: &Operation) -> bool {
         match operation.origin {
             Origin::Client(_) => self.is_wanted(operation),

@@ -17,7 +17,7 @@ use crate::service::monmap::render;
 use crate::service::session::Sessions;
 use crate::status::Status;
 
-/// What [`mon_status`] looks at.
+/// The inputs of [`mon_status`].
 pub(super) struct State<'a> {
     pub(super) published: &'a Status,
     pub(super) quorum: Option<&'a QuorumView>,
@@ -27,7 +27,7 @@ pub(super) struct State<'a> {
     pub(super) outside_quorum: &'a BTreeSet<String>,
 }
 
-/// `ceph tell mon.X mon_status`.
+/// Returns the output of `ceph tell mon.X mon_status`.
 pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -> Value {
     let (ranks, _) = members(map, state.quorum);
     let rank = map.rank_of(&identity.name).map_or(-1, |rank| i64::from(rank.0));
@@ -68,7 +68,7 @@ pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -
     out.into()
 }
 
-/// The client sessions of this monitor.
+/// Returns the output of `sessions`: the client sessions of this monitor.
 pub(super) fn sessions(sessions: &Sessions, by: Release) -> Value {
     let list = sessions.iter().map(|(_, session)| {
         let requester = &session.requester;

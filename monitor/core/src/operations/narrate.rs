@@ -1,9 +1,9 @@
-//! Logs the way of each command at level debug, so that a lost one can be found: a peon and its leader log the same
-//! number.
+//! Traces each command at debug level, so that a lost one can be found: a peon and its leader log the same forward
+//! tid.
 //!
 //! ```text
 //! command 7 of client.admin (client.4123 ADDR): {"prefix": "auth rm", "entity": "client.x"}
-//! command 7 of client.admin (client.4123 ADDR): goes to the leader at ADDR as number 21
+//! command 7 of client.admin (client.4123 ADDR): forwarded to the leader at ADDR with tid 21
 //! command 7 of client.admin (client.4123 ADDR): answered with 0 after 3 ms
 //! ```
 
@@ -24,7 +24,7 @@ impl Operations {
         self.tell_of(cx, operation, || match &operation.origin {
             Origin::Client(_) | Origin::Admin(_) => text(operation),
             Origin::Peer { addrs, tid, .. } => {
-                format!("{}, from the monitor at {addrs} as number {tid}", text(operation))
+                format!("{}, from the monitor at {addrs} with tid {tid}", text(operation))
             }
         });
     }
@@ -38,11 +38,11 @@ impl Operations {
                 other => format!("answered by {} after {took} ms", other.name()),
             },
             Answer::OsdMaps(_) => format!("answered by maps after {took} ms"),
-            Answer::Nothing => format!("ended without an answer after {took} ms"),
+            Answer::Nothing => format!("completed without a reply after {took} ms"),
         });
     }
 
-    /// Logs what happens to a command. The text is made only if it is logged.
+    /// Logs a step of a command. The text is built only if tracing is enabled.
     pub(super) fn tell_of<T: Display>(
         &self,
         cx: &mut Cx<'_>,
@@ -59,7 +59,8 @@ impl Operations {
     }
 }
 
-/// The command without secrets. Before it is parsed nobody knows which arguments are secret, so only its name is shown.
+/// Returns the command without secrets. Only the name of an unparsed command is shown, because its secret arguments
+/// are unknown.
 fn text(operation: &Operation) -> String {
     let Message::MonCommand(message) = &operation.message else { return String::new() };
     let sent = message.cmd.concat();
@@ -71,5 +72,5 @@ fn text(operation: &Operation) -> String {
     name.chars().take(NAME_MAX).flat_map(char::escape_default).collect()
 }
 
-/// Longest name of an unknown command that is shown.
+/// Maximum number of characters logged of an unknown command's name.
 const NAME_MAX: usize = 64;

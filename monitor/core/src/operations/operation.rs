@@ -1,4 +1,4 @@
-//! A request on its way through a monitor.
+//! The state of a request while the monitor processes it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,37 +11,37 @@ use super::held::Hold;
 use crate::event::{RequestId, SessionId};
 use crate::service::request::{Call, Requester};
 
-/// Approximate memory of one name in a subscription, besides its text.
+/// Approximate memory in bytes of one name in a subscription, excluding its text.
 const ITEM_BYTES: usize = 64;
 
-/// Where an operation comes from, and where its answer goes.
+/// The origin of an operation, to which its reply is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Origin {
     /// A client of this monitor.
     Client(SessionId),
-    /// A client of another monitor, which forwarded the operation under a number of its own.
+    /// A client of another monitor, which forwarded the operation with its own tid.
     Peer { addrs: AddrVec, tid: u64, takes_bundles: bool },
     /// The admin socket or the HTTP endpoint.
     Admin(RequestId),
 }
 
-/// One request on its way.
+/// A request in progress.
 #[derive(Debug, Clone)]
 pub(super) struct Operation {
     pub(super) origin: Origin,
     pub(super) requester: Arc<Requester>,
-    /// The client's number for the operation, repeated in the answer.
+    /// The client's transaction ID, which the reply repeats.
     pub(super) tid: u64,
     pub(super) message: Message,
     /// The parsed command, if the message is one.
     pub(super) call: Option<Call>,
-    /// The command as logs show it, if that was made in advance.
+    /// The redacted command for logs, if it was formatted in advance.
     pub(super) shown: Option<String>,
     /// Monotonic time of arrival.
     pub(super) arrived: Duration,
-    /// The number under which this monitor forwarded it; 0 if it did not.
+    /// The tid with which this monitor forwarded the operation; 0 if it did not.
     pub(super) forwarded: u64,
-    /// Its part of the bytes that all waiting operations hold.
+    /// The operation's share of the bytes of all pending operations.
     pub(super) hold: Option<Hold>,
 }
 
@@ -56,7 +56,7 @@ impl Operation {
         Self { origin, requester, tid, message, call: None, shown: None, arrived, forwarded: 0, hold: None }
     }
 
-    /// Size of the input.
+    /// Returns the size of the input in bytes.
     pub(super) fn size_bytes(&self) -> usize {
         match &self.message {
             Message::MonCommand(command) => {

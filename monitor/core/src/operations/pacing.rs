@@ -1,8 +1,9 @@
 //! Limits the rate of OSD map epochs, each of which costs every OSD and client work.
 //!
-//! A lone change or a short burst is proposed at once. Each epoch adds one interval of debt, which time pays off. With
-//! more debt than a burst, changes wait until an interval after the last epoch, and share the next one. If that wait
-//! collects only one change, a script is sending one after the other: batching cannot help, and the debt is forgiven.
+//! A single change or a short burst is proposed immediately. Each epoch adds one interval of debt, which decreases
+//! with time. When the debt exceeds a burst, changes wait until one interval after the last epoch, and share the
+//! next epoch. If that wait collects only one change, a script is sending changes serially: batching cannot help,
+//! and the debt is reset.
 //!
 //! Only commands of the OSD service, pool operations and boots wait. Failure reports, `up_thru`, `pg_temp` and the
 //! blocklisting of a replaced manager or MDS do not pass through here, and their epochs add no debt.
@@ -20,26 +21,26 @@ use crate::config::Settings;
 use crate::service::Service;
 use crate::service::osd::Osd;
 
-/// The interval grows from the first to the second, Ceph's `paxos_propose_interval`, with the number of OSDs.
+/// The shortest and longest interval. It grows with the number of OSDs up to Ceph's `paxos_propose_interval`.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(350), Duration::from_secs(1));
 const LARGE_CLUSTER_OSDS: u32 = 1000;
 /// Up to this size, successive epochs for one client add only a fraction of the debt.
 const SMALL_CLUSTER_OSDS: u32 = 100;
 const SAME_CLIENT_DISCOUNT: u32 = 8;
-/// Limit for the options. Clients give up before that.
+/// Upper limit for the configured intervals. Clients time out before that.
 const CONFIGURED_MAX: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
     /// Changes that wait, oldest first.
     pub(super) held: VecDeque<Operation>,
-    /// When they are released.
+    /// The time at which the held changes are released.
     release_at: Duration,
-    /// When the debt is paid off.
+    /// The time at which the debt reaches zero.
     paid_at: Duration,
     /// Set while the debt exceeds a burst: the earliest time for the next epoch.
     throttled_until: Duration,
-    /// Who asked for the changes that are queued for the next epoch, and for the last one.
+    /// The clients that requested the changes queued for the next epoch, and those of the last epoch.
     queued: Clients,
     last: Clients,
 }
@@ -83,7 +84,7 @@ impl Operations {
         pacer.held.push_back(operation);
     }
 
-    /// Queues the held changes if their time has come.
+    /// Queues the held changes once their release time is reached.
     pub(super) fn release_paced(&mut self, now: Duration) {
         let pacer = &mut self.pacer;
         if pacer.deadline().is_none_or(|at| now < at) {
@@ -129,7 +130,7 @@ fn is_paced(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => {
             let is_named = || Osd::COMMANDS.iter().copied().flatten().any(|known| known.name == call.name());
-            // Spares config-key writes the search.
+            // Checking `is_frequent` first skips the search for config-key writes.
             !call.command.is_frequent && is_named()
         }
         None => {
@@ -138,7 +139,7 @@ fn is_paced(operation: &Operation) -> bool {
     }
 }
 
-/// Zero while no OSD is up: then there is nobody to protect.
+/// Returns the interval for a cluster size. It is zero while no OSD is up, because epochs then cause no OSD load.
 fn default_interval(osds_up: u32) -> Duration {
     let (shortest, longest) = INTERVALS;
     match osds_up {
@@ -147,7 +148,7 @@ fn default_interval(osds_up: u32) -> Duration {
     }
 }
 
-/// An option, only if it is set: Ceph's defaults would delay every change.
+/// Returns an option only if it is set: Ceph's defaults would delay every change.
 fn configured(settings: &Settings, key: Key<Duration>) -> Option<Duration> {
     key.find(&settings.options).map(|time| time.min(CONFIGURED_MAX))
 }

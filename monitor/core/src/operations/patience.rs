@@ -1,4 +1,4 @@
-//! How long clients wait while there is no quorum.
+//! Timeout for operations and sessions while there is no quorum.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -12,9 +12,9 @@ use crate::service::request::{Answer, Errno};
 impl Operations {
     /// Closes client sessions after too long without a quorum, so that clients try another monitor.
     pub(super) fn give_up_waiting(&mut self, cx: &mut Cx<'_>) {
-        let gone = cx.now.mono.saturating_sub(self.state.quorum_changed);
+        let without_quorum = cx.now.mono.saturating_sub(self.state.quorum_changed);
         let late = |arrived: Duration| cx.now.mono.saturating_sub(arrived) > self.state.settings.quorum_wait;
-        let mut doomed = BTreeSet::new();
+        let mut to_close = BTreeSet::new();
         let mut failed = Vec::new();
         let (kept, expired): (VecDeque<_>, VecDeque<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|operation| !late(operation.arrived));
@@ -29,16 +29,16 @@ impl Operations {
         for operation in expired.into_iter().chain(forwarded) {
             match operation.origin {
                 Origin::Client(session) => {
-                    doomed.insert(session);
+                    to_close.insert(session);
                 }
                 Origin::Admin(_) => failed.push(operation),
                 Origin::Peer { .. } => {}
             }
         }
-        if gone > self.state.settings.quorum_wait * 2 {
-            doomed.extend(self.state.sessions.ids());
+        if without_quorum > self.state.settings.quorum_wait * 2 {
+            to_close.extend(self.state.sessions.ids());
         }
-        for session in doomed {
+        for session in to_close {
             self.close_session(cx, session);
         }
         for operation in failed {

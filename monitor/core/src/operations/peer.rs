@@ -1,4 +1,4 @@
-//! Messages of other monitors for the services.
+//! Service messages from other monitors.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::service::handler::handle_of;
 use crate::service::request::Requester;
 
 impl Operations {
-    /// Handles a message of another monitor that is not for the consensus. Returns it if it is not for a service
-    /// either.
+    /// Handles a message from another monitor that is not for the consensus. Returns the message if no service
+    /// handles it either.
     ///
     /// # Errors
     /// When the store is damaged.
@@ -38,7 +38,7 @@ impl Operations {
             Message::DaemonProbe(probe) => {
                 self.take_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
             }
-            // Answers of stock monitors to questions that this one does not ask.
+            // ceph-mon's responses to requests that this monitor does not send.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
             message if matches!(message, Message::MonCommand(_)) || handle_of(&message).is_some() => {
                 self.take_request(cx, from, tid, message);
@@ -49,7 +49,8 @@ impl Operations {
         Ok(None)
     }
 
-    /// Takes the features of a peon's sessions from its lease acknowledgement, which is otherwise for the consensus.
+    /// Extracts the features of a peon's sessions from its lease acknowledgement, which is otherwise for the
+    /// consensus.
     pub fn note_lease_ack(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) {
         if let Message::Paxos(ack @ MMonPaxos { op: PaxosOp::LeaseAck, .. }) = message
             && let Ok(report) = FeatureMap::from_bytes(&ack.feature_map)
@@ -58,12 +59,12 @@ impl Operations {
         }
     }
 
-    /// The encoded features of this peon's sessions for its lease acknowledgements, if they have changed.
+    /// Returns the encoded features of this peon's sessions for its lease acknowledgements, if they have changed.
     pub fn take_feature_map(&mut self) -> Option<Bytes> {
         self.state.live.cluster.take_changed().map(Encode::to_bytes)
     }
 
-    /// A request of another monitor for itself, with full rights.
+    /// Handles a request that another monitor sends on its own behalf, with full caps.
     fn take_request(&mut self, cx: &mut Cx<'_>, from: &AddrVec, tid: u64, message: Message) {
         let Some(quorum) = &self.state.quorum else { return };
         if !quorum.we_lead {
@@ -73,7 +74,7 @@ impl Operations {
             }
             return;
         }
-        // Number 0: no client waits for the answer.
+        // tid 0: no client waits for the reply.
         let origin = Origin::Peer { addrs: from.clone(), tid: 0, takes_bundles: false };
         let requester = Arc::new(Requester { addrs: from.clone(), ..Requester::own() });
         self.submit(cx, Operation::new(origin, requester, tid, message, cx.now.mono));

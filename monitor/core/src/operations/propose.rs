@@ -1,4 +1,4 @@
-//! Group commit on the leader: all writes that wait become one value.
+//! Group commit on the leader: all queued writes are batched into one Paxos value.
 
 use mon_types::kv::Transaction;
 
@@ -16,17 +16,17 @@ use crate::service::{log, osd};
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]
 pub(super) struct InFlight {
-    /// Number of this proposal. The value stores it, which tells later whether the value was committed.
+    /// Sequence number of this proposal. The value stores it, which later shows whether the value was committed.
     proposal: u64,
     waiters: Vec<(Operation, Answer)>,
 }
 
-/// A value of which a job makes the rest.
+/// A value whose remainder is computed by a background job.
 #[derive(Debug)]
 pub(super) enum Unproposed {
     Computing(Transaction),
     Ready(Transaction),
-    /// It will never be proposed. The job's result must not be taken for that of a later value.
+    /// The value will never be proposed. The job's result must not be mistaken for that of a later value.
     Abandoned,
 }
 
@@ -37,7 +37,7 @@ impl InFlight {
 }
 
 impl Operations {
-    /// The next value, if there is anything to change. The caller proposes it, and reports the end by
+    /// Returns the next value, if there is anything to change. The caller proposes it, and reports the outcome with
     /// [`Operations::committed`] or [`Operations::quorum_lost`].
     ///
     /// # Errors
@@ -48,13 +48,13 @@ impl Operations {
         {
             return Ok(Some(value));
         }
-        // The next value would get the number of a lost one, which would then look committed.
-        let is_unsure = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
+        // The next value would reuse the sequence number of a lost one, which would then look committed.
+        let has_uncertain = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
         let nothing_waits = self.queue.is_empty() && !self.state.upkeep_due;
         if !self.we_lead()
             || self.in_flight.is_some()
             || self.unproposed.is_some()
-            || is_unsure
+            || has_uncertain
             || nothing_waits
         {
             return Ok(None);
@@ -96,8 +96,9 @@ impl Operations {
         }
     }
 
-    /// While a job runs, the consensus may commit a value by itself: one that it finds when it repeats phase 1. What was
-    /// prepared before that is void, and the services begin again as after an election.
+    /// Abandons a value that a commit has overtaken. While a job runs, the consensus may commit a value that it
+    /// finds when it repeats phase 1. Everything prepared before that is invalid, and the services restart as after
+    /// an election.
     pub(super) fn abandon_overtaken_value(&mut self, cx: &mut Cx<'_>) {
         if let (Some(_), Some(_), Some(quorum)) = (&self.unproposed, &self.in_flight, &self.state.quorum) {
             self.state.quorum_formed(cx, &quorum.clone());
@@ -105,7 +106,7 @@ impl Operations {
         }
     }
 
-    /// Operations of a value that was never proposed go back to the front of the queue.
+    /// Returns the operations of a value that was never proposed to the front of the queue.
     pub(super) fn abandon_value(&mut self) {
         let Some(unproposed) = self.unproposed.take() else { return };
         self.unproposed = (!matches!(unproposed, Unproposed::Ready(_))).then_some(Unproposed::Abandoned);
@@ -114,7 +115,8 @@ impl Operations {
         }
     }
 
-    /// Prepares queued writes up to the size limit of a value. Returns those that are answered when it is committed.
+    /// Prepares queued writes up to the size limit of a value. Returns the operations to answer when it is
+    /// committed.
     fn prepare_queue(
         &mut self,
         cx: &mut Cx<'_>,
@@ -158,7 +160,7 @@ impl Operations {
             let is_kept = cache.keep(id, &prepared);
             match prepared {
                 Prepared::Changed(answer) => waiters.push((operation, answer)),
-                // The answer may depend on a change of this round, or is itself stored by it.
+                // The reply may depend on a change of this round, or is itself stored by it.
                 Prepared::Unchanged(answer) if is_kept || !waiters.is_empty() => {
                     waiters.push((operation, answer));
                 }
@@ -183,45 +185,46 @@ impl Operations {
         match call.command.run {
             Run::Write(run) => self.state.call(cx, run, call),
             Run::Read(_) | Run::Long(_) | Run::Fixed(_) | Run::Consensus(..) => {
-                Err(Halt::Invariant(format!("'{}' changes nothing, but was queued", call.name())))
+                Err(Halt::Invariant(format!("'{}' is not a write, but was queued as one", call.name())))
             }
         }
     }
 
-    /// Whether this monitor would reject writes as the leader.
+    /// Returns whether this monitor would reject writes as the leader.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
         self.no_space().is_some()
     }
 
-    /// Refuses every write while the leader's disk is nearly full.
+    /// Returns the reply that rejects every write while the leader's disk is nearly full.
     fn no_space(&self) -> Option<CommandReply> {
         let disk = self.state.live.health.disk;
         let percent = disk.bytes_available.saturating_mul(100).checked_div(disk.bytes_total)?;
         let full = percent <= self.state.settings.disk_error_percent && !bug::is_on(Bug::FullDiskIgnored);
         full.then(|| {
             let name = &self.state.identity.name;
-            let text = format!("mon.{name} has only {percent}% of its disk left: make room first");
+            let text = format!("mon.{name} has only {percent}% of its disk left: free up space first");
             CommandReply::refused(Errno::ENOSPC, text)
         })
     }
 
-    /// The value is committed, and [`Operations::refresh`] has loaded it: answers its operations.
+    /// Replies to the operations of a committed value, after [`Operations::refresh`] has loaded it.
     pub fn committed(&mut self, cx: &mut Cx<'_>) {
         if let Some(in_flight) = self.in_flight.take() {
-            // Daemons do not send another message because one was answered.
+            // Count only commands: a reply does not prompt a daemon to send another message.
             let commands = in_flight.operations().filter(|operation| operation.call.is_some()).count();
             self.gather.committed(cx.now.mono, commands, self.queue.len());
             self.deliver_all(cx, in_flight.waiters);
         }
     }
 
-    /// After a confirmed read the store tells whether values that were in flight at the end of a quorum were committed.
+    /// Checks in the store, after a confirmed read, whether the values that were in flight when the quorum was lost
+    /// were committed.
     pub(super) fn resolve_uncertain(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let stored = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0);
         for in_flight in std::mem::take(&mut self.uncertain) {
             for (operation, answer) in in_flight.waiters {
-                // Peons send again what they forwarded.
+                // Peons resend the operations that they forwarded.
                 if matches!(operation.origin, Origin::Peer { .. }) && !bug::is_on(Bug::ForwardedAskedForAgain)
                 {
                     continue;

@@ -14,7 +14,7 @@ use crate::service::Service;
 use crate::service::health::{self, ClockSkews, Health};
 use crate::status::{Member, Status, SyncStatus};
 
-/// How often a snapshot is published if only its numbers have changed.
+/// Minimum interval between snapshots that differ only in their numbers.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Operations {

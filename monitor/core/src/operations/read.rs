@@ -1,4 +1,4 @@
-//! Reads: answered from committed state, as soon as that is known to be recent.
+//! Reads, which are served from committed state as soon as it is confirmed to be current.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,14 +10,14 @@ use crate::quorum::ReadId;
 use crate::service::auth;
 use crate::service::request::Answer;
 
-/// What waits for a confirmed read.
+/// The operations that wait for a confirmed read.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     fresh: Vec<Waiting>,
     requested: BTreeMap<ReadId, Vec<Waiting>>,
-    /// The read whose answer a job is making. One at a time, as each may take many megabytes.
+    /// The read whose reply a job is computing. Only one runs at a time, as each may take many megabytes.
     pub(super) computing: Option<Operation>,
-    /// Confirmed reads that wait for it.
+    /// Confirmed reads that wait for the running job.
     pub(super) long: VecDeque<Operation>,
 }
 
@@ -25,9 +25,9 @@ pub(super) struct Reads {
 enum Waiting {
     /// A read, answered from the state when the read is confirmed.
     Query(Box<Operation>),
-    /// A write that changes nothing. Its answer holds if this monitor still leads.
+    /// A write that changes nothing. Its reply is valid if this monitor is still the leader.
     Answered(Box<Operation>, Answer),
-    /// Tells whether values that were in flight at the end of a quorum are in the store.
+    /// A check whether the values that were in flight when the quorum was lost are in the store.
     Uncertain,
 }
 
@@ -72,8 +72,8 @@ impl Reads {
 }
 
 impl Operations {
-    /// Whether an operation waits for a read that was not requested yet. Before the first value there is no state to
-    /// read, as in Ceph (`PaxosService::is_readable`).
+    /// Returns whether an operation waits for a read that was not requested yet. Before the first value there is no
+    /// state to read, as in Ceph (`PaxosService::is_readable`).
     #[must_use]
     pub fn wants_read(&self) -> bool {
         self.state.quorum.is_some()
@@ -81,13 +81,13 @@ impl Operations {
             && self.state.maps.monmap.versions.last.0 > 0
     }
 
-    /// The read was requested. It serves all operations that have arrived so far.
+    /// Records that a read was requested. It serves all operations that have arrived so far.
     pub fn read_requested(&mut self, id: ReadId) {
         let fresh = std::mem::take(&mut self.reads.fresh);
         self.reads.requested.entry(id).or_default().extend(fresh);
     }
 
-    /// The read is confirmed, and with it all earlier ones: answers the operations that waited.
+    /// Serves the operations that waited for this confirmed read or an earlier one.
     ///
     /// # Errors
     /// When the store is damaged.

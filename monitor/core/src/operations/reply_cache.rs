@@ -1,12 +1,12 @@
-//! Results of writes, kept in the store so that a write is carried out once, however often it arrives.
+//! The reply cache: stores the results of writes, so that a write is executed once however often it arrives.
 //!
-//! A client that loses its connection sends unanswered writes again, through another monitor and under the same
-//! numbers. The first copy may have been carried out already. Or it may arrive late, from a monitor that was only slow,
-//! and would then undo what others have written since. Monitors, too, forward writes again after an election.
+//! A client that loses its connection resends unanswered writes through another monitor, with the same tids. The
+//! first copy may have been executed already. Or it may arrive late, from a monitor that was only slow, and would
+//! then undo what other clients have written since. Monitors also forward writes again after an election.
 //!
-//! A command is known again by its sender's number for it, or by a name: any command whose signature has an
-//! `operation_id` gets one. Names outlive the client, so their results lie apart, where a flood of writes does not
-//! push them out.
+//! A duplicate is recognised by its sender's tid, or by the `operation_id` of any command whose signature has one.
+//! Operation IDs outlive the client, so their results are stored separately, where a flood of writes does not evict
+//! them.
 
 mod highest;
 mod named;
@@ -28,14 +28,14 @@ use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
 use crate::service::request::{Answer, Errno, Prepared};
 
-/// Identifies a write when it arrives again.
+/// Identifies a write, to recognise its duplicates.
 #[derive(Debug)]
 pub(super) struct CommandId {
     number: Option<Number>,
     name: Option<Name>,
 }
 
-/// The results of the present round, with access to those in the store.
+/// The results of the current round, with access to those in the store.
 #[derive(Debug)]
 pub(super) struct ReplyCache {
     segment: Segment,
@@ -52,7 +52,7 @@ impl ReplyCache {
         })
     }
 
-    /// The answer that a write got, or gets when this round is committed.
+    /// Returns the stored reply to a write, or the reply that it gets when this round is committed.
     pub(super) fn find(
         &self,
         store: &dyn KvRead,
@@ -93,18 +93,19 @@ impl ReplyCache {
         Ok(self.segment.read(store, number)?.or_else(of_round))
     }
 
-    /// Keeps the result of a write if that is necessary, and returns whether it was.
+    /// Caches the result of a write if necessary. Returns whether it was cached.
     pub(super) fn keep(&mut self, id: CommandId, prepared: &Prepared) -> bool {
         let (Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply))) =
             prepared
         else {
             return false;
         };
-        // A late copy of a refused write might succeed, so refusals are kept too, unless the disk has no room for them.
+        // A late duplicate of a rejected write might succeed, so rejections are cached too, unless the disk is
+        // full.
         let is_forgotten = matches!(prepared, Prepared::Unchanged(_)) && bug::is_on(Bug::RefusalForgotten);
         let number = id.number.filter(|_| reply.code != Errno::ENOSPC.code() && !is_forgotten);
-        // A refused command may be tried again under the same name. "Nothing to do" is kept: a late retry might find
-        // something to do.
+        // A rejected command may be retried with the same operation ID. "Nothing to do" is cached: a late retry
+        // might find something to do.
         let name = id.name.filter(|_| reply.code == 0);
         let is_kept = number.is_some() || name.is_some();
         self.numbered.extend(number.map(|number| (number, reply.clone())));
@@ -112,7 +113,7 @@ impl ReplyCache {
         is_kept
     }
 
-    /// Adds the results of this round to its value. They are packed if there are `packed_min` of them.
+    /// Adds the results of this round to its value. They are packed if there are at least `packed_min`.
     pub(super) fn close(
         mut self,
         store: &dyn KvRead,
@@ -121,10 +122,10 @@ impl ReplyCache {
         value: &mut Transaction,
     ) -> Result<(), Halt> {
         let added = self.numbered.iter().map(|(number, reply)| Segment::size_bytes(number, reply)).sum();
-        let stretch = (self.numbered.len() >= packed_min).then(|| packed::stretch(&self.segment));
+        let stripe = (self.numbered.len() >= packed_min).then(|| packed::stretch(&self.segment));
         self.numbered.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
         self.numbered.retain_mut(|(number, reply)| {
-            let is_first = stretch.and_then(|stretch| highest.pack(number, stretch));
+            let is_first = stripe.and_then(|stripe| highest.pack(number, stripe));
             match is_first {
                 Some(true) => packed::note_first(&self.segment, number, value),
                 Some(false) => {}
@@ -147,13 +148,14 @@ impl Operations {
         CommandId { number: self.number_of(operation), name: operation.call.as_ref().and_then(Name::of) }
     }
 
-    /// From how many results on those of a value are packed.
+    /// Returns the minimum number of results in a value for them to be packed.
     pub(super) fn packed_min(&self) -> usize {
-        let is_understood = self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_read_packed);
-        if is_understood { self.state.settings.results_packed_min } else { usize::MAX }
+        let is_supported = self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_read_packed);
+        if is_supported { self.state.settings.results_packed_min } else { usize::MAX }
     }
 
-    /// None while a stock monitor is in the quorum: as a leader it would keep no results.
+    /// Returns the sender and tid of a command. Returns `None` while a ceph-mon is in the quorum: as the leader it
+    /// would cache no results.
     fn number_of(&self, operation: &Operation) -> Option<Number> {
         let Message::MonCommand(command) = &operation.message else { return None };
         if !self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_ours) {
@@ -161,7 +163,7 @@ impl Operations {
         }
         let requester = &operation.requester;
         let (sender, tid) = match &operation.origin {
-            // A monitor has no global id in its own requests.
+            // A monitor has no global ID in its own requests.
             _ if requester.global_id.0 > 0 && operation.tid > 0 => {
                 (format_key!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
             }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::command::arguments::Format;
 use crate::command::format;
 
-/// Scores are stored after so many changes, as in Ceph.
+/// Number of changes after which scores are stored, as in Ceph.
 const PERSIST_INTERVAL: u64 = 10;
 
 #[derive(Debug, serde::Serialize)]
@@ -30,7 +30,7 @@ struct Report {
     peer_scores: Entries<Value>,
 }
 
-/// A list; in 16 an object instead, in which each entry has the same key (measured).
+/// A list. In Ceph 16 it is an object in which every entry has the same key (measured).
 #[derive(Debug)]
 struct Entries<T> {
     key: Option<&'static str>,

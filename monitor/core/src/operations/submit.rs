@@ -1,4 +1,4 @@
-//! Decides where an operation goes: it is answered here, queued on the leader, forwarded to it, or waits for a quorum.
+//! Routes an operation: it is served locally, queued on the leader, forwarded to the leader, or waits for a quorum.
 
 use mon_types::message::Message;
 
@@ -12,7 +12,7 @@ use crate::effect::Halt;
 use crate::service::handler::{Handle, handle_of};
 
 impl Operations {
-    /// Parses a new operation, unless that is done, and submits it, or answers at once if it is refused.
+    /// Parses a new operation if necessary and submits it. Replies immediately if it is rejected.
     pub(super) fn begin(
         &mut self,
         cx: &mut Cx<'_>,
@@ -44,10 +44,10 @@ impl Operations {
             + self.waiting.len()
             + self.forwarded.len()
             + self.reads.count();
-        let too_much =
+        let is_over_limit =
             waiting >= settings.operations_max || self.held.bytes() > settings.operations_bytes_max;
-        if too_much && let Origin::Client(session) = operation.origin {
-            self.tell_of(cx, &operation, || "dropped with its session: too many operations wait already");
+        if is_over_limit && let Origin::Client(session) = operation.origin {
+            self.tell_of(cx, &operation, || "dropped with its session: too many pending operations");
             self.close_session(cx, session);
             return;
         }
@@ -70,14 +70,14 @@ impl Operations {
         }
     }
 
-    /// Submits an operation again after the quorum has changed, if somebody still waits for the answer.
+    /// Resubmits an operation after a quorum change, if its requester still waits for the reply.
     pub(super) fn resubmit(&mut self, cx: &mut Cx<'_>, operation: Operation) {
         if self.is_wanted(&operation) {
             self.submit(cx, operation);
         }
     }
 
-    /// Whether somebody still waits for the answer.
+    /// Returns whether the requester still waits for the reply.
     pub(super) fn is_wanted(&self, operation: &Operation) -> bool {
         match &operation.origin {
             Origin::Client(session) => self.state.sessions.find(*session).is_some(),
@@ -86,7 +86,7 @@ impl Operations {
     }
 }
 
-/// Whether any member may answer the operation, from committed state.
+/// Returns whether any member may serve the operation from committed state.
 fn only_reads(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => call.command.only_reads(),
@@ -95,5 +95,5 @@ fn only_reads(operation: &Operation) -> bool {
     }
 }
 
-/// Memory that an operation takes besides its input, roughly.
+/// Approximate memory in bytes of an operation, excluding its input.
 pub(super) const OPERATION_BYTES: usize = 512;

@@ -1,6 +1,6 @@
 //! Subscriptions: clients are sent maps and other state whenever it changes.
 //!
-//! A subscription to a service that does not exist here is remembered and gets no answer, as if there were nothing new.
+//! A subscription to an unknown service is recorded and never answered, as if there were no updates.
 
 use std::time::Duration;
 
@@ -24,12 +24,12 @@ use crate::service::{Service, osd, topic};
 const INTERVAL_SECS: u32 = 86_400;
 /// Limit of subscriptions per session.
 const SUBSCRIPTIONS_MAX: usize = 64;
-/// Pause between two parts of a backlog of OSD maps, in which other events get their turn.
+/// Pause between two batches of an OSD map backlog, in which other events are handled.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
 impl Operations {
-    /// A subscription waits for a confirmed read, because a peon may lack a commit that the leader has acknowledged.
-    /// Without a quorum this serves the topics that help to find one, and returns only the others.
+    /// Serves the topics that help a client to find a quorum if there is none, and returns the remaining topics.
+    /// Those wait for a confirmed read, because a peon may lack a commit that the leader has acknowledged.
     pub(super) fn subscribe_without_quorum(
         &mut self,
         cx: &mut Cx<'_>,
@@ -105,7 +105,7 @@ impl Operations {
         Ok(())
     }
 
-    /// Sends subscribers of these services what they do not have yet.
+    /// Sends updates to the subscribers of the services that have changed.
     pub(super) fn notify_subscribers(
         &mut self,
         cx: &mut Cx<'_>,
@@ -114,7 +114,7 @@ impl Operations {
         let is_due = |name: &str, wanted: &Subscription| {
             topic(name).is_some_and(|(service, topic)| {
                 has_changed(service)
-                    && (topic.versions)(&self.state.maps).is_some_and(|there| wanted.next <= there.last)
+                    && (topic.versions)(&self.state.maps).is_some_and(|available| wanted.next <= available.last)
             })
         };
         let sessions = self.state.sessions.subscribers(&has_changed);
@@ -129,7 +129,7 @@ impl Operations {
         Ok(())
     }
 
-    /// Continues with subscribers that lacked more OSD maps than one turn sends.
+    /// Continues with subscribers that lacked more OSD maps than one batch holds.
     ///
     /// # Errors
     /// If the store is damaged.
@@ -140,9 +140,9 @@ impl Operations {
         }
     }
 
-    /// Tells one OSD of a new map; which one changes from map to map. OSDs subscribe only while they know that they lack some,
-    /// and pass on what they have: without this, OSDs that no client writes to would stay at an old map. Every monitor
-    /// tells one of those that are connected to it, as in Ceph.
+    /// Sends a new map to one OSD, a different one for each map. OSDs subscribe only while they know that they lack
+    /// maps, and share the maps that they have. Without this, OSDs that no client writes to would stay on an old
+    /// map. Every monitor notifies one of the OSDs connected to it, as in Ceph.
     pub(super) fn tell_an_osd(&self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let read = self.state.read(cx);
         let last = read.maps.osd.versions.last;
@@ -159,7 +159,7 @@ impl Operations {
         if self.state.quorum.is_none() {
             return Ok(());
         }
-        // An OSD that lacks more than the last step asks for the rest.
+        // An OSD that lacks more than the last incremental requests the rest.
         if let Some(maps) = osd::maps_from(&read.view, &session.requester, MapEpoch(last.0 as u32))? {
             cx.out.reply(id, maps.with_tid(0), None);
         }
@@ -170,13 +170,13 @@ impl Operations {
         let Some((_, topic)) = topic(name) else { return Ok(()) };
         let Some(session) = self.state.sessions.find(id) else { return Ok(()) };
         let wanted = session.subscriptions.get(name).copied();
-        let (Some(wanted), Some(there)) = (wanted, (topic.versions)(&self.state.maps)) else {
+        let (Some(wanted), Some(available)) = (wanted, (topic.versions)(&self.state.maps)) else {
             return Ok(());
         };
-        // Without a quorum a sync may have filled the store only in part.
-        let speaks_for_cluster =
+        // Without a quorum the store may be only partially synced.
+        let may_serve =
             self.state.quorum.is_some() || topic.is_always_sent || bug::is_on(Bug::HalfSyncedServed);
-        if wanted.next > there.last || !speaks_for_cluster {
+        if wanted.next > available.last || !may_serve {
             return Ok(());
         }
         let mut messages = (topic.update)(&self.state.read(cx), session, name, wanted.next)?;
@@ -189,7 +189,7 @@ impl Operations {
             }
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
-        let sent = osdmap_sent.map_or(there.last, |epoch| Version(epoch.0.into()));
+        let sent = osdmap_sent.map_or(available.last, |epoch| Version(epoch.0.into()));
         if sent < there.last && !wanted.onetime {
             self.next_backlog.get_or_insert(cx.now.mono + BACKLOG_PAUSE);
         }
@@ -208,8 +208,9 @@ impl Operations {
     }
 }
 
-/// Whether a client may subscribe to a name. As in Ceph, it needs `mon r` besides what the topic asks for, except for the
-/// monmap and its configuration. `kv:` sends only what `config-key get` would return, and needs no more than that.
+/// Returns whether a client may subscribe to a name. As in Ceph, it needs `mon r` in addition to the topic's caps,
+/// except for the monmap and its configuration. `kv:` sends only what `config-key get` would return, and needs no
+/// further caps.
 fn is_allowed(requester: &Requester, name: &str) -> bool {
     let is_exempt = matches!(name, "monmap" | "config") || name.starts_with("kv:");
     (is_exempt || requester.may("mon", Access::READ))

@@ -1,4 +1,4 @@
-//! Commands for this one monitor: `ceph tell mon.X`, `ceph ping`, and the admin socket.
+//! Commands for a single monitor: `ceph tell mon.X`, `ceph ping`, and the admin socket.
 
 use std::collections::BTreeMap;
 
@@ -39,9 +39,9 @@ impl Operations {
         let asker = Asker::Client { session, tid };
         match self.understand_tell(&requester, command) {
             Ok((prefix, arguments)) => self.socket_command(cx, asker, &prefix, arguments),
-            Err(refusal) => {
-                self.audit_denied_tell(cx, &requester, command, &refusal);
-                answer(cx, asker, refusal);
+            Err(rejection) => {
+                self.audit_denied_tell(cx, &requester, command, &rejection);
+                answer(cx, asker, rejection);
             }
         }
         Ok(())
@@ -64,13 +64,13 @@ impl Operations {
         }
         let is_for_quorum = self.table.find(prefix).is_some_and(|desc| !desc.flags.contains(Flags::TELL));
         if is_for_quorum && socket::find(prefix).is_none() {
-            let text = format!("'{prefix}' is no command for one daemon: run 'ceph {prefix}'");
+            let text = format!("'{prefix}' is not a command for a single daemon: run 'ceph {prefix}'");
             return Err(CommandReply::refused(Errno::EINVAL, text));
         }
         Ok((prefix.into(), arguments.into_iter().filter(|(name, _)| name != "prefix").collect()))
     }
 
-    /// A command of the admin socket.
+    /// Runs an admin socket command.
     pub(super) fn socket_command(
         &mut self,
         cx: &mut Cx<'_>,
@@ -101,7 +101,7 @@ impl Operations {
         answer(cx, asker, reply);
     }
 
-    /// A command about the monitor, not about the process.
+    /// Runs an admin socket command that concerns the monitor rather than the process.
     fn monitor_command(
         &mut self,
         cx: &mut Cx<'_>,
@@ -138,7 +138,7 @@ impl Operations {
                 if self.state.quorum.as_ref().is_some_and(|quorum| left(quorum) < monmap.majority())
                     && !is_sure()
                 {
-                    let text = "the others are not enough for a quorum: nothing would be served until 'quorum enter' is \
+                    let text = "the other monitors cannot form a quorum: nothing would be served until 'quorum enter' is \
                                 given at this monitor's admin socket. Start those that are down first, or add \
                                 --yes-i-really-mean-it";
                     return CommandReply::refused(Errno::EPERM, text);
@@ -147,13 +147,13 @@ impl Operations {
             }
             "sync_force" => {
                 if !is_sure() {
-                    let text = "this throws the store's content away: add --yes-i-really-mean-it";
+                    let text = "this discards the store's content: add --yes-i-really-mean-it";
                     return CommandReply::refused(Errno::EPERM, text);
                 }
                 order(
                     self,
                     ConsensusCommand::SyncForce,
-                    "the store is taken from the others at the next start",
+                    "the store will be synced from the other monitors at the next start",
                 )
             }
             "add_bootstrap_peer_hint" | "add_bootstrap_peer_hintv" => {
@@ -186,7 +186,7 @@ impl Operations {
         }
     }
 
-    /// The answer to `ceph ping`.
+    /// Returns the reply to `ceph ping`.
     pub(super) fn ping_report(&self, cx: &Cx<'_>) -> String {
         let read = self.state.read(cx);
         let health = health::render::json(&health::merged(&read), &read.maps.health.mutes, false);
@@ -209,16 +209,16 @@ impl Operations {
         history::in_flight(cx.now, history::Form::from(self.state.identity.release), self.ops_in_flight())
     }
 
-    /// All operations that have no answer yet.
+    /// Returns all operations that have no reply yet.
     pub(super) fn ops_in_flight(&self) -> impl Iterator<Item = &Operation> {
         let proposed = self.in_flight.iter().chain(&self.uncertain).flat_map(InFlight::operations);
-        let in_line = self
+        let queued = self
             .queue
             .iter()
             .chain(&self.pacer.held)
             .chain(&self.waiting)
             .chain(self.forwarded.values().map(Box::as_ref));
-        in_line.chain(proposed).chain(self.reads.operations()).chain(self.mgr_proxy.operations())
+        queued.chain(proposed).chain(self.reads.operations()).chain(self.mgr_proxy.operations())
     }
 }
 

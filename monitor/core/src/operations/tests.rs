@@ -1,4 +1,5 @@
-//! Operations and services without a consensus: values are applied to a store in memory as soon as they are proposed.
+//! Tests of operations and services without consensus: values are applied to an in-memory store as soon as they are
+//! proposed.
 
 mod audit;
 mod auth;

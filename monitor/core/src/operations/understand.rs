@@ -22,10 +22,10 @@ use crate::service::command::{Run, help};
 use crate::service::request::{Answer, Call, Errno, Requester, answered};
 use crate::service::{find, missing};
 
-/// What becomes of a new operation.
+/// The result of parsing and authorizing a new operation.
 pub(super) enum Understood {
     Valid,
-    /// It is rejected, or needs no quorum.
+    /// The operation is rejected, or needs no quorum.
     Answered(Answer),
     ForManager(MgrCall),
 }
@@ -57,13 +57,13 @@ impl Operations {
         }
         let (call, sent) = match self.read_command(requester, parsed, command.input.clone()) {
             Ok(call) => call,
-            Err(refusal) => return reply(refusal),
+            Err(rejection) => return reply(rejection),
         };
         if let Run::Fixed(run) = call.command.run {
-            let result = answered(run(&self.state.read(cx), &call), |refusal| refusal)?;
+            let result = answered(run(&self.state.read(cx), &call), |rejection| rejection)?;
             return reply(call.formatted(result));
         }
-        // For the audit channel, while the text is parsed anyway.
+        // Format the command for the audit log now, while it is parsed anyway.
         operation.shown =
             (self.we_lead() && !call.command.only_reads()).then(|| audit::shown_parsed(&call, &sent));
         operation.call = Some(call);
@@ -76,8 +76,8 @@ impl Operations {
         parsed: Result<Parsed, CommandError>,
         input: Bytes,
     ) -> Result<(Call, Sent), CommandReply> {
-        let refusal = |error: CommandError| CommandReply::refused(errno_of(&error), error.to_string());
-        let Parsed { sent, checked } = parsed.map_err(refusal)?;
+        let rejection = |error: CommandError| CommandReply::refused(errno_of(&error), error.to_string());
+        let Parsed { sent, checked } = parsed.map_err(rejection)?;
         let name = sent.prefix().unwrap_or_default();
         // As in Ceph, missing caps are reported before invalid arguments.
         if checked.is_err()
@@ -85,7 +85,7 @@ impl Operations {
         {
             return Err(denied(requester, name));
         }
-        let (desc, arguments) = checked.map_err(refusal)?;
+        let (desc, arguments) = checked.map_err(rejection)?;
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
             && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.we_lead || requester.release == 0);
@@ -106,10 +106,10 @@ impl Operations {
         Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }
 
-    /// The list of commands from which the CLI learns how to parse its command line.
+    /// Returns the list of commands from which the CLI learns how to parse its command line.
     pub(super) fn descriptions(&self, features: Features) -> CommandReply {
         let form = Form::of(self.state.identity.release, features);
-        // Stock lists all commands to every client, also hidden ones: `ceph version` is one of them.
+        // ceph-mon lists all commands to every client, including hidden ones such as `ceph version`.
         let managers = &self.state.maps.mgr.commands().0;
         CommandReply::output(self.table.all_descriptions_json(form, help, managers))
     }
@@ -125,10 +125,10 @@ pub(super) fn denied(requester: &Requester, name: &str) -> CommandReply {
     CommandReply::refused(Errno::EACCES, text)
 }
 
-/// The result code of a command that cannot be parsed.
+/// Returns the result code of a command that cannot be parsed.
 fn errno_of(error: &CommandError) -> Errno {
     match error {
-        // Stock looks up a key without a name, and does not find it.
+        // ceph-mon looks up the empty key, and does not find it.
         CommandError::Missing { command, .. } if command == "config-key get" => Errno::ENOENT,
         CommandError::Missing { .. }
         | CommandError::Malformed(_)
@@ -138,7 +138,7 @@ fn errno_of(error: &CommandError) -> Errno {
     }
 }
 
-/// Whether a requester's caps allow a command.
+/// Returns whether a requester's caps allow a command.
 pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, sent: &Sent) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
     requester.caps.is_unlimited()

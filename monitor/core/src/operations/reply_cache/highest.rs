@@ -1,5 +1,5 @@
-//! The highest number under which each client has a result. Nearly every write is new and has a higher one, which a leader
-//! can then tell without the store.
+//! The highest tid for which each client has a result. Nearly every write is new and has a higher tid, so the
+//! leader can recognise it as new without reading the store.
 
 use std::collections::BTreeMap;
 
@@ -8,34 +8,35 @@ use mon_types::kv::{Key, KvRead, StoreError};
 use super::numbered::{Number, Segment};
 use super::packed::{self, Stretch};
 
-/// By sender. It holds only while this leader makes every value.
+/// The highest tids by sender. Valid only while this leader proposes every value.
 #[derive(Debug, Default)]
 pub(crate) struct Highest(BTreeMap<Key, Sender>);
 
 #[derive(Debug)]
 struct Sender {
     tid: u64,
-    /// While an earlier segment is being filled, results that this leader has not seen are still kept.
+    /// The first segment index at which `tid` covers all results. Before it, results that this leader has not seen
+    /// are still kept.
     complete_from: u64,
-    /// The highest among packed results; 0 without one.
+    /// The highest tid among packed results; 0 if there are none.
     packed: u64,
-    /// Where this leader has packed the last.
+    /// The stripe into which this leader last packed a result of the sender.
     stretch: Option<Stretch>,
 }
 
-/// Where a number may have a result.
+/// The places in which a tid may have a result.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Places {
-    /// Under a key of its own, or in this round.
+    /// Under an individual key, or in this round.
     pub(super) single: bool,
     pub(super) packed: bool,
 }
 
-/// With more, all are forgotten, which costs reads and nothing else.
+/// Above this many senders all entries are dropped, which only costs store reads.
 const SENDERS_MAX: usize = 16_384;
 
 impl Highest {
-    /// Notes a number.
+    /// Records a tid, and returns the places in which it may already have a result.
     pub(super) fn note(
         &mut self,
         store: &dyn KvRead,
@@ -55,14 +56,15 @@ impl Highest {
         Ok(Places { single, packed: number.tid <= packed })
     }
 
-    /// Notes that a result is packed, and returns whether it is its sender's first in the stretch. None if it cannot be.
-    pub(super) fn pack(&mut self, number: &Number, stretch: Stretch) -> Option<bool> {
+    /// Records that a result is packed, and returns whether it is its sender's first in the stripe. Returns `None`
+    /// if it cannot be packed.
+    pub(super) fn pack(&mut self, number: &Number, stripe: Stretch) -> Option<bool> {
         let sender = self.0.get_mut(&number.sender).filter(|sender| number.tid > sender.packed)?;
         sender.packed = number.tid;
-        Some(sender.stretch.replace(stretch) != Some(stretch))
+        Some(sender.stretch.replace(stripe) != Some(stripe))
     }
 
-    /// Only between rounds, when the store has all results.
+    /// Enforces `SENDERS_MAX`. Call it only between rounds, when the store has all results.
     pub(crate) fn limit(&mut self) {
         if self.0.len() > SENDERS_MAX {
             self.forget();

@@ -1,14 +1,14 @@
-//! How results are stored under an `operation_id`.
+//! Storage of results by `operation_id`.
 //!
 //! ```text
 //! moncluster/op/<id>            i32 code | string message
-//! moncluster/op_request/<id>    what was asked, as canonical text
-//! moncluster/op_order/<number>  the id that was remembered as this one, for removing the oldest
-//! moncluster/op_last            le64 the number of the newest
+//! moncluster/op_request/<id>    the request, as canonical text
+//! moncluster/op_order/<number>  the ID with this sequence number, for removing the oldest
+//! moncluster/op_last            le64 the sequence number of the newest
 //! ```
 //!
-//! The request has its own key, so that older versions of this program can still read the results. Results from such
-//! versions have no request: they answer any command under their id, and are never removed.
+//! The request has its own key, so that older moncluster versions can still read the results. Results written by
+//! those versions have no request: they match any command with their ID, and are never removed.
 
 use bytes::Bytes;
 use mon_types::encode::Encode;
@@ -18,13 +18,14 @@ use crate::effect::{CommandReply, Halt};
 use crate::service::request::{Call, Errno};
 use crate::service::versions::{OWN_PREFIX, stored_optional};
 
-/// Number of results that are kept. docs/reference/http.md tells clients.
+/// Number of results that are kept. It is documented in docs/reference/http.md.
 const KEPT: u64 = 1000;
 
 #[derive(Debug, Clone)]
 pub(super) struct Name {
     pub(super) id: String,
-    /// In canonical form. A retry may have a later epoch and another output format.
+    /// The request in canonical form, which ignores the expected epoch and the output format: a retry may change
+    /// both.
     request: Bytes,
 }
 
@@ -39,7 +40,8 @@ impl Name {
         Some(Self { id, request: request.into() })
     }
 
-    /// The answer to a command whose id was used before: the first result, or a refusal if that was for another request.
+    /// Returns the reply to a command whose ID was used before: the first result, or an error if that was for a
+    /// different request.
     pub(super) fn answer(&self, (first, reply): (Self, CommandReply)) -> CommandReply {
         if first.request == self.request {
             return reply;
@@ -50,7 +52,7 @@ impl Name {
     }
 }
 
-/// What was first asked under the same id, and its result.
+/// Returns the first request with the same ID, and its result.
 pub(super) fn read(store: &dyn KvRead, name: &Name) -> Result<Option<(Name, CommandReply)>, Halt> {
     let Some((code, message)) = stored_optional(store, OWN_PREFIX, &result_key(&name.id))? else {
         return Ok(None);
@@ -78,13 +80,13 @@ pub(super) fn write(
         value.put(OWN_PREFIX, order_key(number), id.clone().into_bytes());
         let Some(oldest) = number.checked_sub(KEPT).filter(|number| *number > 0) else { continue };
         // A result of this round is not in the store yet.
-        let forgotten = match oldest.checked_sub(before + 1).and_then(|index| usize::try_from(index).ok()) {
+        let evicted = match oldest.checked_sub(before + 1).and_then(|index| usize::try_from(index).ok()) {
             Some(index) => new.get(index).map(|(name, _)| name.id.clone()),
             None => store
                 .read(OWN_PREFIX, &order_key(oldest))?
                 .map(|id| String::from_utf8_lossy(&id).into_owned()),
         };
-        if let Some(id) = forgotten {
+        if let Some(id) = evicted {
             value.erase(OWN_PREFIX, result_key(&id));
             value.erase(OWN_PREFIX, request_key(&id));
             value.erase(OWN_PREFIX, order_key(oldest));

@@ -1,15 +1,15 @@
-//! How results are stored under the numbers that their senders gave the commands.
+//! Storage of results by the sender's transaction ID (tid).
 //!
 //! ```text
 //! moncluster/done/<%08x segment>/<id>    u32 crc32c of the command | i32 code | string message | bytes output
 //! moncluster/done_volume                 u64 number of the segment | u64 bytes in it
 //!
-//! id     <entity>/<global id>/<tid>      what a client asked for, by the client's own number
-//!        <address>/<number>              what a monitor forwarded for itself (its admin socket, its HTTP endpoint)
+//! id     <entity>/<global id>/<tid>      a client's request, by the client's own tid
+//!        <address>/<number>              a monitor's own forwarded request (admin socket, HTTP endpoint)
 //! ```
-//! Results are written into a segment until it is full. Then the next one begins, and the one before the full one is
-//! deleted. So the latest `Settings::results_kept_bytes` of results are always there. Those that are packed (`packed.rs`)
-//! count as if they were not.
+//! Results are written into a segment until it is full. Then the next one begins, and the one before the full one
+//! is deleted. So the latest `Settings::results_kept_bytes` of results are always available. Packed results
+//! (`packed.rs`) count with their unpacked size.
 
 use std::fmt::Write;
 
@@ -27,7 +27,7 @@ const SEGMENT_KEY: &str = "done_volume";
 pub(super) struct Number {
     pub(super) sender: Key,
     pub(super) tid: u64,
-    /// Checksum of the command: a client that uses a number for another command must not get an old result.
+    /// Checksum of the command: a client that reuses a tid for another command must not get an old result.
     pub(super) checksum: u32,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Number {
 #[derive(Debug)]
 pub(super) struct Segment {
     pub(super) index: u64,
-    /// Keys included. Before this round.
+    /// The segment's size in bytes before this round, including keys.
     pub(super) bytes: u64,
     pub(super) bytes_max: u64,
 }
@@ -52,13 +52,14 @@ impl Segment {
         Ok(Self { index, bytes, bytes_max })
     }
 
-    /// Newest first.
+    /// Returns the indexes of the retained segments, newest first.
     pub(super) fn kept(&self) -> impl Iterator<Item = u64> {
         let older = self.index.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
         [Some(self.index), older].into_iter().flatten()
     }
 
-    /// Whether a sender has a result with a key of its own. The search ends at [`SEGMENT_KEY`] at the latest, which follows all results.
+    /// Returns whether a sender has a result with an individual key. The scan stops at the latest at
+    /// [`SEGMENT_KEY`], which sorts after all results.
     pub(super) fn has_sender(&self, store: &dyn KvRead, sender: &str) -> Result<bool, StoreError> {
         for start in self.kept().map(|segment| key(segment, format_args!("{sender}/"))) {
             if store.scan(OWN_PREFIX, &start, 1)?.iter().any(|(key, _)| key.starts_with(&start)) {
@@ -81,20 +82,20 @@ impl Segment {
         Ok(None)
     }
 
-    /// Gives a result a key of its own.
+    /// Writes a result under an individual key.
     pub(super) fn write(&self, id: &Number, reply: CommandReply, value: &mut Transaction) {
         let CommandReply { code, message, output } = reply;
         value.put(OWN_PREFIX, id.key(self.index), ((id.checksum, code), (message, output)).to_bytes());
     }
 
-    /// What [`Segment::write`] adds.
+    /// Returns the number of bytes that [`Segment::write`] adds.
     pub(super) fn size_bytes(id: &Number, reply: &CommandReply) -> u64 {
         const FIXED: usize = "done/00000000//".len() + 4 * size_of::<u32>();
         let digits = id.tid.checked_ilog2().unwrap_or(0) as usize / 4 + 1;
         (FIXED + id.sender.len() + digits + reply.message.len() + reply.output.len()) as u64
     }
 
-    /// This round has added so many bytes.
+    /// Adds this round's `added` bytes to the segment, and starts the next segment if it is full.
     pub(super) fn close(self, added: u64, value: &mut Transaction) {
         let bytes = self.bytes + added;
         let is_full = bytes >= self.bytes_max;

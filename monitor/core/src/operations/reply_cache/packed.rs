@@ -1,14 +1,15 @@
-//! How the results of a value with many commands are stored: under one key, as a key for each costs more than most commands.
+//! Packed storage of results: a value with many commands stores them under one key, because a key per result costs
+//! more than most commands.
 //!
 //! ```text
 //! moncluster/done/<segment>/#<!position>             the results of one value (`mon_types::results`)
-//! moncluster/done/<segment>/@<sender>/<!tid>         a sender's first result in a stretch: le64 position | le64 end of the stretch
+//! moncluster/done/<segment>/@<sender>/<!tid>         a sender's first result in a stripe: le64 position | le64 end of the stripe
 //!
-//! position   bytes that the segment had before        ! inverted and as %016x, so that a scan goes back in time
+//! position   segment size before these results        ! inverted and as %016x, so that a scan goes back in time
 //! sender     with its length in front
 //! ```
-//! A segment has [`STRETCHES`]. Only rising numbers of a sender are packed, so the second kind of key tells in which stretch
-//! a result lies, and no search goes beyond that.
+//! A segment is divided into [`STRIPES`] stripes. Only increasing tids of a sender are packed, so the second kind
+//! of key identifies the stripe of a result, and no search goes beyond that stripe.
 
 use bytes::Bytes;
 use mon_types::encode::{Decode, Encode};
@@ -20,10 +21,10 @@ use crate::effect::CommandReply;
 use crate::service::versions::OWN_PREFIX;
 
 const STRETCHES: u64 = 32;
-/// Values that are read at a time. A client that comes again is in one of the last.
+/// Number of values read at a time. The result for a client that resends is in one of the last.
 const PAGE: usize = 4;
 
-/// A segment, and the position before which a part of it ends.
+/// A part of a segment: the segment's index, and the exclusive end position of the part.
 pub(super) type Stretch = (u64, u64);
 
 /// A result that was found.
@@ -34,12 +35,12 @@ pub(super) struct Found {
     pub(super) reply: CommandReply,
 }
 
-/// Where the results of this round go.
+/// Returns the stripe for the results of this round.
 pub(super) fn stretch(segment: &Segment) -> Stretch {
     (segment.index, (segment.bytes + 1).next_multiple_of(segment.bytes_max.div_ceil(STRETCHES).max(1)))
 }
 
-/// Says that a result of this round is its sender's first in the stretch.
+/// Records that a result of this round is its sender's first in the stripe.
 pub(super) fn note_first(segment: &Segment, number: &Number, value: &mut Transaction) {
     let (index, end) = stretch(segment);
     value.put(OWN_PREFIX, first_key(index, &number.sender, number.tid), (segment.bytes, end).to_bytes());
@@ -57,7 +58,7 @@ pub(super) fn write(segment: &Segment, results: &[(Number, CommandReply)], value
     value.put(OWN_PREFIX, results_key(segment.index, segment.bytes), pack(results));
 }
 
-/// A sender's result with the highest number up to `tid`.
+/// Returns the sender's result with the highest tid up to `tid`.
 pub(super) fn up_to(
     store: &dyn KvRead,
     segment: &Segment,

@@ -6,13 +6,13 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::*;
 
-/// One name is the start of another, also with a number behind it.
+/// Some names are prefixes of others, also when a tid is appended.
 const SENDERS: [&str; 5] = ["client.a/1", "client.a/1/f", "client.a/10", "client.b/1", "v2:10.0.0.1:3300/0"];
 
-/// Senders mostly count up, and sometimes send an old number again or one that they had left out. Leaders change, and some
-/// may not pack.
+/// Senders mostly increment their tid, and sometimes resend an old one or send one that they had skipped. Leaders
+/// change, and some may not pack.
 #[test]
-fn every_result_that_is_kept_is_found_and_no_other() {
+fn finds_exactly_the_retained_results() {
     const KEPT_BYTES: u64 = 20_000;
     let (mut packed_found, mut segments) = (0, 0);
     for seed in 0..20 {
@@ -28,7 +28,7 @@ fn every_result_that_is_kept_is_found_and_no_other() {
             let mut cache = ReplyCache::open(&store, KEPT_BYTES).unwrap();
             let segment = cache.segment.index;
             for _ in 0..below(9) {
-                // The last one is seldom heard of.
+                // The last sender rarely sends.
                 let sender = (below(41) / 10) as usize;
                 last[sender] += 1 + below(2);
                 let tid = if below(4) == 0 {

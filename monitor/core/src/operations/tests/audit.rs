@@ -9,7 +9,7 @@ use super::harness::{World, addrs};
 use crate::effect::{Effect, Level};
 
 #[test]
-fn commands_that_change_nothing_are_in_the_audit_log_and_those_that_read_are_not() {
+fn noop_writes_are_audited_and_reads_are_not() {
     let mut world = World::of_release(Release::Reef);
     let session = world.open_session(1, "client.x", "allow *");
     assert_eq!(world.ask(session, &json!({"prefix": "mon rm", "name": "nobody"})).code, 0);
@@ -31,7 +31,7 @@ fn audit_lines(world: &mut World, part: &str) -> usize {
 }
 
 #[test]
-fn who_reads_secrets_stands_in_the_audit_log_without_a_value_for_each() {
+fn reads_of_secrets_are_audited_without_a_commit_for_each() {
     let mut world = World::new();
     let set = json!({"prefix": "config-key set", "key": "k", "val": "v"});
     assert_eq!(world.run(&set).code, 0);
@@ -52,7 +52,7 @@ fn who_reads_secrets_stands_in_the_audit_log_without_a_value_for_each() {
         for read in &reads[..7] {
             assert_eq!(world.ask(admin, read).code, 0, "{read}");
         }
-        // Over a session it would be remembered, as it might have made a key.
+        // Over a session its result would be cached, because it might have created a key.
         assert_eq!(world.run(&reads[7]).code, 0);
         assert_eq!(world.ask(admin, &json!({"prefix": "config-key ls"})).code, 0);
     }
@@ -70,7 +70,7 @@ fn who_reads_secrets_stands_in_the_audit_log_without_a_value_for_each() {
 }
 
 #[test]
-fn many_reads_of_secrets_are_written_before_they_are_too_many() {
+fn audited_reads_are_flushed_when_many_are_pending() {
     let mut world = World::new();
     world.pass(10);
     let before = world.values;
@@ -81,23 +81,23 @@ fn many_reads_of_secrets_are_written_before_they_are_too_many() {
 }
 
 #[test]
-fn a_peon_tells_the_leader_who_read_secrets_of_it() {
+fn peon_reports_reads_of_secrets_to_the_leader() {
     let mut world = World::new();
     world.view.we_lead = false;
     (world.view.leader, world.view.leader_addrs) = (Rank(1), addrs(3301));
     world.form_quorum();
-    let told = |world: &mut World| -> Vec<String> {
+    let reported = |world: &mut World| -> Vec<String> {
         let sent = world.sent_to(&addrs(3301)).into_iter();
         let logs = sent.filter_map(|message| if let Message::Log(log) = message { Some(log) } else { None });
         logs.flat_map(|log| log.entries).map(|entry| entry.message).collect()
     };
     world.pass(10);
     world.run(&json!({"prefix": "auth get", "entity": "client.admin"}));
-    told(&mut world);
+    reported(&mut world);
     world.pass(10);
-    assert!(!told(&mut world).iter().any(|line| line.contains("auth get")));
+    assert!(!reported(&mut world).iter().any(|line| line.contains("auth get")));
     world.pass(60);
-    assert!(told(&mut world).iter().any(|line| line.contains("auth get")));
+    assert!(reported(&mut world).iter().any(|line| line.contains("auth get")));
 }
 
 #[test]
@@ -114,19 +114,19 @@ fn a_command_can_be_followed_in_the_debug_log() {
     assert_eq!(lines(&mut world), Vec::<String>::new());
     world.services.state.settings.tells_commands = true;
     world.ask(admin, &set);
-    let told = lines(&mut world);
-    assert!(told[0].ends_with(r#"): {"prefix": "config-key set", "key": "k"}"#), "{told:?}");
-    assert!(told[1].ends_with("answered with 0 after 0 ms"), "{told:?}");
+    let trace = lines(&mut world);
+    assert!(trace[0].ends_with(r#"): {"prefix": "config-key set", "key": "k"}"#), "{trace:?}");
+    assert!(trace[1].ends_with("answered with 0 after 0 ms"), "{trace:?}");
     world.ask(admin, &json!({"prefix": "no such thing", "val": "secret"}));
-    let told = lines(&mut world);
-    assert!(told[0].ends_with("): no such thing") && told[1].contains("answered with -22"), "{told:?}");
+    let trace = lines(&mut world);
+    assert!(trace[0].ends_with("): no such thing") && trace[1].contains("answered with -22"), "{trace:?}");
 
     world.view.we_lead = false;
     (world.view.leader, world.view.leader_addrs) = (Rank(1), addrs(3301));
     world.form_quorum();
     world.say(admin, 9, super::harness::command_message(&set));
-    let told = lines(&mut world);
+    let trace = lines(&mut world);
     assert!(
-        told[1].contains("command 9 of client.admin (client.4101 ") && told[1].contains("goes to the leader")
+        trace[1].contains("command 9 of client.admin (client.4101 ") && trace[1].contains("forwarded to the leader")
     );
 }

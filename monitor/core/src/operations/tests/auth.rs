@@ -1,4 +1,4 @@
-//! Entities, keys, rotating secrets, global ids.
+//! Entities, keys, rotating secrets and global IDs.
 
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
@@ -36,7 +36,7 @@ fn a_new_cluster_has_its_keys_and_secrets() {
 }
 
 #[test]
-fn entities_live_through_all_commands() {
+fn entity_lifecycle_through_all_commands() {
     let mut world = World::new();
     let caps = json!(["mon", "allow r", "osd", "allow rw pool=x"]);
     let reply = world.run(&json!({"prefix": "auth add", "entity": "client.x", "caps": caps}));
@@ -110,7 +110,7 @@ fn secrets_rotate_and_can_be_wiped() {
 }
 
 #[test]
-fn global_ids_are_given_at_once_and_blocks_reserved_before_they_end() {
+fn global_ids_are_allocated_immediately_and_blocks_reserved_ahead() {
     let mut world = World::new();
     let mut given = Vec::new();
     for request in 1..=4000 {
@@ -152,14 +152,14 @@ fn pacific_members_read_what_is_written() {
     assert_eq!(text.message, "exported keyring for client.x");
 }
 
-/// Gives `client.x` a pending key; the key.
+/// Creates a pending key for `client.x`, and returns it.
 fn with_pending_key(world: &mut World) -> CryptoKey {
     world.run(&json!({"prefix": "auth add", "entity": "client.x"}));
     let pending = world.json(json!({"prefix": "auth get-or-create-pending", "entity": "client.x"}));
     pending[0]["pending_key"].as_str().unwrap().parse().unwrap()
 }
 
-/// The key of `client.x`, and whether another is pending.
+/// Returns the key of `client.x`, and whether another is pending.
 fn keys_of_x(world: &mut World) -> (CryptoKey, bool) {
     let now = world.json(json!({"prefix": "auth get", "entity": "client.x"}));
     let key: CryptoKey = now[0]["key"].as_str().unwrap().parse().unwrap();
@@ -172,26 +172,26 @@ fn a_pending_key_becomes_the_key_when_it_is_first_used() {
     let pending = with_pending_key(&mut world);
     world.open_session(1, "client.x", "allow r");
     world.settle();
-    assert!(keys_of_x(&mut world).1, "the present key was used");
+    assert!(keys_of_x(&mut world).1, "the current key was used");
     world.used_pending_key = Some(pending.clone());
     world.open_session(2, "client.x", "allow r");
     world.settle();
     assert_eq!(keys_of_x(&mut world), (pending, false));
-    // By then the next block of global ids is reserved, too.
+    // By then the next block of global IDs is reserved too.
     world.pass(6);
     let version = world.services.versions()["auth"];
     world.pass(60);
-    assert_eq!(world.services.versions()["auth"], version, "it is done once");
+    assert_eq!(world.services.versions()["auth"], version, "the key is committed only once");
 }
 
 #[test]
-fn a_peon_tells_the_leader_of_a_used_pending_key_until_it_is_done() {
+fn peon_reports_a_used_pending_key_until_it_is_committed() {
     let mut world = World::new();
     let pending = with_pending_key(&mut world);
-    let told = |world: &mut World| -> Vec<MMonUsedPendingKeys> {
+    let reported = |world: &mut World| -> Vec<MMonUsedPendingKeys> {
         let sent = world.sent_to(&addrs(3301)).into_iter();
         sent.filter_map(|message| match message {
-            Message::UsedPendingKeys(told) => Some(told),
+            Message::UsedPendingKeys(reported) => Some(reported),
             _ => None,
         })
         .collect()
@@ -203,27 +203,27 @@ fn a_peon_tells_the_leader_of_a_used_pending_key_until_it_is_done() {
     world.form_quorum();
     world.used_pending_key = Some(pending.clone());
     world.open_session(2, "client.x", "allow r");
-    let first = told(&mut world);
+    let first = reported(&mut world);
     assert_eq!(first.len(), 1);
     assert_eq!(first[0].keys.values().collect::<Vec<_>>(), [&pending]);
     world.pass(6);
-    assert_eq!(told(&mut world), first, "the leader may have died");
+    assert_eq!(reported(&mut world), first, "the leader may have died");
 
-    // The same world as the leader who was told.
+    // The same world now acts as the leader that receives the report.
     world.services.state.live.auth = Default::default();
     world.view = leader;
     world.form_quorum();
     assert!(keys_of_x(&mut world).1);
     world.peer_says(&addrs(3302), first[0].clone());
     assert_eq!(keys_of_x(&mut world), (pending, false));
-    // Told late, by another: it is the present key already.
+    // A late report from another monitor: the key is already the current one.
     let version = world.services.versions()["auth"];
     world.peer_says(&addrs(3301), first[0].clone());
     assert_eq!(world.services.versions()["auth"], version);
 }
 
 #[test]
-fn a_pending_key_that_was_taken_back_stays_so() {
+fn cleared_pending_key_is_not_committed_when_used() {
     let mut world = World::new();
     let old = with_pending_key(&mut world);
     let (present, _) = keys_of_x(&mut world);

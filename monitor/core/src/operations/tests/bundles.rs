@@ -1,4 +1,4 @@
-//! The answers that a commit owes to a peon.
+//! Bundling of the leader's replies to a peon.
 
 use mon_types::message::{Bundle, Bundled, MForward, MMonCommandAck, Message};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ fn peon() -> World {
     peon
 }
 
-/// What a leader answers if they all get into one value.
+/// Returns a leader's replies when all `forwards` are batched into one value.
 fn answers(forwards: Vec<MForward>) -> Vec<Message> {
     let mut leader = World::new();
     leader.commits = false;
@@ -27,10 +27,10 @@ fn answers(forwards: Vec<MForward>) -> Vec<Message> {
 
 fn commands() -> [Value; 5] {
     let with_output = json!({"prefix": "config-key cas", "key": "new", "expected_version": 0, "val": "x"});
-    let refused = json!({"prefix": "config-key set", "key": "", "val": "x"});
+    let rejected = json!({"prefix": "config-key set", "key": "", "val": "x"});
     [
         set("1"),
-        refused,
+        rejected,
         with_output,
         set("2"),
         json!({"prefix": "config-key rm", "key": "x", "format": "xml"}),
@@ -38,14 +38,14 @@ fn commands() -> [Value; 5] {
 }
 
 #[test]
-fn a_client_hears_the_same_in_the_same_order_with_bundles_and_without() {
+fn bundles_preserve_replies_and_their_order() {
     let [bundled, routed] = [true, false].map(|takes_bundles| {
         let mut peon = peon();
         let session = peon.open_session(1, "client.admin", "allow *");
         (1..).zip(commands()).for_each(|(tid, command)| peon.say(session, tid, command_message(&command)));
         let mut forwards = forwards(&mut peon);
         if !takes_bundles {
-            // As a stock monitor sends them, or an earlier version of ours.
+            // As sent by ceph-mon, or by an earlier moncluster version.
             forwards.iter_mut().for_each(|forward| forward.message.seq = 0);
         }
         let answers = answers(forwards);
@@ -61,14 +61,14 @@ fn a_client_hears_the_same_in_the_same_order_with_bundles_and_without() {
 }
 
 #[test]
-fn a_long_text_goes_alone() {
+fn long_reply_is_not_bundled() {
     let mut peon = peon();
     peon.send(&json!({"prefix": "config-key set", "key": "k".repeat(1024), "val": "x"}), b"");
     assert!(matches!(answers(forwards(&mut peon))[..], [Message::Route(_)]));
 }
 
 #[test]
-fn a_stock_leader_is_not_asked_for_bundles() {
+fn bundles_are_not_requested_from_a_ceph_mon_leader() {
     let mut peon = peon();
     peon.lose_quorum();
     peon.view.all_ours = false;
@@ -79,7 +79,7 @@ fn a_stock_leader_is_not_asked_for_bundles() {
 }
 
 #[test]
-fn answers_that_nobody_waits_for_do_not_keep_others_from_theirs() {
+fn unmatched_replies_in_a_bundle_are_skipped() {
     let mut peon = peon();
     let request = peon.send(&set("1"), b"");
     let [forward] = forwards(&mut peon).try_into().unwrap();

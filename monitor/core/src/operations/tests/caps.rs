@@ -21,7 +21,7 @@ fn is_tell_denied(world: &mut World, session: SessionId, command: &Value) -> boo
     matches!(reply, Some(Message::CommandReply(reply)) if reply.code == EACCES)
 }
 
-/// The differences that docs/reference/differences.md lists.
+/// Returns whether docs/reference/differences.md lists the difference.
 fn is_known_difference(release: Release, command: &Value, caps: &str, is_denied: bool) -> bool {
     let prefix = command["prefix"].as_str().unwrap();
     let desc = Table::for_release(release).find(prefix);
@@ -206,7 +206,7 @@ fn oversized_input_is_rejected() {
 }
 
 #[test]
-fn the_next_osd_with_an_id_cannot_read_the_private_keys_of_the_last() {
+fn destroying_an_osd_removes_its_private_keys() {
     let mut world = World::new();
     world.run(&json!({"prefix": "osd create"}));
     for key in ["daemon-private/osd.0/a", "daemon-private/osd.0/b", "daemon-private/osd.01/a"] {

@@ -1,4 +1,4 @@
-//! Commands of the key/value service and those that only look.
+//! Commands of the key/value service, and read-only commands.
 
 use mon_types::kv::KvRead;
 use mon_types::release::Release;
@@ -43,7 +43,7 @@ fn config_keys_are_set_read_listed_and_removed() {
 }
 
 #[test]
-fn what_changes_nothing_makes_no_value() {
+fn noop_commands_commit_nothing() {
     let mut world = World::new();
     world.pass(10);
     let before = world.values;
@@ -57,7 +57,7 @@ fn what_changes_nothing_makes_no_value() {
 }
 
 #[test]
-fn what_arrives_while_a_value_is_in_flight_shares_the_next_one() {
+fn writes_during_a_proposal_are_batched_into_the_next() {
     let mut world = World::new();
     world.commits = false;
     let set = |key: u32| json!({"prefix": "config-key set", "key": key.to_string(), "val": "x"});
@@ -93,10 +93,10 @@ fn operations_of_a_round_see_those_before_them() {
     assert_eq!(world.reply_to(lost).unwrap().code, -125);
 }
 
-/// Found by the simulator: a later write of the same round had the revision that a swap was told, so that the next
-/// swap overwrote it unseen.
+/// Found by the simulator: a later write of the same round got the revision that was returned to a
+/// compare-and-swap, so the next compare-and-swap overwrote it unnoticed.
 #[test]
-fn a_revision_that_a_swap_was_told_is_that_of_its_value() {
+fn cas_returns_the_revision_of_its_own_value() {
     let mut world = World::new();
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "x", "val": "0"}), b"");
@@ -107,20 +107,20 @@ fn a_revision_that_a_swap_was_told_is_that_of_its_value() {
     world.commits = true;
     world.commit();
     world.settle();
-    let told: serde_json::Value = serde_json::from_slice(&world.reply_to(swap).unwrap().output).unwrap();
+    let returned: serde_json::Value = serde_json::from_slice(&world.reply_to(swap).unwrap().output).unwrap();
     let stat = world.json(json!({"prefix": "config-key stat", "key": "k"}));
     assert_eq!(stat["text"], "2");
-    assert_ne!(stat["revision"], told["revision"]);
+    assert_ne!(stat["revision"], returned["revision"]);
 }
 
 #[test]
-fn compare_and_swap_goes_by_revision_and_notices_foreign_writes() {
+fn compare_and_swap_checks_the_revision_and_detects_foreign_writes() {
     let mut world = World::new();
     let set = world.json(json!({"prefix": "config-key cas", "key": "k", "expected_version": 0, "val": "1"}));
     let revision = set["revision"].clone();
     let stat = world.json(json!({"prefix": "config-key stat", "key": "k"}));
     assert_eq!((&stat["revision"], &stat["text"]), (&revision, &json!("1")));
-    // A stock leader sets the key without a revision.
+    // A ceph-mon leader sets the key without a revision.
     let mut foreign = mon_types::kv::Transaction::new();
     foreign.put("mon_config_key", "k", &b"2"[..]);
     mon_store::KvStore::apply(&world.store, &[foreign], true).unwrap();
@@ -138,12 +138,12 @@ fn compare_and_swap_goes_by_revision_and_notices_foreign_writes() {
 }
 
 #[test]
-fn status_has_the_shape_of_stock() {
+fn status_format_matches_ceph_mon() {
     let mut world = World::new();
     let keys =
         |value: &serde_json::Value| -> Vec<String> { value.as_object().unwrap().keys().cloned().collect() };
     let status = world.json(json!({"prefix": "status"}));
-    let stock = [
+    let ceph_mon_keys = [
         "fsid",
         "health",
         "election_epoch",
@@ -158,7 +158,7 @@ fn status_has_the_shape_of_stock() {
         "servicemap",
         "progress_events",
     ];
-    assert_eq!(keys(&status), stock);
+    assert_eq!(keys(&status), ceph_mon_keys);
     assert_eq!(status["quorum_names"], json!(["a", "b", "c"]));
     let text = world.text(&json!({"prefix": "status"}));
     assert!(text.contains("    mon: 3 daemons, quorum a,b,c (age 0s) [leader: a]\n"), "{text}");
@@ -176,7 +176,7 @@ fn status_has_the_shape_of_stock() {
 }
 
 #[test]
-fn the_shape_follows_the_release_that_is_shown() {
+fn output_format_follows_the_advertised_release() {
     let mut world = World::of_release(Release::Pacific);
     let dump = world.json(json!({"prefix": "mon dump"}));
     assert!(dump.get("disallowed_leaders: ").is_some() && dump.get("auth_epoch").is_none());
@@ -201,7 +201,7 @@ fn caps_are_checked_for_every_command() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_at_once() {
+fn invalid_commands_are_rejected_immediately() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
     assert_eq!(world.ask(session, &json!({"prefix": "bogus"})).code, -22);
@@ -209,13 +209,13 @@ fn what_makes_no_sense_is_refused_at_once() {
     let reply = world.ask(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
     let text = "'nvme-gw show' is not supported: gateways for NVMe are not known here";
     assert_eq!((reply.code, reply.message.as_str()), (-95, text));
-    assert_eq!(world.ask(session, &json!({"prefix": "config-key get"})).code, -2, "as stock");
+    assert_eq!(world.ask(session, &json!({"prefix": "config-key get"})).code, -2, "as in ceph-mon");
     assert_eq!(world.ask(session, &json!({"prefix": "config-key set"})).code, -22);
     let mut foreign = command_message(&json!({"prefix": "fsid"}));
     foreign.fsid = "99999999-2222-3333-4444-555555555555".parse().unwrap();
     world.say(session, 5, foreign);
-    let heard = format!("{:?}", world.heard(session));
-    assert!(heard.contains("wrong fsid"), "{heard}");
+    let replies = format!("{:?}", world.heard(session));
+    assert!(replies.contains("wrong fsid"), "{replies}");
     let descriptions = world.ask(session, &json!({"prefix": "get_command_descriptions"}));
     let all: serde_json::Value = serde_json::from_slice(&descriptions.output).unwrap();
     assert!(all.as_object().unwrap().len() > 200);

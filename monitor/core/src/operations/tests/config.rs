@@ -1,4 +1,4 @@
-//! The configuration database: who is told of it, and what goes together with it.
+//! The config database: its subscribers, and its interaction with config keys and the monitor's settings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ fn subscribe(world: &mut World, session: SessionId, name: &str, start: u64, flag
     world.say(session, 0, MMonSubscribe { what, hostname: "h".into() });
 }
 
-/// The settings that a session was sent, each time.
+/// Returns the settings in each config message that a session was sent.
 fn told(world: &mut World, session: SessionId) -> Vec<BTreeMap<String, String>> {
     let settings = |message| match message {
         Message::Config(config) => Some(config.config),
@@ -44,22 +44,23 @@ fn run(world: &mut World, command: &Value) {
     assert_eq!(reply.code, 0, "{command}: {}", reply.message);
 }
 
-/// Prepares commands for one value after another that is on its way; their result codes, and how many values it took.
+/// Batches commands behind a value that is in flight. Returns their result codes and the number of values that they
+/// needed.
 fn together(world: &mut World, commands: &[Value]) -> (Vec<i32>, usize) {
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "first", "val": "0"}), b"");
     world.settle();
-    let asked: Vec<_> = commands.iter().map(|command| world.send(command, b"")).collect();
+    let requests: Vec<_> = commands.iter().map(|command| world.send(command, b"")).collect();
     world.commits = true;
     world.commit();
     let before = world.values;
     world.settle();
-    let codes = asked.into_iter().map(|request| world.reply_to(request).unwrap().code).collect();
+    let codes = requests.into_iter().map(|request| world.reply_to(request).unwrap().code).collect();
     (codes, world.values - before)
 }
 
 #[test]
-fn everybody_is_told_what_is_set_for_them() {
+fn subscribers_receive_their_own_settings() {
     let mut world = World::new();
     let osd = world.open_session(1, "osd.3", "allow profile osd");
     let client = world.open_session(2, "client.a", "allow r");
@@ -77,7 +78,7 @@ fn everybody_is_told_what_is_set_for_them() {
 }
 
 #[test]
-fn who_has_the_newest_version_waits_for_a_change() {
+fn up_to_date_subscriber_waits_for_a_change() {
     let mut world = World::new();
     run(&mut world, &set("global", "debug_ms", "1"));
     let ahead = world.open_session(1, "client.a", "allow r");
@@ -87,7 +88,7 @@ fn who_has_the_newest_version_waits_for_a_change() {
     subscribe(&mut world, once, "config", 0, SubscribeItem::ONETIME);
     assert_eq!(told(&mut world, ahead), []);
     assert_eq!(told(&mut world, once), [one("debug_ms", "1/1")]);
-    // Asked again, it has nothing new, and the subscription ends all the same.
+    // A repeated one-time subscription gets nothing new, and still ends.
     subscribe(&mut world, once, "config", 0, SubscribeItem::ONETIME);
     run(&mut world, &set("global", "debug_ms", "2"));
     assert_eq!(told(&mut world, ahead), [one("debug_ms", "2/2")]);
@@ -95,7 +96,7 @@ fn who_has_the_newest_version_waits_for_a_change() {
 }
 
 #[test]
-fn settings_of_others_can_be_asked_for() {
+fn settings_of_other_entities_can_be_requested() {
     let mut world = World::new();
     run(&mut world, &set("osd/class:ssd", "osd_max_backfills", "3"));
     let session = world.open_session(1, "client.a", "allow r");
@@ -121,9 +122,10 @@ fn managers_follow_settings_as_config_keys() {
     }
 }
 
-/// `config-key` reaches into the database: that shows at once, and is told with the next version.
+/// `config-key` can write to the config database. The change is visible immediately, and is sent to subscribers
+/// with the next version.
 #[test]
-fn config_keys_set_by_hand_count() {
+fn manually_set_config_keys_take_effect() {
     let mut world = World::new();
     let session = world.open_session(1, "mon.a", "allow r");
     subscribe(&mut world, session, "config", 0, 0);
@@ -137,7 +139,7 @@ fn config_keys_set_by_hand_count() {
 }
 
 #[test]
-fn what_nobody_can_use_is_removed_with_a_trace() {
+fn invalid_entries_are_removed_and_logged() {
     let mut world = World::new();
     run(&mut world, &json!({"prefix": "config-key set", "key": "config/bogus/debug_ms", "val": "1"}));
     let before = version(&world);
@@ -178,22 +180,22 @@ fn a_reset_has_a_version_of_its_own() {
 }
 
 #[test]
-fn a_key_that_was_set_by_hand_in_the_same_value_is_seen() {
+fn config_set_sees_config_keys_of_the_same_batch() {
     let mut world = World::new();
     run(&mut world, &set("mon", "mon_lease", "6"));
     let by_hand =
         |value: &str| json!({"prefix": "config-key set", "key": "config/mon/mon_lease", "val": value});
     let lease = json!({"prefix": "config get", "who": "mon", "key": "mon_lease"});
-    // The same as before, but not any more.
+    // `config set` repeats the committed value, which the same batch has just changed.
     let (codes, _) = together(&mut world, &[by_hand("7"), set("mon", "mon_lease", "6")]);
     assert_eq!((codes, world.text(&lease).as_str()), (vec![0; 2], "6.000000\n"));
     let (codes, _) = together(&mut world, &[set("mon", "mon_lease", "8"), by_hand("9")]);
     assert_eq!((codes, world.text(&lease).as_str()), (vec![0; 2], "9\n"));
 }
 
-/// Stores made before there was a database have no version of it.
+/// Stores created before the config database existed have no version of it.
 #[test]
-fn the_first_change_makes_version_two() {
+fn first_change_creates_version_two() {
     let mut world = World::new();
     assert_eq!(version(&world), 1);
     assert_eq!(world.text(&json!({"prefix": "config log"})), "--- 1 --- 0.000000 ---\n");
@@ -203,7 +205,7 @@ fn the_first_change_makes_version_two() {
 }
 
 #[test]
-fn nobody_is_locked_out_by_a_slip() {
+fn invalid_connection_mode_requires_force() {
     let mut world = World::new();
     let mut junk = set("mon", "ms_mon_service_mode", "zz1");
     let reply = world.run(&junk);
@@ -214,7 +216,7 @@ fn nobody_is_locked_out_by_a_slip() {
 }
 
 #[test]
-fn monitors_take_what_is_set_for_them() {
+fn monitors_apply_their_own_settings() {
     let mut world = World::new();
     let reclaim = set("mon", "auth_allow_insecure_global_id_reclaim", "true");
     run(&mut world, &set("mon.a", "mon_config_key_max_entry_size", "4"));
@@ -251,9 +253,9 @@ fn settings_change_while_the_monitor_runs() {
     assert_eq!(published, Some(Duration::from_secs(77)));
 }
 
-/// Clients read the database before they log in, so this could not be taken back.
+/// Clients read the database before they log in, so such a setting could not be reverted.
 #[test]
-fn no_way_leads_to_a_setting_with_which_nobody_can_log_in() {
+fn no_command_can_store_a_setting_that_blocks_all_logins() {
     let mut world = World::new();
     let key = "config/global/auth_client_required";
     for command in [

@@ -37,7 +37,7 @@ fn subscribe(world: &mut World, id: u64, entity: &str) -> SessionId {
     session
 }
 
-/// The configurations that a session was sent, each as `name=value ...`.
+/// Returns the configurations that a session was sent, each as `name=value ...`.
 fn sent(world: &mut World, session: SessionId) -> Vec<String> {
     let configs = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
         Message::Config(config) => Some(config.config),
@@ -64,9 +64,9 @@ fn an_osd_is_at_its_own_item_and_others_are_above_their_host() {
     let (osd, client) = (subscribe(&mut world, 1, "osd.0"), subscribe(&mut world, 2, "client.x"));
     assert_eq!(sent(&mut world, osd), ["debug_throttle=3/3 debug_timer=3/3 debug_tp=3/3"]);
     assert_eq!(sent(&mut world, client), ["debug_rados=3/3 debug_tp=3/3"]);
-    let asked =
+    let request =
         MGetConfig { name: "mds.a".parse().unwrap(), host: "host1".into(), device_class: String::new() };
-    world.say(client, 1, asked);
+    world.say(client, 1, request);
     assert_eq!(sent(&mut world, client), ["debug_rados=3/3 debug_tp=3/3"]);
     let mut get = |who: &str| world.text(&json!({"prefix": "config get", "who": who, "key": "debug_timer"}));
     assert_eq!([get("osd.0"), get("osd.1"), get("client.x")], ["3/3\n", "0/1\n", "0/1\n"]);

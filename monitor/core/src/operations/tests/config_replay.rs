@@ -1,4 +1,4 @@
-//! What stock monitors answered, answered again through the whole service: results, messages, output and stored bytes.
+//! Replays config commands recorded from ceph-mon, and compares results, messages, output and stored bytes.
 
 use mon_types::id::Version;
 use mon_types::kv::KvRead;
@@ -10,9 +10,9 @@ use super::harness::{World, fsid};
 use crate::command::stamp;
 use crate::effect::CommandReply;
 
-/// Commands with their answers, a line each. The monitor was alone, osd.0 an SSD on host h1.
+/// Commands with their replies, one per line. The cluster had a single monitor, and osd.0 was an SSD on host h1.
 const STEPS: &str = include_str!("../../../../options/testdata/commands-16.jsonl");
-/// Options, values given to them, and what became of these.
+/// Options, the values that were set, and the results.
 const VALUES: &str = include_str!("../../../../options/testdata/values.jsonl");
 
 fn lines(text: &str) -> impl Iterator<Item = Value> {
@@ -27,7 +27,7 @@ fn without_notice(reply: &CommandReply) -> &str {
 }
 
 #[test]
-fn commands_are_answered_as_by_a_stock_monitor() {
+fn replies_match_ceph_mon() {
     let mut world = World::of_release(Release::Pacific);
     for name in ["b", "c"] {
         world.run(&json!({"prefix": "mon rm", "name": name}));
@@ -37,7 +37,7 @@ fn commands_are_answered_as_by_a_stock_monitor() {
     let mut answered = 0;
     for (number, step) in lines(STEPS).enumerate() {
         let command = &step["cmd"];
-        // Without an OSD map no OSD has a place or a class. What options are for is told in our words.
+        // Without an OSD map no OSD has a location or a class. Option descriptions are moncluster's own.
         let has_place =
             command["prefix"] == "config get" && (command["who"] == "osd" || command["who"] == "osd.0");
         if has_place || command["prefix"] == "config help" {
@@ -57,7 +57,7 @@ fn commands_are_answered_as_by_a_stock_monitor() {
         }
         let mut status = step["st"].as_str().unwrap_or_default();
         if command["prefix"] == "config reset" && command["num"].as_u64().is_none() {
-            // All commands refuse arguments that are missing or beyond their range in the same words.
+            // moncluster has one wording for missing or out-of-range arguments in all commands.
             assert!(reply.message.contains("num"), "{}", reply.message);
             status = &reply.message;
         }
@@ -70,7 +70,7 @@ fn commands_are_answered_as_by_a_stock_monitor() {
 }
 
 #[test]
-fn values_are_judged_and_stored_as_by_stock_monitors() {
+fn values_are_validated_and_stored_like_ceph_mon() {
     let releases = [(Release::Pacific, "16"), (Release::Reef, "18"), (Release::Tentacle, "20")];
     for (release, mark) in releases {
         let mut world = World::of_release(release);
@@ -95,9 +95,9 @@ fn values_are_judged_and_stored_as_by_stock_monitors() {
     }
 }
 
-/// The key/value versions of `config set`, `config rm` and `config reset`, whole.
+/// Compares the complete key/value versions of `config set`, `config rm` and `config reset`.
 #[test]
-fn what_is_written_has_stocks_bytes() {
+fn stored_bytes_match_ceph_mon() {
     let mut world = World::new();
     let backfills = "osd_max_backfills";
     let set = |who: &str, name: &str, value: &str| json!({"prefix": "config set", "who": who, "name": name, "value": value});

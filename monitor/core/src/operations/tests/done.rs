@@ -1,4 +1,4 @@
-//! A write that comes again is not done again: its client or a monitor sent it a second time.
+//! Duplicate writes: a write that its client or a monitor resends is not executed again.
 
 use mon_types::kv::KvRead;
 use mon_types::message::MForward;
@@ -10,7 +10,7 @@ use crate::event::SessionId;
 
 const NUMBER: u64 = 7;
 
-/// What a peon forwards for a client that asked it under [`NUMBER`], and then lost patience.
+/// Returns the message that a peon forwards for a client that sent `command` with [`TID`] and then timed out.
 fn late_copy(command: &Value) -> MForward {
     let mut peon = World::new();
     become_peon(&mut peon);
@@ -20,7 +20,7 @@ fn late_copy(command: &Value) -> MForward {
     forward
 }
 
-/// The same client at the leader.
+/// Opens a session of the same client on the leader.
 fn client(leader: &mut World) -> SessionId {
     leader.open_session(1, "client.app", "allow *")
 }
@@ -29,10 +29,10 @@ fn value(leader: &mut World) -> String {
     leader.text(&json!({"prefix": "config-key get", "key": "k"}))
 }
 
-/// A client sent a write to a peon that was stalled, and again to another monitor. The peon went on and had the first copy
-/// done, over what another client had been told is written.
+/// A client sent a write to a stalled peon, and again to another monitor. The peon resumed and had the first copy
+/// executed, which overwrote another client's acknowledged write.
 #[test]
-fn a_write_that_came_by_two_monitors_is_done_once() {
+fn write_sent_through_two_monitors_is_executed_once() {
     let late = late_copy(&set("1"));
     let mut leader = World::new();
     let session = client(&mut leader);
@@ -72,18 +72,18 @@ fn two_copies_in_one_round_are_one_write() {
     leader.peer_says(&addrs(3301), late);
     leader.commit();
     leader.settle();
-    assert_eq!(routes(&mut leader, 3301).len(), 0, "the answer leaves with the value, not before");
+    assert_eq!(routes(&mut leader, 3301).len(), 0, "the reply is sent after the commit, not before");
     leader.commits = true;
     leader.commit();
     leader.settle();
     let [answer] = routes(&mut leader, 3301).try_into().unwrap();
-    assert_eq!(answer.code, 0, "done twice, the second would find the key there");
+    assert_eq!(answer.code, 0, "a second execution would find that the key exists");
     assert_eq!(leader.heard(session).len(), 1);
 }
 
-/// A client should never do so. If it does, it must not be told that something was done which was not.
+/// A client should never reuse a tid. If it does, it must not get a success for a command that was not executed.
 #[test]
-fn another_command_under_a_used_number_is_done() {
+fn different_command_with_a_reused_tid_is_executed() {
     let mut leader = World::new();
     let session = client(&mut leader);
     for text in ["1", "2"] {
@@ -92,9 +92,9 @@ fn another_command_under_a_used_number_is_done() {
     }
 }
 
-/// Another process has another global id, though it counts from one like the others.
+/// Every process has its own global ID, although all count their tids from one.
 #[test]
-fn the_same_number_of_another_client_is_another_write() {
+fn same_tid_from_another_client_is_a_new_write() {
     let mut leader = World::new();
     for id in [1, 2] {
         let session = leader.open_session(id, "client.app", "allow *");
@@ -105,7 +105,7 @@ fn the_same_number_of_another_client_is_another_write() {
 }
 
 #[test]
-fn the_latest_results_are_kept_and_the_oldest_go() {
+fn latest_results_are_kept_and_the_oldest_evicted() {
     const KEPT: usize = 500;
     const ONE: usize = 60;
     let mut leader = World::new();
@@ -120,7 +120,7 @@ fn the_latest_results_are_kept_and_the_oldest_go() {
         leader.say(session, number, command_message(&set(&number.to_string())));
         let kept = kept(&leader);
         assert!(kept <= 2 * (KEPT + ONE) && (number < 10 || kept >= KEPT - ONE), "{kept} after {number}");
-        // Another leader goes on with what the store says.
+        // A new leader continues from the state in the store.
         if number % 7 == 0 {
             leader.lose_quorum();
             leader.form_quorum();
@@ -133,7 +133,7 @@ fn the_latest_results_are_kept_and_the_oldest_go() {
 }
 
 #[test]
-fn a_new_leader_finds_results_above_the_first_number_that_it_sees() {
+fn new_leader_finds_results_above_the_first_tid_that_it_sees() {
     let mut leader = World::new();
     let session = client(&mut leader);
     leader.say(session, 9, command_message(&set("9")));
@@ -145,7 +145,7 @@ fn a_new_leader_finds_results_above_the_first_number_that_it_sees() {
     }
 }
 
-/// A monitor of an earlier version that leads next would not find them, and do the commands again.
+/// A next leader of an earlier version would not find packed results, and would execute the commands again.
 #[test]
 fn results_are_packed_only_if_every_monitor_reads_them() {
     for all_read_packed in [false, true] {

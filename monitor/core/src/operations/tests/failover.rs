@@ -1,4 +1,4 @@
-//! What happens to operations when the quorum breaks: each is applied at most once, and answered.
+//! Operations across a loss of quorum: each is applied at most once, and answered.
 
 use mon_types::id::Rank;
 use mon_types::kv::KvRead;
@@ -17,7 +17,7 @@ pub(super) fn version(world: &World) -> u64 {
     world.store.read_u64("kv", "last_committed").unwrap().unwrap_or(0)
 }
 
-/// Found by the simulator: after a kill in the midst of a sync the services refused what they found half copied.
+/// Found by the simulator: after a kill during a sync, the services rejected the half-copied store.
 #[test]
 fn a_half_synced_store_can_be_started_over() {
     let world = World::new();
@@ -66,7 +66,7 @@ fn a_value_that_was_chosen_after_all_is_not_applied_again() {
     assert_eq!(version(&world), before + 1);
 }
 
-/// Makes us a peon of mon.b.
+/// Turns the monitor into a peon of mon.b.
 pub(super) fn become_peon(world: &mut World) {
     world.lose_quorum();
     world.view.we_lead = false;
@@ -119,7 +119,7 @@ fn a_peon_forwards_writes_and_answers_reads() {
 }
 
 #[test]
-fn a_new_leader_hears_again_what_the_old_one_did_not_answer() {
+fn unanswered_forwards_are_resent_to_a_new_leader() {
     let mut world = World::new();
     become_peon(&mut world);
     let request = world.send(&set("1"), b"");
@@ -133,7 +133,7 @@ fn a_new_leader_hears_again_what_the_old_one_did_not_answer() {
     assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "1");
 }
 
-/// The answers to forwarded commands, whichever way they go.
+/// Returns the replies to forwarded commands, whether routed or bundled.
 pub(super) fn routes(world: &mut World, to: u16) -> Vec<MMonCommandAck> {
     let mut acks = Vec::new();
     for message in world.sent_to(&addrs(to)) {
@@ -156,7 +156,7 @@ pub(super) fn routes(world: &mut World, to: u16) -> Vec<MMonCommandAck> {
 }
 
 #[test]
-fn a_forwarded_operation_is_applied_once_however_often_it_comes() {
+fn resent_forward_is_applied_once() {
     let mut peon = World::new();
     become_peon(&mut peon);
     let cas = json!({"prefix": "config-key cas", "key": "once", "expected_version": 0, "val": "x"});
@@ -167,7 +167,7 @@ fn a_forwarded_operation_is_applied_once_however_often_it_comes() {
     leader.peer_says(&addrs(3301), forward.clone());
     let [first] = routes(&mut leader, 3301).try_into().unwrap();
     assert_eq!(first.code, 0, "{}", first.message);
-    // The answer was lost; the quorum is another, the store the same.
+    // The reply was lost. A new quorum forms with the same store.
     leader.lose_quorum();
     leader.form_quorum();
     let version_before = version(&leader);
@@ -177,9 +177,10 @@ fn a_forwarded_operation_is_applied_once_however_often_it_comes() {
     assert_eq!(version(&leader), version_before);
 }
 
-/// Found by the simulator: a learner's results were kept under its address, and looked for under its name once it voted.
+/// Found by the simulator: a learner's results were stored under its address, but looked up by its name once it was
+/// a voter.
 #[test]
-fn what_a_learner_forwarded_is_applied_once_though_it_has_become_a_voter() {
+fn forward_of_a_promoted_learner_is_applied_once() {
     let mut peon = World::new();
     become_peon(&mut peon);
     peon.send(&set("x"), b"");
@@ -201,9 +202,9 @@ fn what_a_learner_forwarded_is_applied_once_though_it_has_become_a_voter() {
     assert_eq!(version(&leader), before);
 }
 
-/// Found by the simulator: results were kept under the name that a monitor had, and one that was removed has none.
+/// Found by the simulator: results were stored under the monitor's name, and a removed monitor has no name.
 #[test]
-fn what_a_learner_forwarded_is_applied_once_though_it_was_removed() {
+fn forward_of_a_removed_learner_is_applied_once() {
     let mut peon = World::new();
     become_peon(&mut peon);
     peon.send(&set("x"), b"");
@@ -221,9 +222,10 @@ fn what_a_learner_forwarded_is_applied_once_though_it_was_removed() {
     assert_eq!(version(&leader), before);
 }
 
-/// Found by the simulator: what a peon forwarded was lost with its session, and its client waited until the next election.
+/// Found by the simulator: a forwarded operation was lost with the peon's session, and its client waited until the
+/// next election.
 #[test]
-fn what_was_forwarded_is_sent_again_in_a_new_session_and_done_once() {
+fn forward_is_resent_in_a_new_session_and_applied_once() {
     let mut peon = World::new();
     become_peon(&mut peon);
     peon.send(&json!({"prefix": "config-key cas", "key": "once", "expected_version": 0, "val": "x"}), b"");
@@ -242,15 +244,15 @@ fn what_was_forwarded_is_sent_again_in_a_new_session_and_done_once() {
     leader.peer_says(&addrs(3301), second);
     leader.commits = true;
     leader.run(&set("1"));
-    // Done twice, the second would find the key there.
+    // A second execution would find that the key exists.
     let codes: Vec<i32> = routes(&mut leader, 3301).iter().map(|answer| answer.code).collect();
     assert!(!codes.is_empty() && codes.iter().all(|code| *code == 0), "{codes:?}");
 }
 
-/// A monitor that was restarted within the second, or whose clock was set back, forwarded under the numbers of its
-/// earlier process: the leader gave it the results of then, and applied nothing.
+/// A monitor that restarted within a second, or whose clock was set back, reused the forward tids of its previous
+/// process. The leader returned the old results, and applied nothing.
 #[test]
-fn a_restarted_monitor_never_forwards_under_an_earlier_number() {
+fn restarted_monitor_never_reuses_a_forward_tid() {
     let mut leader = World::new();
     for (seed, value) in [(1, "first"), (2, "second")] {
         let mut peon = World::seeded(Release::Tentacle, [seed; 32]);
@@ -265,7 +267,7 @@ fn a_restarted_monitor_never_forwards_under_an_earlier_number() {
 }
 
 #[test]
-fn out_of_quorum_clients_are_sent_elsewhere_in_time() {
+fn sessions_are_closed_after_the_quorum_timeout() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
     world.lose_quorum();
@@ -277,16 +279,16 @@ fn out_of_quorum_clients_are_sent_elsewhere_in_time() {
         world.effects.iter().any(|e| matches!(e, Effect::CloseSession { session: s } if *s == session));
     assert!(closed);
     world.form_quorum();
-    assert_eq!(version(&world), 1, "nobody waits for it any more");
+    assert_eq!(version(&world), 1, "the write of a closed session is dropped");
 }
 
 #[test]
-fn silent_sessions_are_closed() {
+fn idle_sessions_are_closed() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
-    let lively = world.open_session(2, "client.admin", "allow *");
+    let active = world.open_session(2, "client.admin", "allow *");
     world.pass(200);
-    world.with(|services, cx| services.client_alive(cx, lively));
+    world.with(|services, cx| services.client_alive(cx, active));
     world.pass(150);
     let closed: Vec<_> = world
         .effects
@@ -300,7 +302,7 @@ fn silent_sessions_are_closed() {
 }
 
 #[test]
-fn operations_that_wait_are_bounded_in_bytes_over_all_sessions() {
+fn pending_bytes_are_limited_across_all_sessions() {
     let mut world = World::new();
     world.services.state.settings.operations_bytes_max = 100_000;
     world.lose_quorum();
@@ -315,13 +317,13 @@ fn operations_that_wait_are_bounded_in_bytes_over_all_sessions() {
     assert_eq!(closed(&world), 2, "four of 30 kB exceed it");
     assert!(world.services.held.bytes() > 100_000);
     world.form_quorum();
-    assert_eq!(world.services.held.bytes(), 0, "what is answered holds nothing");
+    assert_eq!(world.services.held.bytes(), 0, "completed operations hold no bytes");
     let late = world.open_session(9, "client.admin", "allow *");
     assert_eq!(world.ask(late, &set("small")).code, 0);
 }
 
-/// The next value got the lost one's number. If it was committed before the read that looks at the number, the lost write
-/// was acknowledged.
+/// The next value reused the lost one's sequence number. If it was committed before the read that checks that
+/// number, the lost write was acknowledged.
 #[test]
 fn a_lost_value_is_not_mistaken_for_the_next_one() {
     let mut world = World::new();

@@ -1,4 +1,4 @@
-//! The first answer to a subscription has everything that was acknowledged before it.
+//! The first update of a subscription contains every write that was acknowledged before it.
 
 use mon_types::id::Version;
 use mon_types::message::{MGetConfig, MMonGetMap, MMonSubscribe, Message, SubscribeItem};

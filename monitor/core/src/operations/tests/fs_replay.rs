@@ -1,7 +1,8 @@
-//! Hundreds of commands about file systems, answered as stock monitors of 16, 18 and 20 answered them; and every map that came
-//! of them, as they stored it.
+//! Replays hundreds of file system commands recorded from ceph-mon 16, 18 and 20, and compares the replies and
+//! every stored map.
 //!
-//! `REPLAY='fs set' cargo test -p mon-core fs_replay -- --nocapture` prints what differs for commands that begin so.
+//! `REPLAY='fs set' cargo test -p mon-core fs_replay -- --nocapture` prints the differences for commands with that
+//! prefix.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use super::harness::World;
 use super::osd_replay::{Varies, differences, prefix, world};
 use crate::service::find;
 
-/// Commands with their answers, and the maps: epoch, length, bytes.
+/// Commands with their replies, and the maps: epoch, length, bytes.
 const RELEASES: [(Release, &[u8], &[u8]); 3] = [
     (
         Release::Pacific,
@@ -35,17 +36,17 @@ const RELEASES: [(Release, &[u8], &[u8]); 3] = [
     ),
 ];
 
-/// What is answered otherwise, by the steps' numbers.
+/// Known differences, by step number.
 const DIFFERS: &[(&[u64], &str)] = &[
     (
         &[78, 79, 111, 145, 223, 287, 301, 328, 340],
-        "the test's monitors: there were three, and keys are of the old type",
+        "the test setup: three monitors, and keys of the old type",
     ),
     (&[153], "a command that names no file system lacks an argument"),
-    (&[272, 273], "a client that gets the right to read elsewhere keeps that to write where it may"),
+    (&[272, 273], "a client that is granted read caps elsewhere keeps its write caps"),
 ];
 
-/// Maps by their epochs. Times are those of another day.
+/// Decodes the recorded maps, by epoch. Their timestamps are those of the recording.
 fn maps(packed: &[u8]) -> BTreeMap<u32, FsMap> {
     let bytes = miniz_oxide::inflate::decompress_to_vec_zlib(packed).unwrap();
     let (mut rest, mut maps) = (&bytes[..], BTreeMap::new());
@@ -72,8 +73,8 @@ fn stored(world: &World, epoch: u32) -> Option<FsMap> {
 }
 
 #[test]
-fn file_systems_are_made_and_changed_as_by_stock_monitors() {
-    let varies = Varies::new();
+fn file_system_commands_match_ceph_mon() {
+    let normalizer = Varies::new();
     let shown = std::env::var("REPLAY").ok();
     let mut differs = BTreeSet::new();
     for (release, packed, recorded) in RELEASES {
@@ -83,7 +84,7 @@ fn file_systems_are_made_and_changed_as_by_stock_monitors() {
         for step in String::from_utf8(steps).unwrap().lines() {
             let step: Value = serde_json::from_str(step).unwrap();
             assert!(find(prefix(&step)).is_some(), "{step} is not served");
-            let found = differences(&mut world, &varies, &step, &mut saved);
+            let found = differences(&mut world, &normalizer, &step, &mut saved);
             count += 1;
             same += usize::from(found.is_empty());
             if !found.is_empty() {
@@ -94,12 +95,12 @@ fn file_systems_are_made_and_changed_as_by_stock_monitors() {
                 }
             }
         }
-        println!("{release:?}: {same} of {count} steps are answered alike");
+        println!("{release:?}: {same} of {count} steps match");
         let recorded = maps(recorded);
         assert!(recorded.len() > 100);
-        for (epoch, theirs) in recorded {
-            let (ours, theirs) = (stored(&world, epoch), Some(timeless(theirs)));
-            assert!(ours == theirs, "{release:?}: the map of epoch {epoch} is {ours:#?}, not {theirs:#?}");
+        for (epoch, expected) in recorded {
+            let (actual, expected) = (stored(&world, epoch), Some(timeless(expected)));
+            assert!(actual == expected, "{release:?}: the map of epoch {epoch} is {actual:#?}, not {expected:#?}");
         }
     }
     let known: BTreeSet<u64> = DIFFERS.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();

@@ -1,4 +1,4 @@
-//! Placement groups that OSDs have still to make.
+//! PGs that OSDs still have to create.
 
 use mon_osdmap::{PgId, PoolId};
 use mon_types::message::MOSDPGCreated;
@@ -12,21 +12,21 @@ fn is_being_made(world: &mut World) -> bool {
 }
 
 #[test]
-fn a_group_whose_data_is_lost_is_made_anew() {
+fn force_create_pg_recreates_a_lost_pg() {
     let mut world = World::new();
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
     let osd = world.open_session(1, "osd.0", "allow profile osd");
-    let made = MOSDPGCreated { pg: PgId::new(PoolId(1), 0), ..Default::default() };
+    let created = MOSDPGCreated { pg: PgId::new(PoolId(1), 0), ..Default::default() };
     assert!(is_being_made(&mut world));
-    world.say(osd, 1, made.clone());
+    world.say(osd, 1, created.clone());
     assert!(!is_being_made(&mut world));
 
     let lost = json!({"prefix": "osd force-create-pg", "pgid": "1.0", "yes_i_really_mean_it": true});
-    for said in ["pg 1.0 now creating, ok", "pg 1.0 already creating"] {
+    for expected in ["pg 1.0 now creating, ok", "pg 1.0 already creating"] {
         let reply = world.run(&lost);
-        assert_eq!((reply.code, reply.message.as_str()), (0, said));
+        assert_eq!((reply.code, reply.message.as_str()), (0, expected));
         assert!(is_being_made(&mut world));
     }
-    world.say(osd, 2, made);
+    world.say(osd, 2, created);
     assert!(!is_being_made(&mut world));
 }

@@ -1,4 +1,4 @@
-//! A leader (or peon) of a quorum whose values are committed at once, or when the test says so.
+//! Test harness: a leader or peon whose values are committed immediately, or when the test decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -38,18 +38,18 @@ pub(super) struct World {
     pub(super) view: QuorumView,
     reads: u64,
     requests: u64,
-    /// Everything that came out and was not looked at yet.
+    /// Effects that the test has not consumed yet.
     pub(super) effects: Vec<Effect>,
     /// Whether values are committed as soon as they are proposed.
     pub(super) commits: bool,
     /// Whether jobs are run.
     pub(super) computes: bool,
     pub(super) in_flight: Option<Transaction>,
-    /// How many values were committed.
+    /// The number of committed values.
     pub(super) values: usize,
-    /// What the next session logs in with instead of its present key.
+    /// The pending key that the next session logs in with instead of its current key.
     pub(super) used_pending_key: Option<CryptoKey>,
-    /// How the next session comes by its global id.
+    /// How the next session obtains its global ID.
     pub(super) id_origin: IdOrigin,
 }
 
@@ -98,7 +98,7 @@ fn mkfs(store: &MemoryStore, release: Release) {
 }
 
 impl World {
-    /// The leader of three of our monitors, with its first values committed.
+    /// Creates the leader of three moncluster monitors, with its first values committed.
     pub(super) fn new() -> Self {
         Self::of_release(Release::Tentacle)
     }
@@ -113,7 +113,7 @@ impl World {
         world
     }
 
-    /// A cluster of today whose monitors were started with some of Ceph's options.
+    /// Creates a cluster with a realistic wall-clock time, whose monitors were started with some of Ceph's options.
     pub(super) fn with_options(release: Release, options: &[(&str, &str)]) -> Self {
         let mut world = Self::beginning(release, [9; 32], options);
         world.now.wall.sec += 1_700_000_000;
@@ -121,7 +121,7 @@ impl World {
         world
     }
 
-    /// The leader of a quorum whose first value is on its way.
+    /// Creates the leader of a quorum whose first value is in flight.
     pub(super) fn before_the_first_value() -> Self {
         let mut world = Self::beginning(Release::Tentacle, [9; 32], &[]);
         world.commits = false;
@@ -129,7 +129,7 @@ impl World {
         world
     }
 
-    /// A monitor after its start.
+    /// Creates a monitor that has just started.
     fn beginning(release: Release, seed: [u8; 32], options: &[(&str, &str)]) -> Self {
         let store = MemoryStore::new();
         mkfs(&store, release);
@@ -177,12 +177,12 @@ impl World {
         world
     }
 
-    /// Keys as committed.
+    /// Returns the committed keys.
     pub(super) fn keys(&self) -> &KeyServerData {
         &self.services.state.maps.auth.keys
     }
 
-    /// The services of another process over the same store.
+    /// Returns the services of a new process on the same store.
     pub(super) fn restarted(&self) -> Result<Operations, Halt> {
         Operations::new(&identity("a", Release::Tentacle), &Config::default(), [8; 32], &self.store)
     }
@@ -200,7 +200,7 @@ impl World {
         result
     }
 
-    /// Exchanges reads and values until nothing more comes.
+    /// Runs jobs, reads and proposals until the monitor is idle.
     pub(super) fn settle(&mut self) {
         loop {
             if let Some(Effect::Compute(job)) = self.next_job().map(|at| self.effects.remove(at)) {
@@ -258,7 +258,7 @@ impl World {
         self.settle();
     }
 
-    /// Runs a command with full rights.
+    /// Runs a command with full caps.
     pub(super) fn run(&mut self, command: &Value) -> CommandReply {
         self.run_with_input(command, &[])
     }
@@ -266,10 +266,10 @@ impl World {
     pub(super) fn run_with_input(&mut self, command: &Value, input: &[u8]) -> CommandReply {
         let request = self.send(command, input);
         self.settle();
-        self.reply_to(request).unwrap_or_else(|| panic!("no answer to {command}"))
+        self.reply_to(request).unwrap_or_else(|| panic!("no reply to {command}"))
     }
 
-    /// Sends a command without waiting for its answer.
+    /// Sends a command without waiting for its reply.
     pub(super) fn send(&mut self, command: &Value, input: &[u8]) -> RequestId {
         self.requests += 1;
         let request = RequestId(self.requests);
@@ -322,7 +322,7 @@ impl World {
         session
     }
 
-    /// The session of a daemon with these addresses.
+    /// Opens the session of a daemon with these addresses.
     pub(super) fn open_session_at(&mut self, entity: &str, caps: &str, addrs: &str) -> SessionId {
         let session = self.open_session(500, entity, caps);
         if let Some(found) = self.services.state.sessions.find_mut(session) {
@@ -331,7 +331,7 @@ impl World {
         session
     }
 
-    /// A metadata server, which the monitors know by its address.
+    /// Opens the session of an MDS, which the monitors know by its address.
     pub(super) fn open_mds(&mut self, gid: u64, name: &str) -> SessionId {
         let client = ClientInfo {
             entity: format!("mds.{name}").parse().unwrap(),
@@ -355,20 +355,20 @@ impl World {
         self.settle();
     }
 
-    /// What a session was sent, taken out.
+    /// Removes and returns the messages that were sent to a session.
     pub(super) fn heard(&mut self, wanted: SessionId) -> Vec<Envelope> {
-        let mut heard = Vec::new();
+        let mut replies = Vec::new();
         self.effects.retain(|effect| match effect {
             Effect::Reply { session, message, .. } if *session == wanted => {
-                heard.push(Envelope::clone(message));
+                replies.push(Envelope::clone(message));
                 false
             }
             _ => true,
         });
-        heard
+        replies
     }
 
-    /// What was sent to a monitor, taken out.
+    /// Removes and returns the messages that were sent to a monitor.
     pub(super) fn sent_to(&mut self, wanted: &AddrVec) -> Vec<Message> {
         let mut sent = Vec::new();
         self.effects.retain(|effect| match effect {
@@ -387,14 +387,14 @@ impl World {
         self.settle();
     }
 
-    /// A command over a session; its answer.
+    /// Runs a command over a session, and returns its reply.
     pub(super) fn ask(&mut self, session: SessionId, command: &Value) -> MMonCommandAck {
         self.requests += 1;
-        let asked = self.requests;
-        self.say(session, asked, command_message(command));
+        let sent_tid = self.requests;
+        self.say(session, sent_tid, command_message(command));
         match self.heard(session).pop() {
-            Some(Envelope { tid, message: Message::MonCommandAck(ack) }) if tid == asked => ack,
-            other => panic!("no answer to {command}: {other:?}"),
+            Some(Envelope { tid, message: Message::MonCommandAck(ack) }) if tid == sent_tid => ack,
+            other => panic!("no reply to {command}: {other:?}"),
         }
     }
 }

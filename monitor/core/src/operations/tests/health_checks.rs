@@ -16,7 +16,7 @@ pub(super) fn set(world: &mut World, name: &str, value: &str) {
     run(world, json!({"prefix": "config set", "who": "mon", "name": name, "value": value}));
 }
 
-/// The summary and the details of a check after the next tick; empty if it is not raised.
+/// Returns the summary and the details of a check after the next tick; empty if it is not raised.
 pub(super) fn check(world: &mut World, code: &str) -> Vec<String> {
     world.pass(5);
     let check = &world.json(json!({"prefix": "health", "detail": "detail"}))["checks"][code];

@@ -1,4 +1,4 @@
-//! Answers and epochs that are made by jobs.
+//! Replies and OSD map epochs that background jobs compute.
 
 use mon_store::KvStore;
 use serde_json::json;
@@ -7,10 +7,10 @@ use super::harness::World;
 use crate::effect::Effect;
 
 #[test]
-fn reads_take_turns_hold_up_no_write_and_outlive_an_election() {
+fn long_reads_run_serially_block_no_write_and_survive_an_election() {
     let mut world = World::new();
     world.computes = false;
-    let [first, refused, last] =
+    let [first, rejected, last] =
         [0, 99, 0].map(|epoch| world.send(&json!({"prefix": "osd dump", "epoch": epoch}), &[]));
     world.settle();
     assert_eq!(world.run(&json!({"prefix": "osd set", "key": "noout"})).code, 0);
@@ -21,7 +21,7 @@ fn reads_take_turns_hold_up_no_write_and_outlive_an_election() {
 
     world.computes = true;
     world.settle();
-    let replies = [first, refused, last].map(|request| world.reply_to(request).unwrap());
+    let replies = [first, rejected, last].map(|request| world.reply_to(request).unwrap());
     let seen = replies.map(|reply| (reply.code, String::from_utf8_lossy(&reply.output).contains("noout")));
     assert_eq!(seen, [(0, false), (-2, false), (0, true)]);
 }
@@ -33,12 +33,12 @@ fn large(osds: u32) -> World {
 }
 
 #[test]
-fn an_epoch_from_before_an_election_is_made_again() {
+fn epoch_from_before_an_election_is_rebuilt() {
     let mut world = large(200);
     let before = world.services.osdmap().epoch;
     world.computes = false;
     let first = world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
-    assert_eq!(world.json(json!({"prefix": "osd stat"}))["epoch"], before.0, "reads go on");
+    assert_eq!(world.json(json!({"prefix": "osd stat"}))["epoch"], before.0, "reads are still served");
     world.lose_quorum();
     let second = world.send(&json!({"prefix": "osd set", "key": "noin"}), &[]);
     world.form_quorum();
@@ -52,7 +52,7 @@ fn an_epoch_from_before_an_election_is_made_again() {
 }
 
 #[test]
-fn a_round_takes_few_commands_that_look_at_every_osd() {
+fn round_limits_commands_that_scan_every_osd() {
     let mut world = large(10_000);
     let before = world.services.osdmap().epoch.0;
     for rack in 0..8 {
@@ -66,7 +66,7 @@ fn a_round_takes_few_commands_that_look_at_every_osd() {
 }
 
 #[test]
-fn an_epoch_that_another_value_overtakes_is_made_again() {
+fn epoch_overtaken_by_another_value_is_rebuilt() {
     let (mut world, mut earlier_leader) = (large(200), large(200));
     let before = world.services.osdmap().epoch.0;
     earlier_leader.commits = false;

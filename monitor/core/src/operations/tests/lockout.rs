@@ -1,4 +1,5 @@
-//! No change of keys, caps or key types takes the last administrator's rights, and no slip of the pen anybody's.
+//! Lockout protection: no change of keys, caps or key types removes the last administrator's caps, and an input
+//! mistake removes no entity's caps.
 
 use mon_types::features::MonFeatures;
 use mon_types::id::Rank;
@@ -15,7 +16,7 @@ fn keyring_of(world: &mut World, entity: &str) -> String {
     world.text(&json!({"prefix": "auth get", "entity": entity}))
 }
 
-/// Without its lines of caps, as clients have it in /etc/ceph.
+/// Returns a keyring without its caps lines, as clients have it in /etc/ceph.
 fn key_alone(keyring: &str) -> String {
     keyring.lines().filter(|line| !line.contains("caps")).map(|line| format!("{line}\n")).collect()
 }
@@ -27,7 +28,7 @@ fn a_keyring_without_caps_is_not_imported() {
         world.run(&json!({"prefix": "auth add", "entity": "client.x", "caps": ["mon", "allow r"]}));
         let (admin, x) = (keyring_of(&mut world, "client.admin"), keyring_of(&mut world, "client.x"));
         let version = world.services.versions()["auth"];
-        // The first has caps, the second none: nothing of it is taken.
+        // The first entity has caps and the second does not, so nothing is imported.
         let mixed = x.replace("allow r", "allow rw") + &key_alone(&admin);
         for file in [key_alone(&admin), key_alone(&x), mixed] {
             let reply = world.run_with_input(&json!({"prefix": "auth import"}), file.as_bytes());
@@ -39,9 +40,9 @@ fn a_keyring_without_caps_is_not_imported() {
     }
 }
 
-/// An export of a stock cluster may hold what its own commands would refuse today.
+/// An export from a Ceph cluster may contain caps that its own commands would reject today.
 #[test]
-fn caps_that_nobody_can_read_are_imported_and_told_of() {
+fn unparsable_caps_are_imported_and_reported() {
     let mut world = World::new();
     let old = keyring_of(&mut world, "client.bootstrap-osd").replace("client.bootstrap-osd", "client.old");
     let old = old.replace("caps mon = \"allow profile bootstrap-osd\"", "caps osd = \"allow rwx auid 4\"");
@@ -51,7 +52,7 @@ fn caps_that_nobody_can_read_are_imported_and_told_of() {
     assert!(world.text(&json!({"prefix": "health", "detail": "detail"})).contains("AUTH_BAD_CAPS"));
 }
 
-/// As with 16.2.15: only what is typed is checked.
+/// As in Ceph 16.2.15, only caps on the command line are checked.
 #[test]
 fn a_key_is_added_with_the_caps_of_its_file() {
     let mut world = World::new();
@@ -66,7 +67,7 @@ fn a_key_is_added_with_the_caps_of_its_file() {
 }
 
 #[test]
-fn the_last_administrator_stays_one() {
+fn last_administrator_cannot_lose_its_caps() {
     let mut world = World::new();
     let keyring = keyring_of(&mut world, "client.admin");
     let less = keyring.replace("caps mon = \"allow *\"", "caps mon = \"allow r\"");
@@ -98,7 +99,7 @@ fn the_last_administrator_stays_one() {
         (version, keyring)
     );
 
-    // With another one, every one of them is an administrator's to decide.
+    // With a second administrator, all of these commands are allowed.
     world.run(&json!({"prefix": "auth add", "entity": "client.root", "caps": ["mon", "allow *"]}));
     let whole = keyring_of(&mut world, "client.admin");
     for (command, input) in &attempts {
@@ -110,7 +111,7 @@ fn the_last_administrator_stays_one() {
 }
 
 #[test]
-fn rights_may_pass_from_one_to_another_in_one_file() {
+fn one_import_may_move_admin_caps_to_another_entity() {
     let mut world = World::new();
     let keyring = keyring_of(&mut world, "client.admin");
     let other = keyring.replace("client.admin", "client.zoe");
@@ -120,9 +121,9 @@ fn rights_may_pass_from_one_to_another_in_one_file() {
 }
 
 #[test]
-fn an_administrator_whose_key_is_not_taken_is_none() {
+fn administrator_with_a_disallowed_key_type_does_not_count() {
     let mut world = World::new();
-    // It may do everything, with a key of the newer type alone.
+    // client.root has full caps, but only a key of the newer type.
     let add = json!({"prefix": "auth add", "entity": "client.root", "caps": ["mon", "allow *"], "key_type": "aes256k"});
     assert_eq!(world.run(&add).code, 0);
     let only = |cipher: &str| json!({"prefix": "mon set", "name": "auth_allowed_ciphers", "value": cipher});
@@ -134,9 +135,9 @@ fn an_administrator_whose_key_is_not_taken_is_none() {
     assert_eq!(world.run(&only("aes")).code, -1, "client.root is the last");
 }
 
-/// Stock monitors before 20.2.4 do not know keys of the newer type.
+/// ceph-mon before 20.2.4 does not support keys of the newer type.
 #[test]
-fn no_key_comes_in_that_a_member_cannot_read() {
+fn key_types_that_a_member_cannot_read_are_rejected() {
     let mut world = World::new();
     let new = json!({"prefix": "auth get-or-create", "entity": "client.new", "key_type": "aes256k"});
     world.run(&new);
@@ -157,9 +158,9 @@ fn no_key_comes_in_that_a_member_cannot_read() {
     assert_eq!(world.run(&old).code, 0);
 }
 
-/// `get-or-create` alone is content with a part of the caps that are there.
+/// Only `get-or-create` accepts a subset of the existing caps.
 #[test]
-fn adding_an_entity_again_with_other_caps_is_refused() {
+fn adding_an_entity_again_with_other_caps_is_rejected() {
     let mut world = World::new();
     let caps = json!(["mon", "allow r", "osd", "allow rw"]);
     let with = |prefix: &str, caps: &Value| json!({"prefix": prefix, "entity": "client.x", "caps": caps});

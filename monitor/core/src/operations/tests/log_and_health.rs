@@ -31,7 +31,7 @@ fn entry(number: u32, channel: &str) -> LogEntry {
 }
 
 #[test]
-fn lines_come_back_in_order_whatever_the_form() {
+fn log_lines_are_in_order_in_every_release_format() {
     for release in [Release::Pacific, Release::Reef, Release::Tentacle] {
         let mut world = World::of_release(release);
         for i in 0..130 {
@@ -44,7 +44,7 @@ fn lines_come_back_in_order_whatever_the_form() {
         assert!(lines[2].ends_with("client.admin (client.?) 0 : cluster [INF] line 129 of text"), "{last}");
         let json = world.json(json!({"prefix": "log last", "num": 2, "channel": "cluster"}));
         assert_eq!(json[1]["message"], "line 129 of text");
-        // What a process that starts now reads is the same.
+        // A restarted process reads the same state.
         let fresh = world.restarted().unwrap();
         assert_eq!(fresh.versions()["logm"], world.services.versions()["logm"]);
         let audit = world.text(&json!({"prefix": "log last", "num": 5, "channel": "audit"}));
@@ -58,10 +58,10 @@ fn lines_come_back_in_order_whatever_the_form() {
     }
 }
 
-/// Found by the simulator: after a start the entries of before the newest full value were forgotten, and one of them
-/// that came again was written again.
+/// Found by the simulator: a restart forgot the entries before the newest full value, so a resent one was written
+/// again.
 #[test]
-fn an_entry_that_comes_again_after_a_restart_is_known_whenever_that_is() {
+fn resent_entry_is_deduplicated_after_a_restart_at_any_version() {
     for release in [Release::Pacific, Release::Tentacle] {
         let mut world = World::of_release(release);
         for number in 1..=120 {
@@ -84,11 +84,11 @@ fn an_entry_that_comes_again_after_a_restart_is_known_whenever_that_is() {
 }
 
 #[test]
-fn versions_with_many_entries_of_several_channels_are_counted_and_their_newest_known_again() {
+fn large_multi_channel_versions_are_counted_and_deduplicated() {
     let mut world = World::new();
     let session = world.open_session(1, "client.x", "allow *");
     let entry = |number: u32| entry(number, if number.is_multiple_of(3) { "cephadm" } else { "cluster" });
-    // The last one repeats the newest hundred, which lie in three versions.
+    // The last batch repeats the newest hundred entries, which span three versions.
     for numbers in [0..150, 150..300, 300..330, 330..360, 260..360] {
         world.say(
             session,
@@ -124,7 +124,7 @@ fn the_log_is_offered_to_the_log_file() {
 }
 
 #[test]
-fn members_that_are_down_are_noticed_and_forgotten_again() {
+fn mon_down_is_raised_muted_and_cleared() {
     let mut world = World::of_release(Release::Reef);
     assert_eq!(world.text(&json!({"prefix": "health"})), "HEALTH_OK\n");
     world.lose_quorum();
@@ -172,7 +172,7 @@ fn a_full_disk_warns_and_then_stops_writes() {
 }
 
 #[test]
-fn clients_that_take_ids_back_without_their_ticket_are_named() {
+fn insecure_global_id_reclaim_is_reported() {
     let mut world = World::of_release(Release::Reef);
     world.id_origin = IdOrigin::ReclaimedInsecurely;
     world.open_session(1, "client.old", "allow r");
@@ -192,9 +192,9 @@ fn entries_have_keys_of_their_own_from_quincy_on() {
     assert!(keys.iter().any(|(key, _)| key == "cluster/00000000"), "{keys:?}");
 }
 
-/// As measured with a stock 20.2.4 whose policy and keys were changed one by one.
+/// Measured with ceph-mon 20.2.4, whose policy and keys were changed one by one.
 #[test]
-fn key_types_below_the_standard_are_named_from_tentacle_on() {
+fn insecure_key_types_are_reported_since_tentacle() {
     let mut world = World::of_release(Release::Reef);
     assert_eq!(world.text(&json!({"prefix": "health"})), "HEALTH_OK\n");
 
@@ -211,7 +211,8 @@ fn key_types_below_the_standard_are_named_from_tentacle_on() {
     let expected = |all: &[(&str, &str, i64)]| -> Vec<(String, String, i64)> {
         all.iter().map(|(code, severity, count)| ((*code).into(), (*severity).into(), *count)).collect()
     };
-    // The default policy allows both types and makes keys that every client reads: admin and six bootstrap keys.
+    // The default policy allows both types and creates keys that every client supports: admin and six bootstrap
+    // keys.
     let compatible = [
         ("AUTH_INSECURE_CLIENT_KEY_TYPE", "HEALTH_WARN", 7),
         ("AUTH_INSECURE_KEYS_ALLOWED", "HEALTH_WARN", 1),
@@ -239,7 +240,7 @@ fn log(world: &mut World) -> Vec<String> {
     log.lines().filter_map(|line| Some(line.split_once(" : cluster ")?.1.to_owned())).collect()
 }
 
-/// Forms the quorum again after we have called an election for it; who leads is in the world's view.
+/// Calls an election and forms the quorum again. `world.view` determines the leader.
 fn election(world: &mut World) {
     world.with(|services, cx| services.election_called(cx));
     world.lose_quorum();
@@ -252,7 +253,7 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     let first = log(&mut world);
     let leader = "[INF] mon.a is new leader, mons a,b,c in quorum (ranks 0,1,2)";
     assert!(first.contains(&leader.to_owned()), "{first:?}");
-    // Three in a row make no value by themselves, and one together.
+    // Three elections in a row cause no commit each, but one for all of them.
     let before = world.values;
     world.view.members = BTreeSet::from([Rank(0), Rank(2)]);
     (0..3).for_each(|_| election(&mut world));
@@ -261,7 +262,7 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     let count = |lines: &[String], text: &str| lines.iter().filter(|line| line.ends_with(text)).count();
     assert_eq!(count(&lines, "mon.a calling monitor election"), 3);
     assert_eq!(count(&lines, "mon.a is new leader, mons a,c in quorum (ranks 0,2)"), 3);
-    assert!(world.values <= before + 2, "{} values: health and what rode along", world.values - before);
+    assert!(world.values <= before + 2, "{} values: health and the batched log entries", world.values - before);
     let before = world.values;
     election(&mut world);
     assert_eq!(world.values, before, "nothing is committed before it is due");
@@ -269,7 +270,7 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     assert_eq!((world.values, count(&log(&mut world), "calling monitor election")), (before + 1, 4));
     (0..20).for_each(|_| world.pass(5));
     assert_eq!(world.values, before + 1, "an idle cluster commits nothing");
-    // It rides with what comes first.
+    // The entry is committed with the next value.
     election(&mut world);
     world.run(&json!({"prefix": "config-key set", "key": "k", "val": "v"}));
     world.pass(5);
@@ -277,14 +278,14 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
 }
 
 #[test]
-fn a_peon_tells_the_leader_of_its_elections_until_they_are_in_the_log() {
+fn peon_resends_its_election_entries_until_they_are_committed() {
     let mut world = World::new();
     world.view.we_lead = false;
     world.view.leader = Rank(1);
     world.view.leader_addrs = addrs(3301);
     (0..30).for_each(|_| election(&mut world));
     world.effects.clear();
-    let told = |world: &mut World| -> Vec<LogEntry> {
+    let reported = |world: &mut World| -> Vec<LogEntry> {
         world.pass(5);
         let sent = world.sent_to(&addrs(3301)).into_iter().filter_map(|message| match message {
             Message::Log(log) => Some(log.entries),
@@ -292,12 +293,12 @@ fn a_peon_tells_the_leader_of_its_elections_until_they_are_in_the_log() {
         });
         sent.flatten().collect()
     };
-    let entries = told(&mut world);
+    let entries = reported(&mut world);
     assert_eq!(entries.len(), 16, "the latest of many");
     assert!(entries.iter().all(|entry| entry.message == "mon.a calling monitor election"));
-    assert_eq!(told(&mut world), entries, "the first message may be lost");
+    assert_eq!(reported(&mut world), entries, "the first message may be lost");
 
-    // The leader commits them once, however often they come.
+    // The leader commits them once, however often they arrive.
     let mut leader = World::new();
     for _ in 0..2 {
         let news = MLog { fsid: fsid(), entries: entries.clone(), ..MLog::default() };
@@ -306,7 +307,7 @@ fn a_peon_tells_the_leader_of_its_elections_until_they_are_in_the_log() {
     let lines = log(&mut leader);
     assert_eq!(lines.iter().filter(|line| line.ends_with("calling monitor election")).count(), 16);
 
-    // What is committed is not told again.
+    // Committed entries are not resent.
     let value = mon_types::log::LogIncremental::Keyed { entries, pruned_to: Default::default() };
     let mut commit = mon_types::kv::Transaction::new();
     let next = world.services.versions()["logm"].next();
@@ -314,21 +315,21 @@ fn a_peon_tells_the_leader_of_its_elections_until_they_are_in_the_log() {
     commit.put_u64("logm", "last_committed", next.0);
     mon_store::KvStore::apply(&world.store, &[commit], true).unwrap();
     world.with(|services, cx| services.refresh(cx).unwrap());
-    assert_eq!(told(&mut world), []);
+    assert_eq!(reported(&mut world), []);
 }
 
 #[test]
-fn the_log_tells_how_the_whole_is_when_that_changes_or_another_leads() {
+fn overall_health_is_logged_on_change_and_on_a_new_leader() {
     let mut world = World::of_release(Release::Reef);
     assert!(log(&mut world).contains(&"[INF] overall HEALTH_OK".to_owned()));
     world.view.members = BTreeSet::from([Rank(0), Rank(1)]);
     election(&mut world);
     world.pass(5);
     let lines = log(&mut world);
-    let told: Vec<_> = lines.iter().rev().take(3).rev().map(String::as_str).collect();
+    let latest: Vec<_> = lines.iter().rev().take(3).rev().map(String::as_str).collect();
     let detail = "[WRN]     mon.c (rank 2) addr v2:127.0.0.1:3302/0 is down (out of quorum)";
     let summary = "[WRN] Health detail: HEALTH_WARN 1/3 mons down, quorum a,b";
-    assert_eq!(told, [summary, "[WRN] [WRN] MON_DOWN: 1/3 mons down, quorum a,b", detail], "{lines:?}");
+    assert_eq!(latest, [summary, "[WRN] [WRN] MON_DOWN: 1/3 mons down, quorum a,b", detail], "{lines:?}");
     world.run(&json!({"prefix": "health mute", "code": "MON_DOWN", "ttl": "1h"}));
     (0..100).for_each(|_| world.pass(5));
     world.view.members.insert(Rank(2));
@@ -336,16 +337,16 @@ fn the_log_tells_how_the_whole_is_when_that_changes_or_another_leads() {
     world.pass(5);
     let lines = log(&mut world);
     let count = |text: &str| lines.iter().filter(|line| line.contains(text)).count();
-    // At first, when it was muted, and again when all were back.
+    // Logged at startup, when the check was muted, and when all monitors were back.
     assert_eq!(
         (count("overall HEALTH_OK"), count("Health detail"), count("Cluster is now healthy")),
         (3, 1, 1)
     );
 }
 
-/// As measured with a stock 16.2.15 that was given such a keyring.
+/// Measured with ceph-mon 16.2.15 and such a keyring.
 #[test]
-fn caps_that_do_not_parse_are_an_error_of_health() {
+fn unparsable_caps_are_a_health_error() {
     for release in [Release::Pacific, Release::Reef] {
         let mut world = World::of_release(release);
         let mut auth = mon_types::auth::EntityAuth::new(
@@ -354,7 +355,7 @@ fn caps_that_do_not_parse_are_an_error_of_health() {
         );
         auth.set_caps("mon", "allow bogus");
         auth.set_caps("osd", "allow rwx auid 123");
-        // Commands refuse them; they come from a store or a stock leader.
+        // Commands reject such caps; they can only come from an existing store or a ceph-mon leader.
         let name: mon_types::entity::EntityName = "client.bad".parse().unwrap();
         let change = mon_types::key_server::KeyServerChange::Add { name, auth };
         let value =
@@ -382,7 +383,7 @@ fn caps_that_do_not_parse_are_an_error_of_health() {
 }
 
 #[test]
-fn the_log_tells_what_a_scrub_has_found_though_nobody_changes_anything() {
+fn scrub_results_are_logged_on_an_idle_cluster() {
     let mut world = World::new();
     let reply = world.run(&json!({"prefix": "mon scrub"}));
     assert_eq!(reply, CommandReply::default());
@@ -418,7 +419,7 @@ fn the_log_tells_what_a_scrub_has_found_though_nobody_changes_anything() {
 }
 
 #[test]
-fn health_tells_of_monitors_that_let_everybody_in() {
+fn health_reports_monitors_without_authentication() {
     let mut world = World::new();
     let detail = json!({"prefix": "health", "detail": "detail"});
     assert!(!world.text(&detail).contains("AUTH_NOT_REQUIRED"));
@@ -436,7 +437,7 @@ fn health_tells_of_monitors_that_let_everybody_in() {
 }
 
 #[test]
-fn health_tells_of_a_monitor_that_must_be_started_again_to_be_found() {
+fn health_reports_a_monitor_that_needs_a_restart_for_its_new_address() {
     let mut world = World::new();
     let mut moved_to = |addrs: &str| {
         assert_eq!(world.run(&json!({"prefix": "mon set-addrs", "name": "a", "addrs": addrs})).code, 0);

@@ -8,7 +8,7 @@ use super::harness::World;
 use crate::effect::{Effect, Level};
 
 #[test]
-fn what_the_store_still_has_is_written_once_and_the_gap_is_named() {
+fn retained_entries_are_written_once_and_the_gap_is_logged() {
     let (mut behind, mut ahead) = (World::new(), World::new());
     let mut versions = Vec::new();
     for text in ["line 1", "line 2", "line 3"] {

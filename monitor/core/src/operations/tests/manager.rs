@@ -1,4 +1,4 @@
-//! Managers come, go silent and are replaced; what the active one tells is kept and shown.
+//! Manager beacons, timeouts and failover, and the active manager's reports.
 
 use bytes::Bytes;
 use mon_types::command_desc::{CommandDesc, ManagerCommands};
@@ -20,7 +20,7 @@ macro_rules! captured {
     };
 }
 
-/// Of a stock manager of 20 that stands by.
+/// Returns a beacon captured from a standby manager of Ceph 20.
 fn beacon(name: &str, gid: u64) -> MMgrBeacon {
     let raw = RawMessage {
         kind: 0x703,
@@ -35,7 +35,7 @@ fn beacon(name: &str, gid: u64) -> MMgrBeacon {
     }
 }
 
-/// Of one that is active and has started everything.
+/// Returns the beacon of an active manager that has finished starting.
 pub(super) fn available(name: &str, gid: u64) -> MMgrBeacon {
     let command = CommandDesc {
         signature: "balancer status".into(),
@@ -53,7 +53,7 @@ pub(super) fn available(name: &str, gid: u64) -> MMgrBeacon {
     }
 }
 
-/// A report that a stock manager of 20 sent while three OSDs ran.
+/// Returns a report captured from a manager of Ceph 20 while three OSDs ran.
 pub(super) fn report(gid: u64) -> MMonMgrReport {
     let (front, data) = (captured!("t1798_osd.front"), captured!("t1798_osd.data"));
     let raw = RawMessage { kind: 0x706, version: 3, compat: 1, front, data, ..Default::default() };
@@ -71,7 +71,7 @@ fn map(world: &World) -> &MgrMap {
     &world.services.state.maps.mgr.map
 }
 
-/// A cluster with an active manager x (gid 11) and y (gid 12), which stands by.
+/// Creates a cluster with the active manager x (gid 11) and the standby y (gid 12).
 fn two_managers() -> (World, SessionId, SessionId) {
     let mut world = World::new();
     let (x, y) = (manager(&mut world, 1, "x"), manager(&mut world, 2, "y"));
@@ -90,7 +90,7 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
     assert_eq!(world.heard(x), [], "beacons are never answered");
     let values = world.values;
     world.say(x, 0, available("x", 11));
-    assert_eq!(world.values, values, "a beacon that tells nothing new changes nothing");
+    assert_eq!(world.values, values, "an unchanged beacon commits nothing");
     assert_eq!(world.json(json!({"prefix": "mgr stat"}))["num_standby"], 1);
     assert_eq!(world.json(json!({"prefix": "mgr metadata", "who": "y"}))["name"], "y");
     assert_eq!(world.json(json!({"prefix": "versions"}))["mgr"].as_object().unwrap().len(), 1);
@@ -101,7 +101,7 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
 }
 
 #[test]
-fn who_may_not_speak_for_managers_is_not_heard() {
+fn unauthorized_or_invalid_beacons_and_reports_are_ignored() {
     let mut world = World::new();
     let client = world.open_session(1, "client.x", "allow r");
     world.say(client, 0, beacon("x", 11));
@@ -114,7 +114,7 @@ fn who_may_not_speak_for_managers_is_not_heard() {
     assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 1, "only the active manager reports");
     let broken = MMonMgrReport { digest: report(11).digest.slice(..99), ..report(11) };
     world.say(x, 0, broken);
-    assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 1, "what nobody can read is not stored");
+    assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 1, "an undecodable report is not stored");
 }
 
 #[test]
@@ -132,14 +132,14 @@ fn a_silent_manager_is_replaced() {
     assert!(now.active_addrs.is_blank() && now.clients.is_empty());
     assert_eq!(world.store.read("mgr_metadata", "x").unwrap(), None);
     assert!(world.store.read("mgr_metadata", "y").unwrap().is_some());
-    // Nobody is left to take over.
+    // No standby is left to take over.
     for _ in 0..8 {
         world.pass(5);
     }
     assert_eq!((map(&world).active_gid, map(&world).active_name.as_str()), (0, ""));
 }
 
-/// A leader that was chosen a moment ago has heard nobody yet, however long the last one was away.
+/// A newly elected leader has received no beacons yet, however long there was no leader.
 #[test]
 fn a_new_leader_waits_for_the_whole_grace() {
     let (mut world, ..) = two_managers();
@@ -158,9 +158,9 @@ fn a_new_leader_waits_for_the_whole_grace() {
     }
 }
 
-/// When the leader itself was held up, the silence says nothing of managers.
+/// After a stall of the leader itself, missing beacons do not indicate a manager failure.
 #[test]
-fn after_a_gap_of_its_own_the_leader_asks_again() {
+fn leader_stall_does_not_fail_the_manager() {
     let (mut world, ..) = two_managers();
     world.pass(5);
     world.pass(60);
@@ -168,16 +168,16 @@ fn after_a_gap_of_its_own_the_leader_asks_again() {
 }
 
 #[test]
-fn a_manager_that_was_started_anew_is_another() {
+fn restarted_manager_replaces_its_old_instance() {
     let (mut world, x, _) = two_managers();
     world.say(x, 0, beacon("x", 21));
     let now = map(&world);
-    assert_eq!((now.active_gid, now.available), (21, false), "the map went on without the old one");
+    assert_eq!((now.active_gid, now.available), (21, false), "the old instance was dropped from the map");
     assert!(now.active_addrs.is_blank() && now.standbys.contains_key(&12));
 }
 
 #[test]
-fn managers_are_failed_and_kept_down_by_hand() {
+fn mgr_fail_and_mgr_set_down() {
     let (mut world, x, _) = two_managers();
     let fail = json!({"prefix": "mgr fail"});
     assert_eq!(world.run(&fail).message, "");
@@ -188,14 +188,14 @@ fn managers_are_failed_and_kept_down_by_hand() {
     assert_eq!(world.run(&json!({"prefix": "mgr set", "var": "down", "val": "true"})).code, 0);
     world.say(x, 0, beacon("x", 31));
     world.pass(5);
-    assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 1), "nobody becomes active");
+    assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 1), "no manager becomes active");
     assert_eq!(world.run(&json!({"prefix": "mgr set", "var": "down", "val": "false"})).code, 0);
     assert_eq!(map(&world).active_name, "x");
     assert_eq!(world.run(&json!({"prefix": "mgr set", "var": "down", "val": "maybe"})).code, -22);
 }
 
 #[test]
-fn without_a_manager_nobody_hears_of_osds() {
+fn mgr_down_is_raised_once_there_are_osds() {
     let mut world = World::new();
     world.pass(5);
     assert_eq!(world.json(json!({"prefix": "health"}))["checks"]["MGR_DOWN"], Value::Null);
@@ -221,7 +221,7 @@ fn the_report_is_stored_and_shown() {
     world.say(x, 0, sent.clone());
     let version = world.services.state.maps.mgrstat.versions.last;
     let stored = world.store.read("mgrstat", &version.0.to_string()).unwrap().unwrap();
-    assert!(stored.starts_with(&sent.digest), "the digest is kept as it came");
+    assert!(stored.starts_with(&sent.digest), "the digest is stored unmodified");
     let stat: MgrStat = mon_types::encode::Decode::from_bytes(&stored).unwrap();
     assert_eq!(
         (stat.progress_events, stat.pool_availability.0),
@@ -242,7 +242,7 @@ fn the_report_is_stored_and_shown() {
     let text = world.text(&json!({"prefix": "status"}));
     assert!(text.contains(" active+clean\n") && text.contains(" / 3 GiB avail\n"), "{text}");
     assert_eq!(world.json(json!({"prefix": "df"}))["stats"]["total_bytes"], 3i64 << 30);
-    // A new leader knows what was found before the manager tells it again.
+    // A new leader has the health checks before the manager reports them again.
     world.lose_quorum();
     world.form_quorum();
     world.pass(5);
@@ -261,45 +261,45 @@ fn subscribers_follow_the_maps() {
     world.say(client, 0, subscribe("mgrmap"));
     world.say(client, 0, subscribe("servicemap"));
     let names =
-        |world: &mut World| world.heard(client).iter().map(|heard| heard.message.name()).collect::<Vec<_>>();
+        |world: &mut World| world.heard(client).iter().map(|reply| reply.message.name()).collect::<Vec<_>>();
     assert_eq!(names(&mut world), ["MgrMap", "ServiceMap"]);
     world.say(x, 0, report(11));
     let service_map = mon_types::service_map::ServiceMap { epoch: 99, ..Default::default() };
     world.say(x, 0, MMonMgrReport { service_map: service_map.to_bytes(), ..report(11) });
     world.run(&json!({"prefix": "mgr fail"}));
-    let heard = names(&mut world);
-    assert!(heard.contains(&"ServiceMap") && heard.last() == Some(&"MgrMap"), "{heard:?}");
+    let received = names(&mut world);
+    assert!(received.contains(&"ServiceMap") && received.last() == Some(&"MgrMap"), "{received:?}");
 }
 
 #[test]
-fn the_active_manager_is_told_of_the_monitors() {
+fn active_manager_receives_digests() {
     let (mut world, x, _) = two_managers();
     world.say(x, 0, subscribe("mgrdigest"));
-    let told = |world: &mut World| {
-        let digests = world.heard(x).into_iter().filter_map(|heard| match heard.message {
+    let take_digests = |world: &mut World| {
+        let digests = world.heard(x).into_iter().filter_map(|reply| match reply.message {
             Message::MgrDigest(digest) => Some(digest),
             _ => None,
         });
         digests.collect::<Vec<_>>()
     };
-    let first = told(&mut world);
+    let first = take_digests(&mut world);
     let status: Value = serde_json::from_slice(&first[0].mon_status).unwrap();
     let health: Value = serde_json::from_slice(&first[0].health).unwrap();
     assert_eq!((first.len(), &status["name"], &status["state"]), (1, &json!("a"), &json!("probing")));
     assert_eq!(health["checks"]["PG_AVAILABILITY"], Value::Null);
     world.pass(5);
-    assert!(!told(&mut world).is_empty(), "it comes every few seconds");
+    assert!(!take_digests(&mut world).is_empty(), "a digest is sent every few seconds");
     world.say(x, 0, report(11));
-    let last = told(&mut world).pop().expect("it comes at once when health changes");
+    let last = take_digests(&mut world).pop().expect("a health change sends a digest immediately");
     let health: Value = serde_json::from_slice(&last.health).unwrap();
     assert!(health["checks"]["PG_AVAILABILITY"]["detail"].is_array(), "{health}");
 }
 
 #[test]
-fn what_modules_bring_is_known() {
+fn module_options_and_commands_are_registered() {
     let mut world = World::new();
     let set = json!({"prefix": "config set", "who": "mgr", "name": "mgr/balancer/active", "value": "false"});
-    assert_eq!(world.run(&set).code, -22, "no manager has told of modules");
+    assert_eq!(world.run(&set).code, -22, "no manager has reported its modules");
     let x = manager(&mut world, 1, "x");
     world.say(x, 0, beacon("x", 11));
     world.say(x, 0, available("x", 11));
@@ -329,7 +329,8 @@ fn what_modules_bring_is_known() {
     assert_eq!((world.run(&enable).code, map(&world).modules.contains("alerts")), (0, true));
 }
 
-/// Found with a stock manager: active by the leader's map, it changed to a peon that was a commit behind, and ended.
+/// Found with ceph-mgr: it was active in the leader's map, switched to a peon that was one commit behind, and
+/// exited.
 #[test]
 fn a_manager_gets_its_first_map_after_a_confirmed_read() {
     let (mut world, ..) = two_managers();

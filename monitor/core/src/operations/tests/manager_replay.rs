@@ -1,22 +1,22 @@
-//! What stock monitors answered to `mgr ...` while no manager ran, answered again.
+//! Replays `mgr ...` commands recorded from ceph-mon while no manager ran.
 
 use mon_types::release::Release;
 use serde_json::Value;
 
 use super::harness::World;
 
-/// The commands in order, a line each: the command, and result, message, output and how many epochs the map went on.
+/// The commands in order, one per line: command, result, message, output, and the number of new map epochs.
 const STEPS: [(Release, &str); 3] = [
     (Release::Pacific, include_str!("../../../testdata/manager-16.jsonl")),
     (Release::Reef, include_str!("../../../testdata/manager-18.jsonl")),
     (Release::Tentacle, include_str!("../../../testdata/manager-20.jsonl")),
 ];
 
-/// Refusals that have words of our own.
+/// Error messages that moncluster words differently.
 const REWORDED: [&str; 3] = ["command not known", "This command will disable operations", ""];
 
 #[test]
-fn commands_are_answered_as_by_a_stock_monitor() {
+fn replies_match_ceph_mon() {
     for (release, steps) in STEPS {
         let mut world = World::of_release(release);
         let mut answered = 0;

@@ -17,8 +17,8 @@ fn epoch(world: &World) -> u32 {
     world.services.monmap().epoch.0
 }
 
-/// Found by the simulator: of three members two were removed in one epoch, so that the one that was left could
-/// decide what the two had not heard of.
+/// Found by the simulator: two of three members were removed in one epoch, so the remaining one could commit values
+/// that the other two never saw.
 #[test]
 fn members_change_one_at_a_time() {
     let mut world = World::new();
@@ -44,20 +44,20 @@ fn the_first_value_carries_the_monmap() {
     assert_eq!(world.values, 1, "one value holds everything that a cluster starts with");
 }
 
-/// Stock clients saw epoch 0 of a monitor that had just been made.
+/// Ceph clients saw epoch 0 from a newly created monitor.
 #[test]
-fn before_the_first_value_nothing_is_told() {
+fn reads_wait_for_the_first_value() {
     let mut world = World::before_the_first_value();
-    let asked = ["mon dump", "mon stat", "health"]
+    let requests = ["mon dump", "mon stat", "health"]
         .map(|prefix| world.send(&json!({"prefix": prefix, "format": "json"}), b""));
     world.settle();
-    assert!(asked.iter().all(|request| world.reply_to(*request).is_none()));
-    // What is about this very monitor needs no state.
+    assert!(requests.iter().all(|request| world.reply_to(*request).is_none()));
+    // A command about this monitor alone needs no committed state.
     let fsid = world.send(&json!({"prefix": "fsid"}), b"");
     assert!(world.reply_to(fsid).is_some());
     world.commits = true;
     world.settle();
-    let [dump, stat, health] = asked.map(|request| world.reply_to(request).expect("an answer"));
+    let [dump, stat, health] = requests.map(|request| world.reply_to(request).expect("a reply"));
     let dump: Value = serde_json::from_slice(&dump.output).unwrap();
     let stat: Value = serde_json::from_slice(&stat.output).unwrap();
     assert_eq!((&dump["epoch"], &stat["epoch"], health.code), (&json!(1), &json!(1), 0));
@@ -81,7 +81,7 @@ fn monitors_are_added_and_removed_one_epoch_at_a_time() {
 }
 
 #[test]
-fn stale_epochs_are_refused_and_retries_do_no_harm() {
+fn stale_epochs_are_rejected_and_retries_are_idempotent() {
     let mut world = World::new();
     let rm = |name: &str, epoch: u32, id: &str| json!({"prefix": "mon rm", "name": name, "expected_epoch": epoch, "operation_id": id});
     let first = world.run(&rm("c", 1, "op-1"));
@@ -92,7 +92,7 @@ fn stale_epochs_are_refused_and_retries_do_no_harm() {
     assert_eq!(epoch(&world), 2);
 }
 
-/// The second request under an id got the first one's success, and was not done.
+/// A second request with the same ID got the first one's success, and was not executed.
 #[test]
 fn an_operation_id_is_for_one_request() {
     let mut world = World::new();
@@ -110,7 +110,7 @@ fn an_operation_id_is_for_one_request() {
         other.message
     );
     assert_eq!(world.services.learners().keys().collect::<Vec<_>>(), ["l1"]);
-    // A retry that was planned anew is one.
+    // A retry with a new expected epoch is still the same request.
     assert_eq!(world.run(&add("l1", 3311, 9)), first);
     let rm = |prefix: &str| json!({"prefix": prefix, "name": "b", "operation_id": "rm"});
     let removed = world.run(&rm("mon rm"));
@@ -124,15 +124,15 @@ fn two_requests_of_a_round_do_not_share_an_id() {
     world.send(&json!({"prefix": "config-key set", "key": "k", "val": "v"}), b"");
     world.settle();
     let rm = |name: &str| json!({"prefix": "mon learner rm", "name": name, "operation_id": "same"});
-    let asked = ["l1", "l2", "l1"].map(|name| world.send(&rm(name), b""));
+    let requests = ["l1", "l2", "l1"].map(|name| world.send(&rm(name), b""));
     world.commits = true;
     world.commit();
     world.settle();
-    assert_eq!(asked.map(|request| world.reply_to(request).expect("an answer").code), [0, -22, 0]);
+    assert_eq!(requests.map(|request| world.reply_to(request).expect("a reply").code), [0, -22, 0]);
 }
 
 #[test]
-fn that_nothing_had_to_be_done_is_remembered() {
+fn noop_result_is_cached_by_operation_id() {
     let mut world = World::new();
     let rm = json!({"prefix": "mon learner rm", "name": "l", "operation_id": "rm-l"});
     let first = world.run(&rm);
@@ -143,7 +143,7 @@ fn that_nothing_had_to_be_done_is_remembered() {
 }
 
 #[test]
-fn results_from_before_requests_were_kept_answer_retries() {
+fn legacy_results_without_a_request_answer_retries() {
     let mut world = World::new();
     let mut old = Transaction::new();
     old.put("moncluster", "op/x", (0, "removing mon.c".to_owned()).to_bytes());
@@ -156,7 +156,7 @@ fn results_from_before_requests_were_kept_answer_retries() {
 fn the_newest_thousand_results_are_kept() {
     let mut world = World::new();
     let rm = |number: u32| json!({"prefix": "mon learner rm", "name": "l", "operation_id": format!("id {number}")});
-    // Some one by one, the rest in a round of more than there is room for.
+    // Some one by one, the rest in one round that exceeds the limit.
     for number in 0..3 {
         world.run(&rm(number));
     }
@@ -192,9 +192,9 @@ fn a_learner_replaces_a_voter_in_one_epoch() {
     assert_eq!(epoch(&world), 1, "learners are not in the monmap");
     assert_eq!(world.services.learners().get("d"), Some(&addrs(3303)));
     let replace = json!({"prefix": "mon replace", "voter": "b", "learner": "d", "expected_epoch": 1, "operation_id": "x"});
-    assert_eq!(world.run(&replace).code, -16, "nobody has seen the learner");
+    assert_eq!(world.run(&replace).code, -16, "the learner has not connected");
     world.services.note_followers([("d".to_owned(), 11)].into());
-    assert_eq!(world.run(&replace).code, -16, "it lacks too much");
+    assert_eq!(world.run(&replace).code, -16, "the learner is too far behind");
     assert_eq!(epoch(&world), 1);
     world.services.note_followers([("d".to_owned(), 3)].into());
     let listed = |world: &mut World| world.json(json!({"prefix": "mon learner ls"}))[0]["lacks"].clone();
@@ -209,7 +209,7 @@ fn a_learner_replaces_a_voter_in_one_epoch() {
     assert_eq!(world.run(&unknown).code, -2);
 }
 
-/// It was done, and nobody in the new map knew of it (simulator, monitor, seed 5187).
+/// The replacement was committed, but no member of the new map knew of it (simulator, monitor, seed 5187).
 #[test]
 fn the_only_voter_is_not_replaced_in_one_step() {
     let mut world = World::new();
@@ -218,9 +218,9 @@ fn the_only_voter_is_not_replaced_in_one_step() {
     }
     world.run(&json!({"prefix": "mon learner add", "name": "d", "addr": "v2:127.0.0.1:3303"}));
     world.services.note_followers([("d".to_owned(), 0)].into());
-    let refused = world.run(&json!({"prefix": "mon replace", "voter": "a", "learner": "d"}));
-    assert_eq!(refused.code, -22);
-    assert!(refused.message.contains("mon add"), "{}", refused.message);
+    let rejected = world.run(&json!({"prefix": "mon replace", "voter": "a", "learner": "d"}));
+    assert_eq!(rejected.code, -22);
+    assert!(rejected.message.contains("mon add"), "{}", rejected.message);
     assert_eq!(world.services.monmap().ranks, ["a"]);
 }
 
@@ -243,7 +243,7 @@ fn joining_monitors_are_listed() {
 }
 
 #[test]
-fn a_monitor_tells_where_it_is_and_an_administrator_may_say_otherwise() {
+fn monitor_reports_its_location_and_an_administrator_can_override_it() {
     let mut world = World::new();
     let join = |location: &[(&str, &str)], force_loc| MMonJoin {
         fsid: fsid(),
@@ -287,7 +287,7 @@ fn a_member_known_by_its_address_gets_its_name_and_keeps_its_rank() {
 }
 
 #[test]
-fn settings_that_lock_everybody_out_are_refused() {
+fn settings_that_cause_a_lockout_are_rejected() {
     let mut world = World::new();
     let set = |name: &str, value: &str| json!({"prefix": "mon set", "name": name, "value": value});
     assert_eq!(world.run(&set("auth_service_cipher", "none")).code, -22);
@@ -319,7 +319,7 @@ fn ranks_weights_addresses_and_strategies_are_set() {
 }
 
 #[test]
-fn names_of_nobody_and_ranks_beyond_the_last_are_no_errors_as_with_stock() {
+fn unknown_names_and_out_of_range_ranks_succeed_like_ceph_mon() {
     let mut world = World::new();
     ok(&mut world, &json!({"prefix": "mon ok-to-stop", "ids": ["zz"]}));
     ok(&mut world, &json!({"prefix": "mon ok-to-rm", "id": "zz"}));

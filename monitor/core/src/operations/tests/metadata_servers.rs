@@ -1,4 +1,4 @@
-//! Metadata servers come, get ranks, go silent and are replaced.
+//! MDS boot, rank assignment, beacon timeouts and failover.
 
 mod fast_failover;
 mod settings;
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::harness::{World, fsid};
 use crate::event::SessionId;
 
-/// A metadata server as the monitors know it.
+/// A simulated MDS.
 struct Mds {
     session: SessionId,
     gid: u64,
@@ -25,7 +25,7 @@ struct Mds {
     metrics: Vec<MdsMetric>,
 }
 
-/// What one hears: whether a map has it, doing what; or the answer to a beacon.
+/// A message that an MDS receives: a map with its state in that map, a null map, or a beacon reply.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Heard {
     Map(Option<MdsState>),
@@ -47,8 +47,8 @@ impl Mds {
         let what = [("mdsmap".to_owned(), item)].into();
         world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
         assert_eq!(mds.hear(world), [Map(None)]);
-        let heard = mds.say(world, MdsState::BOOT);
-        assert!(heard.starts_with(&[Map(Some(MdsState::STANDBY)), Answer(MdsState::BOOT)]), "{heard:?}");
+        let received = mds.say(world, MdsState::BOOT);
+        assert!(received.starts_with(&[Map(Some(MdsState::STANDBY)), Answer(MdsState::BOOT)]), "{received:?}");
         mds
     }
 
@@ -75,10 +75,10 @@ impl Mds {
     }
 
     fn hear(&mut self, world: &mut World) -> Vec<Heard> {
-        let heard = world.heard(self.session).into_iter();
-        let heard = heard.map(|envelope| match envelope.message {
-            Message::MdsMap(told) => {
-                let map = MdsMap::from_bytes(&told.encoded).unwrap();
+        let received = world.heard(self.session).into_iter();
+        let received = received.map(|envelope| match envelope.message {
+            Message::MdsMap(sent) => {
+                let map = MdsMap::from_bytes(&sent.encoded).unwrap();
                 if map.epoch.0 == u32::MAX {
                     return Null;
                 }
@@ -88,17 +88,17 @@ impl Mds {
             Message::MdsBeacon(answer) => Answer(answer.state),
             other => panic!("unexpected {other:?}"),
         });
-        heard.collect()
+        received.collect()
     }
 
-    /// Says what it does all the time.
+    /// Sends a periodic beacon with the current state.
     fn live(&mut self, world: &mut World) {
         self.hear(world);
         let state = map(world).daemon(Gid(self.gid)).unwrap().state;
         assert_eq!(self.say(world, state), [Answer(state)]);
     }
 
-    /// Goes through the states that lead from a new rank, or one that failed, to clients.
+    /// Goes through the states from a new or failed rank to active.
     fn become_active(&mut self, world: &mut World) {
         self.hear(world);
         let steps: &[MdsState] = match map(world).daemon(Gid(self.gid)).unwrap().state {
@@ -134,12 +134,12 @@ fn make_fs(world: &mut World, name: &str) {
     ok(world, json!({"prefix": "fs new", "fs_name": name, "metadata": metadata, "data": data}));
 }
 
-/// How many clients and daemons are turned away.
+/// Returns the number of blocklisted clients and daemons.
 fn turned_away(world: &World) -> usize {
     world.services.state.maps.osd.map.blocklist.len()
 }
 
-/// A file system `f` that a serves; b stands by.
+/// Creates a file system `f` with the active MDS a and the standby b.
 fn served() -> (World, Mds, Mds) {
     let mut world = World::new();
     let mut a = Mds::boot(&mut world, 11, "a");
@@ -150,18 +150,18 @@ fn served() -> (World, Mds, Mds) {
     (world, a, b)
 }
 
-/// What a stock monitor does with single beacons, in the order in which it was asked.
+/// ceph-mon's responses to single beacons, in the order in which they were sent to it.
 #[test]
-fn beacons_are_answered_as_by_a_stock_monitor() {
+fn beacon_replies_match_ceph_mon() {
     let mut world = World::new();
     let mut x = Mds::boot(&mut world, 21, "x");
     assert_eq!(x.say(&mut world, MdsState::BOOT), [], "again");
     assert_eq!(x.say(&mut world, MdsState::STANDBY), [Answer(MdsState::STANDBY)]);
-    assert_eq!(x.say(&mut world, MdsState::ACTIVE), [Map(None), Null], "nobody gave it a rank");
+    assert_eq!(x.say(&mut world, MdsState::ACTIVE), [Map(None), Null], "it was not assigned a rank");
     assert_eq!(x.say(&mut world, MdsState::STANDBY), [Null]);
     let mut x = Mds::boot(&mut world, 22, "x");
     let mut other = Mds::boot(&mut world, 23, "x");
-    assert_eq!(x.hear(&mut world), [Map(None)], "its name has another");
+    assert_eq!(x.hear(&mut world), [Map(None)], "another MDS took its name");
     assert_eq!(other.say(&mut world, MdsState::DNE), [Map(None), Answer(MdsState::DNE)]);
     assert_eq!(turned_away(&world), 0, "they held no rank");
 
@@ -169,7 +169,7 @@ fn beacons_are_answered_as_by_a_stock_monitor() {
     make_fs(&mut world, "f");
     assert_eq!(a.hear(&mut world), [Map(Some(MdsState::CREATING))]);
     let newest = std::mem::replace(&mut a.epoch, 1);
-    assert_eq!(a.say(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "it goes by an old map");
+    assert_eq!(a.say(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "its map is outdated");
     a.epoch = newest;
     a.become_active(&mut world);
     let slow = |message: &str| MdsMetric {
@@ -190,7 +190,7 @@ fn beacons_are_answered_as_by_a_stock_monitor() {
         assert_eq!(health.contains("1 MDSs behind on trimming"), line.is_some(), "{health}");
         assert!(line.is_none_or(|line| health.contains(&line)), "{health}");
     }
-    assert_eq!(a.say(&mut world, MdsState::REPLAY), [Map(None), Null], "there is no way back");
+    assert_eq!(a.say(&mut world, MdsState::REPLAY), [Map(None), Null], "active to replay is an invalid transition");
     assert_eq!(turned_away(&world), 1);
     assert_eq!(fs(&world).failed.len(), 1);
     assert_eq!(fs(&world).last_failure_osd_epoch, world.services.state.maps.osd.map.epoch.0);
@@ -208,15 +208,15 @@ fn beacons_are_answered_as_by_a_stock_monitor() {
     a.become_active(&mut world);
     assert_eq!(a.say(&mut world, MdsState::DAMAGED), [Map(None), Answer(MdsState::DAMAGED)]);
     Mds::boot(&mut world, 27, "a");
-    assert_eq!((fs(&world).damaged.len(), fs(&world).up.len()), (1, 0), "nobody takes a damaged rank");
+    assert_eq!((fs(&world).damaged.len(), fs(&world).up.len()), (1, 0), "a damaged rank is not assigned");
     ok(&mut world, json!({"prefix": "mds repaired", "role": "f:0"}));
     assert_eq!(map(&world).daemon(Gid(27)).unwrap().state, MdsState::REPLAY);
 }
 
 #[test]
-fn a_silent_daemon_is_turned_away_and_replaced_in_one_value() {
+fn silent_mds_is_blocklisted_and_replaced_in_one_value() {
     let (mut world, _, mut b) = served();
-    // A new leader is patient: daemons may have to find another monitor first.
+    // A new leader waits longer, because daemons may have to find another monitor first.
     for _ in 0..11 {
         b.live(&mut world);
         world.pass(5);
@@ -232,13 +232,13 @@ fn a_silent_daemon_is_turned_away_and_replaced_in_one_value() {
     }
     assert_eq!((map(&world).daemon(Gid(11)), turned_away(&world)), (None, 1));
     assert_eq!(fs(&world).last_failure_osd_epoch, world.services.state.maps.osd.map.epoch.0);
-    assert_eq!(fs(&world).failed.len(), 0, "no map says that nobody has the rank");
+    assert_eq!(fs(&world).failed.len(), 0, "no map shows the rank as failed");
     b.become_active(&mut world);
     assert!(world.text(&json!({"prefix": "status"})).contains("\n    mds: 1/1 daemons up\n"));
 }
 
 #[test]
-fn when_all_are_silent_nobody_is_turned_away() {
+fn no_mds_is_blocklisted_when_all_are_silent() {
     let (mut world, mut a, _) = served();
     for _ in 0..20 {
         world.pass(5);
@@ -251,7 +251,7 @@ fn when_all_are_silent_nobody_is_turned_away() {
 }
 
 #[test]
-fn ranks_come_and_go_one_by_one() {
+fn ranks_are_added_and_stopped_one_by_one() {
     let (mut world, _a, mut b) = served();
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"}));
     b.become_active(&mut world);
@@ -260,7 +260,7 @@ fn ranks_come_and_go_one_by_one() {
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "allow_standby_replay", "val": "true"}));
     assert_eq!(c.hear(&mut world), [Map(Some(MdsState::STANDBY_REPLAY))]);
     assert!(world.text(&json!({"prefix": "status"})).contains("mds: 2/2 daemons up, 1 hot standby"));
-    // It takes over the rank that it follows.
+    // The standby-replay MDS takes over the rank that it follows.
     ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "f:0"}));
     assert_eq!(map(&world).daemon(Gid(13)).unwrap().state, MdsState::REPLAY);
     c.hear(&mut world);
@@ -274,14 +274,14 @@ fn ranks_come_and_go_one_by_one() {
     assert_eq!((fs(&world).inside.len(), fs(&world).stopped.len()), (1, 1));
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
     assert_eq!((fs(&world).daemons.len(), fs(&world).failed.len()), (0, 1));
-    assert_eq!(world.run(&json!({"prefix": "fs rm", "fs_name": "f"})).code, -1, "it asks first");
+    assert_eq!(world.run(&json!({"prefix": "fs rm", "fs_name": "f"})).code, -1, "it requires confirmation");
 }
 
 #[test]
 fn daemons_serve_the_file_system_that_they_belong_to() {
     let (mut world, mut a, b) = served();
     let mut c = Mds::joining(&mut world, 13, "c", "f");
-    assert_eq!(a.hear(&mut world).last(), Some(&Map(None)), "a belongs nowhere: c takes its place");
+    assert_eq!(a.hear(&mut world).last(), Some(&Map(None)), "a has no affinity, so c replaces it");
     assert_eq!(map(&world).daemon(Gid(13)).unwrap().state, MdsState::REPLAY);
     c.become_active(&mut world);
     make_fs(&mut world, "g");
@@ -291,7 +291,7 @@ fn daemons_serve_the_file_system_that_they_belong_to() {
 }
 
 #[test]
-fn clients_hear_of_the_file_systems_that_they_may_see() {
+fn clients_receive_only_the_file_systems_that_their_caps_allow() {
     let (mut world, ..) = served();
     make_fs(&mut world, "g");
     let kept = |world: &mut World, id: u64, caps: &str, names: &[&str]| -> Vec<String> {
@@ -299,15 +299,15 @@ fn clients_hear_of_the_file_systems_that_they_may_see() {
         let item = SubscribeItem { start: Version(0), flags: 0 };
         let what = names.iter().map(|name| ((*name).to_owned(), item)).collect();
         world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
-        let heard = world.heard(session).into_iter().map(|envelope| match envelope.message {
-            Message::MdsMap(told) => MdsMap::from_bytes(&told.encoded).unwrap().fs_name,
-            Message::FsMap(told) => {
-                let map = FsMap::from_bytes(&told.fsmap.0).unwrap();
+        let received = world.heard(session).into_iter().map(|envelope| match envelope.message {
+            Message::MdsMap(sent) => MdsMap::from_bytes(&sent.encoded).unwrap().fs_name,
+            Message::FsMap(sent) => {
+                let map = FsMap::from_bytes(&sent.fsmap.0).unwrap();
                 map.filesystems.values().map(|fs| fs.mds_map.fs_name.as_str()).collect::<Vec<_>>().join("+")
             }
             other => panic!("unexpected {other:?}"),
         });
-        heard.collect()
+        received.collect()
     };
     let all = ["fsmap", "mdsmap", "mdsmap.1", "mdsmap.2", "mdsmap.7", "mdsmap.g"];
     assert_eq!(kept(&mut world, 31, "allow r", &all), ["f+g", "f", "f", "g"]);
@@ -321,13 +321,14 @@ fn clients_hear_of_the_file_systems_that_they_may_see() {
     let set = |name: &str| json!({"prefix": "fs set", "fs_name": name, "var": "max_mds", "val": "3"});
     assert_eq!(world.ask(g, &set("f")).code, -1);
     assert_eq!(world.ask(g, &set("g")).code, 0);
-    // Stock monitors of all releases die of this one: the default file system is not among those shown.
+    // This command crashes ceph-mon of every release, because the default file system is not among the visible
+    // ones.
     assert_eq!(world.ask(g, &json!({"prefix": "mds metadata", "who": "0"})).code, -22);
 }
 
-/// A command that is refused changes nothing, whatever else its round changes.
+/// A rejected command changes nothing, whatever else its round changes.
 #[test]
-fn a_new_leader_knows_what_daemons_told_the_last_one() {
+fn mds_health_and_metadata_survive_a_leader_change() {
     let (mut world, mut a, _) = served();
     a.metrics = vec![MdsMetric {
         kind: MdsMetricKind::CACHE_OVERSIZED,
@@ -341,7 +342,7 @@ fn a_new_leader_knows_what_daemons_told_the_last_one() {
     world.form_quorum();
     let health = world.text(&json!({"prefix": "health", "detail": "detail"}));
     assert!(health.contains("mds.a(mds.0): large limit: 1"), "{health}");
-    assert_eq!(world.run(&json!({"prefix": "mds fail", "role_or_gid": "a"})).code, -1, "it would take long");
+    assert_eq!(world.run(&json!({"prefix": "mds fail", "role_or_gid": "a"})).code, -1, "recovery would take long");
     assert_eq!(world.json(json!({"prefix": "mds metadata", "who": "a"}))["hostname"], "host1");
     assert_eq!(world.json(json!({"prefix": "node ls", "type": "mds"}))["host1"], json!(["a", "b"]));
     ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "a", "yes_i_really_mean_it": true}));

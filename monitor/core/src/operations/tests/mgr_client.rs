@@ -14,7 +14,7 @@ use crate::effect::Effect;
 use crate::event::SessionId;
 use crate::mgr_client::{ConnectionId, MgrEffect, MgrEvent};
 
-/// Makes a manager available, with the module commands `balancer status` (r) and `balancer on` (rw).
+/// Starts an available manager with the module commands `balancer status` (r) and `balancer on` (rw).
 fn start_manager(world: &mut World, gid: u64) {
     let mut beacon = available("x", gid);
     let read = beacon.command_descs.0[0].clone();
@@ -37,7 +37,7 @@ fn event(world: &mut World, connection: ConnectionId, event: MgrEvent) {
     world.with(|services, cx| services.mgr_event(cx, connection, event));
 }
 
-/// Completes the connection that the monitor has asked for last.
+/// Completes the connection that the monitor requested last.
 fn accept(world: &mut World) -> ConnectionId {
     let Some(MgrEffect::Connect { connection, addrs: to }) = effects(world).pop() else {
         panic!("no connect")
@@ -47,7 +47,7 @@ fn accept(world: &mut World) -> ConnectionId {
     connection
 }
 
-/// The commands that were sent to the manager: transaction id, JSON and input.
+/// Returns the commands that were sent to the manager: transaction ID, JSON and input.
 fn commands(world: &mut World) -> Vec<(u64, Value, Bytes)> {
     let command = |effect| {
         let MgrEffect::Send(envelope) = effect else { return None };
@@ -73,10 +73,10 @@ fn connected(options: &[(&str, &str)]) -> (World, ConnectionId, SessionId) {
 #[test]
 fn a_command_goes_to_the_manager_and_its_reply_to_the_client() {
     let (mut world, connection, admin) = connected(&[]);
-    // Built in, with an argument that the manager will reject; and of a module.
+    // A built-in command with an argument that the manager will reject, and a module's command.
     for command in [json!({"prefix": "osd df", "output_method": 7}), json!({"prefix": "balancer status"})] {
-        let asked = MMonCommand { input: "in".into(), ..command_message(&command) };
-        world.say(admin, 5, asked.clone());
+        let request = MMonCommand { input: "in".into(), ..command_message(&command) };
+        world.say(admin, 5, request.clone());
         let [(tid, sent, input)] = &commands(&mut world)[..] else { panic!("{command}") };
         assert_eq!((sent, &input[..]), (&command, &b"in"[..]));
         reply(&mut world, connection, *tid);
@@ -86,7 +86,7 @@ fn a_command_goes_to_the_manager_and_its_reply_to_the_client() {
         };
         assert_eq!(
             (ack.code, &*ack.message, &ack.output[..], &ack.cmd),
-            (-2, "why", &b"out"[..], &asked.cmd)
+            (-2, "why", &b"out"[..], &request.cmd)
         );
     }
     assert_eq!(world.ask(admin, &json!({"prefix": "balancer"})).code, -22);
@@ -120,11 +120,11 @@ fn mon_caps_decide_and_writes_are_audited() {
 #[test]
 fn commands_wait_for_a_manager_and_are_resent_while_their_client_is_there() {
     let mut world = World::new();
-    let [patient, gone] = [1, 2].map(|id| world.open_session(id, "client.admin", "allow *"));
+    let [waiting, gone] = [1, 2].map(|id| world.open_session(id, "client.admin", "allow *"));
     let stat = json!({"prefix": "pg stat"});
-    world.say(patient, 1, command_message(&stat));
+    world.say(waiting, 1, command_message(&stat));
     world.say(gone, 1, command_message(&json!({"prefix": "osd purge", "id": 0})));
-    assert_eq!(world.heard(patient), []);
+    assert_eq!(world.heard(waiting), []);
     assert_eq!(world.run(&stat).code, -95, "HTTP and the admin socket do not wait");
     world.with(|services, cx| services.client_closed(cx, gone));
 
@@ -144,9 +144,9 @@ fn commands_wait_for_a_manager_and_are_resent_while_their_client_is_there() {
     let third = accept(&mut world);
     assert_eq!(commands(&mut world), sent);
     reply(&mut world, second, 1);
-    assert_eq!(world.heard(patient), []);
+    assert_eq!(world.heard(waiting), []);
     reply(&mut world, third, 1);
-    assert_eq!(world.heard(patient).len(), 1);
+    assert_eq!(world.heard(waiting).len(), 1);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The OSDs that serve groups while their data moves.
+//! Priming of `pg_temp`: the acting sets of PGs while their data moves.
 
 use mon_osdmap::{PgId, PoolId};
 use mon_types::message::MOSDPGCreated;
@@ -14,7 +14,7 @@ fn run(world: &mut World, command: &Value) {
     assert_eq!(reply.code, 0, "{command}: {}", reply.message);
 }
 
-/// Where the groups belong, and who serves them.
+/// Returns the up sets and the acting sets of the PGs.
 fn places(world: &World) -> (Vec<Vec<i32>>, Vec<Vec<i32>>) {
     let placement = world.services.state.maps.osd.map.placement();
     let place = |seed| placement.place(PgId::new(PoolId(1), seed)).unwrap();
@@ -30,26 +30,26 @@ pub(super) fn with_data() -> World {
     world
 }
 
-/// The first leader of a group that moves was asked for again one map later, and dropped what it was writing.
+/// The old primary of a moving PG was requested again one map later, and dropped its writes in flight.
 #[test]
-fn groups_stay_with_who_has_their_data_when_osds_come_and_go() {
+fn acting_sets_are_preserved_when_osds_go_out_and_in() {
     let mut world = with_data();
     let (up, acting) = places(&world);
     assert_eq!(up, acting);
     run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
-    assert_ne!(places(&world).0, up, "groups are to move");
+    assert_ne!(places(&world).0, up, "the up sets change");
     assert_eq!(places(&world).1, acting);
     run(&mut world, &json!({"prefix": "osd in", "ids": ["3"]}));
     assert_eq!(places(&world), (up, acting.clone()));
-    assert!(world.services.state.maps.osd.map.pg_temp.is_empty(), "they are where they belong");
+    assert!(world.services.state.maps.osd.map.pg_temp.is_empty(), "acting equals up again");
 
     run(&mut world, &json!({"prefix": "osd down", "ids": ["3"]}));
     let left = |served: &Vec<i32>| served.iter().copied().filter(|osd| *osd != 3).collect::<Vec<_>>();
-    assert_eq!(places(&world).1, acting.iter().map(left).collect::<Vec<_>>(), "the dead serve nobody");
+    assert_eq!(places(&world).1, acting.iter().map(left).collect::<Vec<_>>(), "a down OSD is in no acting set");
 }
 
 #[test]
-fn it_can_be_switched_off() {
+fn priming_can_be_disabled() {
     let mut world = with_data();
     run(
         &mut world,
@@ -61,7 +61,7 @@ fn it_can_be_switched_off() {
 }
 
 #[test]
-fn among_many_groups_those_of_the_changed_osd_are_found() {
+fn pgs_of_the_changed_osd_are_found_in_a_large_pool() {
     const MANY: u32 = 8_192;
     let mut world = with_data();
     for name in ["mon_max_pg_per_osd", "mon_osd_max_initial_pgs"] {
@@ -69,10 +69,10 @@ fn among_many_groups_those_of_the_changed_osd_are_found() {
     }
     run(&mut world, &json!({"prefix": "osd crush reweight", "name": "osd.3", "weight": 0.1}));
     run(&mut world, &json!({"prefix": "osd pool create", "pool": "many", "pg_num": MANY, "size": 2}));
-    let groups = || (0..MANY).map(|seed| PgId::new(PoolId(2), seed));
+    let pgs = || (0..MANY).map(|seed| PgId::new(PoolId(2), seed));
     world.commits = false;
-    for pg in groups() {
-        // Half of them are listed at a time.
+    for pg in pgs() {
+        // Half of the PGs are listed at a time.
         world.commits = pg.seed == MANY / 2;
         world.settle();
         let session = world.open_session(1_000 + u64::from(pg.seed / 64), "osd.0", "allow profile osd");
@@ -82,10 +82,10 @@ fn among_many_groups_those_of_the_changed_osd_are_found() {
     world.pass(10);
     let placed = |world: &World| -> (Vec<_>, Vec<_>) {
         let placement = world.services.osdmap().placement();
-        groups().map(|pg| placement.place(pg).unwrap()).map(|placed| (placed.up, placed.acting)).unzip()
+        pgs().map(|pg| placement.place(pg).unwrap()).map(|placed| (placed.up, placed.acting)).unzip()
     };
     let (up, acting) = placed(&world);
     run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
-    assert!(placed(&world).0[5_000..] != up[5_000..], "late groups are to move");
-    assert!(placed(&world).1 == acting, "they stay with who has their data");
+    assert!(placed(&world).0[5_000..] != up[5_000..], "the up sets of late PGs change");
+    assert!(placed(&world).1 == acting, "the acting sets do not change");
 }

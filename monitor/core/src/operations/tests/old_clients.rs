@@ -30,7 +30,7 @@ fn open(world: &mut World, id: u64, addr: &str, features: Features) -> SessionId
     SessionId(id)
 }
 
-/// The encoding versions of the monmaps that a session has received.
+/// Returns the encoding versions of the monmaps that a session has received.
 fn monmap_versions(world: &mut World, session: SessionId) -> Vec<u8> {
     let version = |message| match message {
         Message::MonMap(sent) => sent.monmap[0],

@@ -1,4 +1,4 @@
-//! Old OSD maps go once nobody needs them.
+//! Trimming and pruning of old OSD maps.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ fn dump(epoch: u64) -> Value {
 }
 
 #[test]
-fn what_is_left_leads_to_the_newest_map() {
+fn maps_left_after_a_trim_lead_to_the_newest() {
     let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
     make_maps(&mut world, 600);
     let kept = first(&world);
@@ -33,23 +33,23 @@ fn what_is_left_leads_to_the_newest_map() {
     assert!(world.store.read("osdmap", &format!("full_{}", kept - 1)).unwrap().is_none());
     assert_eq!((world.run(&dump(kept)).code, world.run(&dump(kept - 1)).code), (0, -2));
 
-    // Somebody who comes from before that begins with a whole map.
+    // A subscriber whose epoch was trimmed starts with a full map.
     let osd = world.open_session(1, "osd.0", "allow profile osd");
     let item = SubscribeItem { start: Version(2), flags: 0 };
     let what = BTreeMap::from([("osdmap".to_owned(), item)]);
     world.say(osd, 1, MMonSubscribe { what, hostname: "h".into() });
-    let (mut whole, mut steps) = (Vec::new(), Vec::new());
+    let (mut full, mut incrementals) = (Vec::new(), Vec::new());
     for envelope in world.heard(osd) {
         let Message::OsdMap(message) = envelope.message else { continue };
-        whole.extend(message.maps.keys().map(|epoch| u64::from(*epoch)));
-        steps.extend(message.incremental_maps.keys().map(|epoch| u64::from(*epoch)));
+        full.extend(message.maps.keys().map(|epoch| u64::from(*epoch)));
+        incrementals.extend(message.incremental_maps.keys().map(|epoch| u64::from(*epoch)));
     }
     let newest = world.services.versions()["osdmap"].0;
-    assert_eq!((whole, steps), (vec![kept], (kept + 1..=newest).collect()));
+    assert_eq!((full, incrementals), (vec![kept], (kept + 1..=newest).collect()));
 }
 
 #[test]
-fn none_goes_while_groups_have_not_told_that_they_are_clean() {
+fn no_map_is_trimmed_until_pgs_report_clean() {
     let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
     make_maps(&mut world, 300);
@@ -57,24 +57,24 @@ fn none_goes_while_groups_have_not_told_that_they_are_clean() {
 }
 
 #[test]
-fn pruned_maps_are_made_again_and_trimmed_later() {
+fn pruned_maps_are_rebuilt_and_trimmed_later() {
     let options = [
         ("mon_min_osdmap_epochs", "10"),
         ("mon_osdmap_full_prune_min", "100"),
         ("mon_allow_pool_delete", "true"),
     ];
     let mut world = World::with_options(Release::Reef, &options);
-    let whole = |world: &World, epoch: u64| world.store.read("osdmap", &format!("full_{epoch}")).unwrap();
+    let full = |world: &World, epoch: u64| world.store.read("osdmap", &format!("full_{epoch}")).unwrap();
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
     make_maps(&mut world, 50);
-    let stored = whole(&world, 17).unwrap();
+    let stored = full(&world, 17).unwrap();
     make_maps(&mut world, 250);
-    assert_eq!((1..30).filter(|epoch| whole(&world, *epoch).is_some()).collect::<Vec<_>>(), [1, 11, 21]);
+    assert_eq!((1..30).filter(|epoch| full(&world, *epoch).is_some()).collect::<Vec<_>>(), [1, 11, 21]);
     assert_eq!(world.run(&json!({"prefix": "osd getmap", "epoch": 17})).output, stored);
 
     let remove = json!({"prefix": "osd pool rm", "pool": "data", "pool2": "data", "yes_i_really_really_mean_it": true});
     assert_eq!(world.run(&remove).code, 0);
     make_maps(&mut world, 1);
-    assert!(first(&world) > 290 && whole(&world, first(&world)).is_some());
+    assert!(first(&world) > 290 && full(&world, first(&world)).is_some());
     assert_eq!(world.store.read("osdmap", "osdmap_manifest").unwrap(), None);
 }

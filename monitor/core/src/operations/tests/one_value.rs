@@ -1,23 +1,23 @@
-//! Operations of one value see what the others of it have changed, whichever service that was.
+//! Operations that are batched into one value see each other's changes, across services.
 
 use mon_types::message::MMonJoin;
 use serde_json::{Value, json};
 
 use super::harness::{World, addrs, fsid};
 
-/// Prepares commands together; their result codes.
+/// Runs commands as one batch, and returns their result codes.
 fn together(world: &mut World, commands: &[Value]) -> Vec<i32> {
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "first", "val": "0"}), b"");
     world.settle();
-    let asked: Vec<_> = commands.iter().map(|command| world.send(command, b"")).collect();
+    let requests: Vec<_> = commands.iter().map(|command| world.send(command, b"")).collect();
     world.commits = true;
     world.commit();
     world.settle();
-    asked.into_iter().map(|request| world.reply_to(request).unwrap().code).collect()
+    requests.into_iter().map(|request| world.reply_to(request).unwrap().code).collect()
 }
 
-/// Both answered 0, and only a key type was allowed that the administrator's key no longer had.
+/// Both commands succeeded, and left only a key type allowed that the administrator's key no longer had.
 #[test]
 fn a_new_key_and_new_key_types_do_not_lock_the_administrator_out() {
     let rotate = json!({"prefix": "auth rotate", "entity": "client.admin", "key_type": "aes256k"});
@@ -26,9 +26,9 @@ fn a_new_key_and_new_key_types_do_not_lock_the_administrator_out() {
     assert_eq!(together(&mut World::new(), &[allow, rotate]), [0, -22]);
 }
 
-/// The core asks to be woken for the end of the wait, and for nothing once that is over.
+/// The core sets a deadline for the end of the batch delay, and clears it afterwards.
 #[test]
-fn a_write_waits_for_those_that_were_just_answered() {
+fn write_waits_for_the_writers_that_were_just_answered() {
     let mut world = World::new();
     let set = |key: &str| json!({"prefix": "config-key set", "key": key, "val": "1"});
     world.pass(0);
@@ -42,7 +42,7 @@ fn a_write_waits_for_those_that_were_just_answered() {
     assert!(!world.services.gathers(world.now));
 }
 
-/// Members change one at a time, whoever asks.
+/// Members change one at a time, whatever the source of the request.
 #[test]
 fn a_second_change_of_members_has_a_value_of_its_own() {
     let mut world = World::new();

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::harness::World;
 use crate::config::Config;
 
-/// Returns the message of the reply.
+/// Sets an option, and returns the message of the reply.
 fn set(world: &mut World, who: &str, name: &str, value: &str) -> String {
     let reply = world.run(&json!({"prefix": "config set", "who": who, "name": name, "value": value}));
     assert_eq!(reply.code, 0, "{name}: {}", reply.message);
@@ -54,7 +54,7 @@ fn the_reply_says_when_an_option_does_not_take_effect() {
 }
 
 #[test]
-fn the_database_takes_own_options_unless_they_are_local() {
+fn database_accepts_moncluster_options_unless_they_are_local() {
     let mut world = World::new();
     set(&mut world, "mon", "mon_heartbeat_interval", "200ms");
     let stored = crate::stored_options(&world.store, "a", Release::Tentacle).unwrap();

@@ -1,4 +1,4 @@
-//! Which reports mark an OSD down, and how OSDs hear of it.
+//! Failure reports that mark an OSD down, and the maps that OSDs receive in response.
 
 use mon_osdmap::OsdId;
 use mon_types::id::Version;
@@ -61,7 +61,7 @@ fn a_report_from_before_the_last_boot_does_not_count() {
 }
 
 #[test]
-fn a_report_that_nobody_takes_back_is_forgotten() {
+fn uncanceled_report_expires() {
     let mut world = two_sites();
     world.pass(60);
     send_report(&mut world, 0, 3, FailureFlags::FAILED);
@@ -94,7 +94,7 @@ fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
     world.form_quorum();
     let again = forwards(&mut world).pop().unwrap().message.envelope().unwrap().message;
     assert_eq!(again, MOSDFailure { failed_for_secs: 37, ..report(&world, 3, FailureFlags::FAILED) }.into());
-    // As a peon it has forgotten what it counted as the leader.
+    // As a peon it has dropped the reports that it counted as the leader.
     world.view.we_lead = true;
     world.form_quorum();
     send_report(&mut world, 1, 2, FailureFlags::FAILED);
@@ -102,7 +102,7 @@ fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
     assert_eq!(up(&world), [0, 1, 2]);
 }
 
-/// All are overdue in the same round where it is the monitors that are cut off.
+/// When the monitors themselves are partitioned, all OSDs are overdue in the same round.
 #[test]
 fn one_round_marks_no_more_down_than_the_ratio_allows() {
     let mut world = two_sites();
@@ -113,7 +113,7 @@ fn one_round_marks_no_more_down_than_the_ratio_allows() {
 }
 
 #[test]
-fn an_osd_that_speaks_while_it_is_down_is_sent_that_map() {
+fn message_from_a_down_osd_is_answered_with_the_map() {
     let mut world = two_sites();
     let (has, report) = (world.services.osdmap().epoch.0, report(&world, 0, REFUSED));
     let beacon = MOSDBeacon { paxos: PaxosServiceMessage::at(Version(has.into())), ..Default::default() };
@@ -128,7 +128,7 @@ fn an_osd_that_speaks_while_it_is_down_is_sent_that_map() {
 }
 
 #[test]
-fn a_peon_sends_the_maps_that_a_stock_leader_names() {
+fn peon_sends_the_maps_that_a_ceph_mon_leader_requests() {
     let mut world = two_sites();
     become_peon(&mut world);
     let (osd, last) = (session(&mut world, 0), world.services.osdmap().epoch.0);

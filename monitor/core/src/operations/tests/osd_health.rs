@@ -1,4 +1,4 @@
-//! What follows from the OSD map and the OSDs' metadata: health checks, and the features required of clients.
+//! Health checks and required client features that derive from the OSD map and the OSDs' metadata.
 
 use mon_osdmap::OsdId;
 use mon_types::features::Features;

@@ -1,4 +1,4 @@
-//! OSDs that fill up, stay down, are replaced or fall behind, and what that means for pools and old maps.
+//! OSDs that fill up, stay down, are replaced or fall behind, and the effects on pools and map trimming.
 
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::pool::PoolFlags;
@@ -55,7 +55,7 @@ fn a_restarted_osd_corrects_its_fullness_before_it_boots() {
     say(&mut world, 3, MOSDFull { state: OsdState::NEARFULL.0, ..Default::default() });
     mark(&mut world, "down", &["3"]);
     say(&mut world, 3, MOSDFull::default());
-    assert!(is_nearfull(&world), "the process that was marked down has no say");
+    assert!(is_nearfull(&world), "the process that was marked down is ignored");
 
     let session = world.open_session(301, "osd.3", "allow profile osd");
     let requester = &mut world.services.state.sessions.find_mut(session).unwrap().requester;
@@ -78,7 +78,7 @@ fn an_election_does_not_restart_the_down_out_timer() {
 
 /// The tree has hosts directly below data centers, and no racks.
 #[test]
-fn a_lost_site_stays_in_and_what_does_not_return_with_it_gets_the_full_interval() {
+fn lost_site_stays_in_and_osds_that_stay_down_get_the_full_interval() {
     let mut world = with_data();
     set(&mut world, "mon_osd_report_timeout", "100000");
     mark(&mut world, "down", &["2", "3"]);
@@ -133,7 +133,7 @@ fn oldest_after_more_epochs(world: &mut World) -> MapEpoch {
 }
 
 #[test]
-fn maps_are_kept_for_a_pg_that_nobody_reports_any_more() {
+fn maps_are_kept_for_a_pg_that_is_no_longer_reported() {
     let mut world = trimming();
     // Eight reports, but only of four PGs.
     beacon(&mut world, 0, 0..4);

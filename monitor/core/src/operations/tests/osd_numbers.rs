@@ -1,4 +1,4 @@
-//! A command about an OSD's number that is refused changes nothing, whoever else shares its round.
+//! A rejected command on an OSD ID changes nothing, whatever else is in its round.
 
 use mon_osdmap::OsdId;
 use mon_types::features::Features;
@@ -14,12 +14,12 @@ const UUIDS: [&str; 2] = ["7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e10", "7d5b1b1e-5f0e
 /// Runs a command in one round with another that changes the map.
 fn refused_beside_a_change(world: &mut World, command: &Value, input: &[u8]) -> i32 {
     let before = world.services.versions()["osdmap"].0;
-    let refused = world.send(command, input);
+    let rejected = world.send(command, input);
     let other = world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
     world.settle();
     assert_eq!(world.reply_to(other).map(|reply| reply.code), Some(0));
     assert_eq!(world.services.versions()["osdmap"].0, before + 1);
-    world.reply_to(refused).expect("an answer").code
+    world.reply_to(rejected).expect("a reply").code
 }
 
 pub(super) fn with_osds() -> World {
@@ -30,7 +30,7 @@ pub(super) fn with_osds() -> World {
     world
 }
 
-/// Starts one of the two.
+/// Boots one of the two OSDs.
 pub(super) fn boot(world: &mut World, id: i32) -> SessionId {
     let session = world.open_session(1 + id as u64, &format!("osd.{id}"), "allow profile osd");
     let mut boot = MOSDBoot { osd_features: Features::all(Release::Tentacle).0, ..Default::default() };
@@ -42,7 +42,7 @@ pub(super) fn boot(world: &mut World, id: i32) -> SessionId {
 }
 
 #[test]
-fn one_that_is_up_keeps_the_others() {
+fn osd_rm_removes_none_if_one_is_up() {
     let mut world = with_osds();
     boot(&mut world, 1);
     assert_eq!(world.json(json!({"prefix": "osd stat"}))["num_up_osds"], 1);

@@ -1,7 +1,8 @@
-//! Over a thousand commands about OSDs, pools and placement, answered as stock monitors of 16, 18 and 20 answered them: result,
-//! message, output and whether a new map came of it.
+//! Replays over a thousand commands on OSDs, pools and placement, recorded from ceph-mon 16, 18 and 20. Compares
+//! result, message, output and whether a new map was created.
 //!
-//! `REPLAY='osd pool' cargo test -p mon-core replay -- --nocapture` prints what differs for commands that begin so.
+//! `REPLAY='osd pool' cargo test -p mon-core replay -- --nocapture` prints the differences for commands with that
+//! prefix.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,12 +21,12 @@ use crate::service::command::Run;
 use crate::service::find;
 use crate::service::request::{Call, Prepared, Requester};
 
-/// Packed.
+/// The zlib-compressed recordings of one release.
 struct Recorded {
-    /// What was answered.
+    /// The commands with their replies.
     answers: &'static [u8],
-    /// Which fields the incrementals had that came of it, by step: `712|new_pools new_removed_snaps`, with the checksum of a CRUSH
-    /// map.
+    /// The fields of the resulting incrementals, by step: `712|new_pools new_removed_snaps`, with the checksum of a
+    /// CRUSH map.
     changes: &'static [u8],
 }
 
@@ -44,39 +45,39 @@ const RELEASES: [(Release, Recorded); 3] = [
     (Release::Tentacle, recorded!("20")),
 ];
 
-/// Steps that change something else.
+/// Steps whose incrementals are known to differ.
 const CHANGES_OTHERWISE: &[(Release, u64, &str)] = &[
     (Release::Pacific, 712, "16 does not let OSDs forget a pool's removed snapshots"),
-    (Release::Reef, 720, "what a refused command had touched comes with the next, here with a new name"),
+    (Release::Reef, 720, "changes of a rejected command leak into the next one, here a rename"),
     (Release::Tentacle, 720, "the same"),
 ];
 
-/// `osd new` with input that is not JSON, which ceph-mon ignores and we reject. Later steps need the OSD.
+/// `osd new` with input that is not JSON, which ceph-mon ignores and moncluster rejects. Later steps need the OSD.
 const IGNORED_INPUT: u64 = 76;
 
-/// What is answered otherwise, by the steps' numbers.
+/// Known differences in replies, by step number.
 const DIFFERS: &[(&[u64], &str)] = &[
     (
         &[1, 2, 4, 6, 40, 102, 934, 935, 971, 1010, 1191, 1213, 1214, 1219, 1223, 1224],
         "the test's monitors: hosts, keys, quorum",
     ),
-    (&[46], "`node ls mds` gives an empty object, not no text at all, which is no JSON"),
-    (&[105], "`osd ls EPOCH` lists the OSDs of that epoch; stock those of the newest"),
-    (&[133, 869], "a command for OSDs that names none is a mistake"),
-    (&[206, 208], "16 makes a map for a name that stays as it is"),
-    (&[273], "the word for it from before 16"),
-    (&[359], "18 says of one plugin that it was loaded"),
+    (&[46], "`node ls mds` returns an empty object; ceph-mon's empty output is invalid JSON"),
+    (&[105], "`osd ls EPOCH` lists the OSDs of that epoch; ceph-mon those of the newest"),
+    (&[133, 869], "a command for OSDs that names none is an error"),
+    (&[206, 208], "16 creates an epoch for an unchanged name"),
+    (&[273], "the term from before 16"),
+    (&[359], "18 reports that one plugin was loaded"),
     (&[471], "16 lists two options in another order"),
     (
         &[850, 933, 958, 969, 970, 1071, 1100, 1217],
         "16 does not let OSDs forget a pool's removed snapshots; 18 touches the pool once more when another is renamed",
     ),
     (&[715, 716, 717], "`force-remove-snap` would delete the data of snapshots that still exist"),
-    (&[1021, 1073, 1076], "16 has three wordings for a missing group"),
-    (&[1176, 1194, 1195, 1197], "says in its own words what is wrong, or dangerous"),
+    (&[1021, 1073, 1076], "16 has three wordings for a missing PG"),
+    (&[1176, 1194, 1195, 1197], "moncluster words the error or warning differently"),
 ];
 
-/// What differs from run to run, as it was written down when the answers were recorded.
+/// Patterns that vary between runs, with the placeholders that the recordings use.
 const VARIES: &[(&str, &str)] = &[
     (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d[.:]\d+(?:[+-]\d{4}|Z)?", "<time>"),
     (r"127\.\d+\.\d+\.\d+:\d+/\d+", "<addr>"),
@@ -85,7 +86,7 @@ const VARIES: &[(&str, &str)] = &[
     (r#"ceph version [^"\n]*?\)( \w+ \([^")\n]*\))?"#, "<version>"),
     (r"\((since|age) [^)]*\)", "($1 <age>)"),
     (r", since [^),]*([),])", ", since <age>$1"),
-    // Stock prints more digits of the same number.
+    // ceph-mon prints more digits of the same number.
     (r"(\d\.\d*?[1-9])0{8,}\d+", "$1"),
     (r"(\d\.\d{14})\d+", "$1"),
     (
@@ -105,9 +106,9 @@ impl Varies {
     fn take_out(&self, text: &str) -> String {
         let text =
             self.0.iter().fold(text.to_owned(), |text, (rule, with)| rule.replace_all(&text, *with).into());
-        let is_ours =
+        let is_fixed =
             |uuid: &str| uuid[8..].starts_with("-0000-4000-8000-0000") || uuid.starts_with("00000000-");
-        let named = |found: &regex_lite::Captures<'_>| match is_ours(&found[0]) {
+        let named = |found: &regex_lite::Captures<'_>| match is_fixed(&found[0]) {
             true => found[0].to_owned(),
             false => "<uuid>".to_owned(),
         };
@@ -115,12 +116,12 @@ impl Varies {
     }
 }
 
-/// One quorum of one monitor, set up as the recorded ones were.
+/// Creates a quorum of one monitor, set up like the recorded clusters.
 pub(super) fn world(release: Release) -> World {
     let options = [
         ("osd_pool_default_pg_num", "8"),
         ("osd_pool_default_pg_autoscale_mode", "off"),
-        // They had no manager. The test's cluster was made long ago.
+        // The recorded clusters had no manager. The test's cluster was created long ago.
         ("mon_mgr_mkfs_grace", "4000000000"),
     ];
     let mut world = World::with_options(release, &options);
@@ -130,10 +131,10 @@ pub(super) fn world(release: Release) -> World {
     world
 }
 
-/// What stock answered, and we do, where that differs.
+/// Runs a step, and returns the differences between the replies of ceph-mon and moncluster.
 pub(super) fn differences(
     world: &mut World,
-    varies: &Varies,
+    normalizer: &Varies,
     step: &Value,
     saved: &mut BTreeMap<String, Vec<u8>>,
 ) -> Vec<String> {
@@ -143,9 +144,9 @@ pub(super) fn differences(
         text => text.as_bytes().to_vec(),
     };
     for format in ["plain", "json"] {
-        let Some(stock) = step.get(format) else { continue };
-        // Types are strict there; ours takes a number for a text and the like.
-        if stock["st"].as_str().is_some_and(|text| text.starts_with("bad or missing field")) {
+        let Some(ceph_mon) = step.get(format) else { continue };
+        // ceph-mon is strict about types; moncluster accepts a number for a string and the like.
+        if ceph_mon["st"].as_str().is_some_and(|text| text.starts_with("bad or missing field")) {
             continue;
         }
         let mut command = step["cmd"].clone();
@@ -154,17 +155,17 @@ pub(super) fn differences(
         }
         rehearse(world, &command, &input);
         let (before, fs_before) = (epoch(world), fs_epoch(world));
-        // Every epoch has its time. Stock's monitors answered in milliseconds.
+        // Give every epoch its own time. ceph-mon replied within milliseconds.
         let wall = world.now.wall.to_duration() + Duration::from_millis(5);
         world.now.wall = UTime { sec: wall.as_secs() as u32, nsec: wall.subsec_nanos() };
         let reply = world.run_with_input(&command, &input);
         if let Some(name) = step["save"].as_str() {
             saved.insert(name.into(), reply.output.to_vec());
         }
-        if stock["rc"] == -110 {
-            // No answer, or a stock monitor that died of it: any refusal is right.
+        if ceph_mon["rc"] == -110 {
+            // ceph-mon did not reply, or crashed: any error is correct.
             if reply.code >= 0 {
-                found.push(format!("{format} rc: no answer | {}", reply.code));
+                found.push(format!("{format} rc: no reply | {}", reply.code));
             }
             break;
         }
@@ -172,7 +173,7 @@ pub(super) fn differences(
             Ok(text)
                 if !text.contains('\0') && !["osd getmap", "osd getcrushmap"].contains(&prefix(step)) =>
             {
-                json!(varies.take_out(&text))
+                json!(normalizer.take_out(&text))
             }
             _ if reply.output.is_empty() => json!(""),
             _ if prefix(step).contains("crush") => {
@@ -181,36 +182,37 @@ pub(super) fn differences(
             }
             _ => json!({ "bin": reply.output.len() }),
         };
-        let ours = [
+        let actual = [
             ("rc", json!(reply.code)),
-            ("st", json!(varies.take_out(&reply.message))),
+            ("st", json!(normalizer.take_out(&reply.message))),
             ("out", output),
             ("osdmap", json!(epoch(world) - before)),
             ("fsmap", json!(fs_epoch(world) - fs_before)),
         ];
-        // All of ours refuse missing arguments in the same words.
-        let is_refused = reply.code < 0
-            && stock["rc"] == reply.code
+        // moncluster has one wording for missing arguments in all commands.
+        let is_rejected = reply.code < 0
+            && ceph_mon["rc"] == reply.code
             && reply.message.contains(&format!("'{}'", prefix(step)));
-        for (field, ours) in ours {
+        for (field, actual) in actual {
             let plain = |value: &Value| match value {
-                Value::String(text) => json!(same_order(prefix(step), varies.take_out(text).trim_end())),
-                // The records leave it out where there is no new one.
+                Value::String(text) => json!(same_order(prefix(step), normalizer.take_out(text).trim_end())),
+                // The recordings omit the field if there is no new FSMap.
                 Value::Null if field == "fsmap" => json!(0),
                 other => other.clone(),
             };
-            let (ours, theirs) = (plain(&ours), plain(&stock[field]));
+            let (actual, expected) = (plain(&actual), plain(&ceph_mon[field]));
             let is_loose =
                 field == "out" && ["osd getmap", "osd last-stat-seq", "report"].contains(&prefix(step));
-            if theirs != ours && !is_loose && !is_refused {
-                found.push(format!("{format} {field}: {theirs}\n         we: {ours}"));
+            if expected != actual && !is_loose && !is_rejected {
+                found.push(format!("{format} {field}: {expected}\n moncluster: {actual}"));
             }
         }
     }
     found
 }
 
-/// Prepares a command behind another one in a round that comes to nothing. If it is refused, the round is as without it.
+/// Prepares a command behind another one in a round that is then discarded. A rejected command must leave the round
+/// unchanged.
 fn rehearse(world: &mut World, command: &Value, input: &[u8]) {
     let (before, prepared, after) = world.with(|services, cx| {
         let mut prepare = |command: &Value, input: &[u8]| {
@@ -228,11 +230,11 @@ fn rehearse(world: &mut World, command: &Value, input: &[u8]) {
         (before, prepared, after)
     });
     if let (Some(Prepared::Unchanged(_)), Some(after)) = (prepared, after) {
-        assert!(before == after, "{command} is refused and changes something");
+        assert!(before == after, "{command} is rejected and changes something");
     }
 }
 
-/// Stock prints these in the order of a hash table.
+/// Sorts the entries of a list that ceph-mon prints in hash table order.
 fn same_order(prefix: &str, text: &str) -> String {
     if !prefix.ends_with("list ls") {
         return text.to_owned();
@@ -249,7 +251,7 @@ pub(super) fn prefix(step: &Value) -> &str {
     step["cmd"]["prefix"].as_str().unwrap_or_default()
 }
 
-/// Makes maps as often as stock did and we did not, so that epochs can be compared.
+/// Creates the epochs that ceph-mon created and moncluster did not, so that epochs can be compared.
 fn catch_up(world: &mut World, behind: &mut i64) {
     while *behind > 0 {
         let before = epoch(world);
@@ -266,7 +268,7 @@ fn epoch(world: &World) -> u64 {
     world.services.state.maps.osd.versions.last.0
 }
 
-/// The fields of an incremental that say something.
+/// Returns the fields of an incremental that are set.
 fn fields(inc: &Incremental) -> String {
     let default = Incremental::default();
     macro_rules! set {
@@ -290,8 +292,8 @@ fn unpacked(packed: &[u8]) -> String {
 }
 
 #[test]
-fn replay_is_answered_as_by_stock_monitors() {
-    let varies = Varies::new();
+fn replies_match_ceph_mon() {
+    let normalizer = Varies::new();
     let shown = std::env::var("REPLAY").ok();
     let (mut differs, mut written) = (BTreeSet::new(), 0);
     for (release, Recorded { answers, changes }) in RELEASES {
@@ -308,24 +310,24 @@ fn replay_is_answered_as_by_stock_monitors() {
                 );
                 step["inp"] = json!("");
             }
-            let theirs = ["plain", "json"].iter().filter_map(|format| step[format]["osdmap"].as_i64());
-            behind += theirs.sum::<i64>();
+            let recorded_epochs = ["plain", "json"].iter().filter_map(|format| step[format]["osdmap"].as_i64());
+            behind += recorded_epochs.sum::<i64>();
             if find(prefix(&step)).is_some() {
                 let before = epoch(&world);
-                let found = differences(&mut world, &varies, &step, &mut saved);
+                let found = differences(&mut world, &normalizer, &step, &mut saved);
                 behind -= i64::try_from(epoch(&world) - before).unwrap();
-                let ours = (before + 1..=epoch(&world)).map(|epoch| {
+                let actual = (before + 1..=epoch(&world)).map(|epoch| {
                     let bytes = world.store.read("osdmap", &epoch.to_string()).unwrap().unwrap();
                     fields(&Incremental::from_bytes(&bytes).unwrap())
                 });
-                let (ours, number) = (ours.collect::<Vec<_>>(), step["n"].as_u64().unwrap());
-                let stock =
+                let (actual, number) = (actual.collect::<Vec<_>>(), step["n"].as_u64().unwrap());
+                let expected =
                     changes.get(number.to_string().as_str()).map(|all| all.split('|').collect::<Vec<_>>());
-                // Whether there are as many is compared with the answers.
-                if let Some(stock) = stock.filter(|stock| stock.len() == ours.len()) {
+                // The number of incrementals is compared together with the replies.
+                if let Some(expected) = expected.filter(|expected| expected.len() == actual.len()) {
                     let is_known =
                         CHANGES_OTHERWISE.iter().any(|known| (known.0, known.1) == (release, number));
-                    assert_eq!(ours == stock, !is_known, "{release:?} #{number}: {ours:?}, stock {stock:?}");
+                    assert_eq!(actual == expected, !is_known, "{release:?} #{number}: {actual:?}, ceph-mon {expected:?}");
                     written += 1;
                 }
                 count += 1;
@@ -340,7 +342,7 @@ fn replay_is_answered_as_by_stock_monitors() {
             }
             catch_up(&mut world, &mut behind);
         }
-        println!("{release:?}: {same} of {count} served steps are answered alike");
+        println!("{release:?}: {same} of {count} served steps match");
     }
     let known: BTreeSet<u64> = DIFFERS.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
     assert_eq!(differs, known);

@@ -1,4 +1,4 @@
-//! The rate of OSD map epochs, and how OSDs that are far behind get them.
+//! The rate of OSD map epochs, and their delivery to OSDs that are far behind.
 
 use std::time::Duration;
 
@@ -146,19 +146,19 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
         epochs_heard(world, session)
     };
     let session = client(&mut world, 50);
-    let mut heard = subscribe(&mut world, session, 0);
-    assert_eq!(heard.len(), 160);
+    let mut received = subscribe(&mut world, session, 0);
+    assert_eq!(received.len(), 160);
     for _ in 0..2 {
         assert!(world.services.next_deadline() <= Some(world.now.mono + Duration::from_millis(10)));
         pass_ms(&mut world, 10);
-        heard.extend(epochs_heard(&mut world, session));
+        received.extend(epochs_heard(&mut world, session));
     }
-    assert_eq!(heard, (2..=epoch(&world)).collect::<Vec<_>>());
+    assert_eq!(received, (2..=epoch(&world)).collect::<Vec<_>>());
 
     let osd = world.open_session(100, "osd.0", "allow profile osd");
     world.heard(osd);
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40);
     world.say(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
-    assert_eq!(epochs_heard(&mut world, osd), [0u32; 0], "these are on their way");
-    assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "it asks on purpose");
+    assert_eq!(epochs_heard(&mut world, osd), [0u32; 0], "these were already sent");
+    assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "an explicit subscription is served");
 }

@@ -1,4 +1,4 @@
-//! Who may change a PG's acting set, and how it is stored.
+//! `pg_temp`: which OSD may change a PG's acting set, and how it is stored.
 
 use mon_osdmap::placement::Placed;
 use mon_osdmap::{OsdId, PgId, PoolId};
@@ -42,7 +42,7 @@ fn repeer_keeps_the_primary_and_leaves_nothing_behind() {
     assert!(map.pg_temp.is_empty() && map.primary_temp.is_empty());
 }
 
-/// A 2+1 pool and its only PG.
+/// Creates a 2+1 pool, and returns its only PG.
 fn with_erasure_pool() -> (World, PgId) {
     let mut world = with_data();
     let profile = ["plugin=isa", "k=2", "m=1", "crush-failure-domain=osd"];

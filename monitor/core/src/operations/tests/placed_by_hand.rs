@@ -1,4 +1,5 @@
-//! What people and the balancer set for single groups and buckets goes with what it was set for.
+//! Upmaps and bucket flags, set by administrators or the balancer, are removed when their target changes or
+//! disappears.
 
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::{OsdId, PgId, PoolId};
@@ -14,14 +15,14 @@ fn run(world: &mut World, command: &Value) {
     assert_eq!(reply.code, 0, "{command}: {}", reply.message);
 }
 
-/// The pairs that are set for the first group of the only pool.
+/// Returns the upmap pairs of the first PG of the only pool.
 fn pairs(world: &World) -> Vec<(OsdId, OsdId)> {
     let items = world.services.state.maps.osd.map.pg_upmap_items.get(&PgId::new(PoolId(1), 0));
     items.map(|items| items.to_vec()).unwrap_or_default()
 }
 
 #[test]
-fn upmaps_end_with_the_change_that_makes_them_wrong() {
+fn upmaps_are_removed_by_the_change_that_invalidates_them() {
     let mut world = two_sites();
     let placed = world.services.state.maps.osd.map.placement().place(PgId::new(PoolId(1), 0)).unwrap().up;
     let from = placed[2];
@@ -35,7 +36,7 @@ fn upmaps_end_with_the_change_that_makes_them_wrong() {
     run(&mut world, &upmap(to));
     assert_eq!(pairs(&world), wanted);
     run(&mut world, &json!({"prefix": "osd pool set", "pool": "data", "var": "nodelete", "val": "true"}));
-    assert_eq!(pairs(&world), wanted, "a change that has nothing to do with it");
+    assert_eq!(pairs(&world), wanted, "an unrelated change keeps it");
     run(&mut world, &json!({"prefix": "osd out", "ids": [to.to_string()]}));
     assert_eq!(pairs(&world), []);
 
@@ -47,7 +48,7 @@ fn upmaps_end_with_the_change_that_makes_them_wrong() {
 }
 
 #[test]
-fn a_bucket_takes_its_flags_along() {
+fn removing_a_bucket_removes_its_flags() {
     let mut world = two_sites();
     let add = json!({"prefix": "osd crush add-bucket", "name": "spare", "type": "host"});
     run(&mut world, &add);
@@ -55,12 +56,13 @@ fn a_bucket_takes_its_flags_along() {
     assert_eq!(world.services.state.maps.osd.map.crush_node_flags.len(), 1);
     run(&mut world, &json!({"prefix": "osd crush rm", "name": "spare"}));
     run(&mut world, &add);
-    assert!(world.services.state.maps.osd.map.crush_node_flags.is_empty(), "the next one has its id");
+    assert!(world.services.state.maps.osd.map.crush_node_flags.is_empty(), "the new bucket reuses its id");
 }
 
-/// Such a map would stop every monitor with the next pool. Stock finds that out by a trial that it ends after a while.
+/// Such a map would hang every monitor at the next pool creation. ceph-mon detects it with a trial run that has a
+/// timeout.
 #[test]
-fn a_crush_map_that_tries_for_ever_is_refused() {
+fn crush_map_with_unbounded_tries_is_rejected() {
     let mut world = two_sites();
     let mut crush = (*world.services.state.maps.osd.map.crush).clone();
     assert!((1..=10_000).contains(&crush.tries_max()), "{}", crush.tries_max());

@@ -147,7 +147,7 @@ fn pool_names_and_profiles_have_limits() {
 
 /// ceph-mon accepts these, and it or the OSDs crash on them.
 #[test]
-fn profiles_that_crash_daemons_give_no_pool() {
+fn profiles_that_crash_daemons_cannot_create_a_pool() {
     let profiles: [&[&str]; 9] = [
         &["technique=liberation", "k=3", "m=3", "w=11"],
         &["technique=cauchy_good", "packetsize=0"],
@@ -202,7 +202,7 @@ fn enabling_ec_optimizations_keeps_temporary_mappings() {
 }
 
 #[test]
-fn a_pg_num_that_is_no_power_of_two_is_a_warning() {
+fn non_power_of_two_pg_num_is_a_warning() {
     const CODE: &str = "POOL_PG_NUM_NOT_POWER_OF_TWO";
     let mut world = with_pools(Release::Reef, &["p"]);
     assert_eq!(health_check(&mut world, CODE), Value::Null);

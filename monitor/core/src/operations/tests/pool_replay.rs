@@ -64,31 +64,31 @@ fn replay(recordings: [(Release, &[u8]); 3]) {
             let step: Value = serde_json::from_str(line).unwrap();
             let epoch = world.services.state.maps.osd.map.epoch;
             let reply = world.run(&step["cmd"]);
-            let mut ours = json!({"rc": reply.code, "changes": null});
+            let mut actual = json!({"rc": reply.code, "changes": null});
             if world.services.state.maps.osd.map.epoch != epoch {
                 let after = state(&mut world);
-                ours["changes"] = changes(&before, &after, true);
+                actual["changes"] = changes(&before, &after, true);
                 before = after;
             }
             let prefix = step["cmd"]["prefix"].as_str().unwrap();
             if prefix == "osd pool get" && release == Release::Tentacle {
                 let output = std::str::from_utf8(&reply.output).unwrap();
-                ours["out"] = Some(output).filter(|output| !output.is_empty()).into();
+                actual["out"] = Some(output).filter(|output| !output.is_empty()).into();
             }
-            // Replies have the wording of the newest release. Errors of the plugins are in our own words.
+            // Replies have the wording of the newest release. moncluster words the errors of plugins differently.
             if release == Release::Tentacle
                 && !reply.message.contains("must be a JSON object")
                 && ["osd pool", "osd tier", "fs new", "fs add"].iter().any(|words| prefix.starts_with(words))
             {
-                ours["st"] = Some(reply.message.trim_end()).filter(|text| !text.is_empty()).into();
+                actual["st"] = Some(reply.message.trim_end()).filter(|text| !text.is_empty()).into();
             }
-            for (field, ours) in ours.as_object().unwrap() {
-                let stock = &step[field];
-                if !same(ours, stock) {
+            for (field, actual) in actual.as_object().unwrap() {
+                let expected = &step[field];
+                if !same(actual, expected) {
                     let command = &step["cmd"];
-                    let (ours, stock) = (only(ours, stock), only(stock, ours));
+                    let (actual, expected) = (only(actual, expected), only(expected, actual));
                     differences
-                        .push(format!("{release:?} #{number} {command} {field}: {ours}, ceph-mon: {stock}"));
+                        .push(format!("{release:?} #{number} {command} {field}: {actual}, ceph-mon: {expected}"));
                 }
             }
         }
@@ -96,7 +96,7 @@ fn replay(recordings: [(Release, &[u8]); 3]) {
     assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
-/// Pools, profiles and rules, by kind and name.
+/// Returns pools, profiles and rules, by kind and name.
 fn state(world: &mut World) -> Map<String, Value> {
     let mut dump = world.json(json!({"prefix": "osd dump"}));
     let mut state = Map::new();
@@ -114,7 +114,8 @@ fn state(world: &mut World) -> Map<String, Value> {
     state
 }
 
-/// The entries that differ, with null for removed ones. With `by_field`, an entry that changed has only those fields.
+/// Returns the entries that differ, with null for removed ones. With `by_field`, a changed entry has only its
+/// changed fields.
 fn changes(before: &Map<String, Value>, after: &Map<String, Value>, by_field: bool) -> Value {
     let keys = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
     let changed = keys.map(|key| match (before.get(key), after.get(key)) {
@@ -126,27 +127,27 @@ fn changes(before: &Map<String, Value>, after: &Map<String, Value>, by_field: bo
     Some(changed.collect::<Map<_, _>>()).filter(|changed| !changed.is_empty()).into()
 }
 
-/// Equality, apart from the last digits of fractions, also inside JSON output, and white space at the end of a text.
-fn same(ours: &Value, stock: &Value) -> bool {
-    match (ours, stock) {
-        (Value::Object(ours), Value::Object(stock)) => {
-            ours.len() == stock.len()
-                && ours.iter().all(|(key, value)| stock.get(key).is_some_and(|other| same(value, other)))
+/// Compares two values, ignoring trailing white space and the last digits of fractions, also inside JSON output.
+fn same(actual: &Value, expected: &Value) -> bool {
+    match (actual, expected) {
+        (Value::Object(actual), Value::Object(expected)) => {
+            actual.len() == expected.len()
+                && actual.iter().all(|(key, value)| expected.get(key).is_some_and(|other| same(value, other)))
         }
-        (Value::Number(ours), Value::Number(stock)) if ours.is_f64() || stock.is_f64() => {
-            (ours.as_f64().unwrap() - stock.as_f64().unwrap()).abs() < 1e-12
+        (Value::Number(actual), Value::Number(expected)) if actual.is_f64() || expected.is_f64() => {
+            (actual.as_f64().unwrap() - expected.as_f64().unwrap()).abs() < 1e-12
         }
-        (Value::String(ours), Value::String(stock)) => {
-            match (serde_json::from_str(ours), serde_json::from_str(stock)) {
-                (Ok(ours @ Value::Object(_)), Ok(stock)) => same(&ours, &stock),
-                _ => ours.trim_end() == stock.trim_end(),
+        (Value::String(actual), Value::String(expected)) => {
+            match (serde_json::from_str(actual), serde_json::from_str(expected)) {
+                (Ok(actual @ Value::Object(_)), Ok(expected)) => same(&actual, &expected),
+                _ => actual.trim_end() == expected.trim_end(),
             }
         }
-        _ => ours == stock,
+        _ => actual == expected,
     }
 }
 
-/// The parts of a value that the other one does not have.
+/// Returns the parts of `value` that `other` does not have.
 fn only(value: &Value, other: &Value) -> Value {
     let (Value::Object(fields), Value::Object(others)) = (value, other) else { return value.clone() };
     let differing =

@@ -1,4 +1,4 @@
-//! An OSD that was away for long starts only when it has heard which snapshots are gone.
+//! Purged snapshots, which an OSD that was down for a long time must receive before it starts.
 
 use mon_types::encode::Encode;
 use mon_types::id::MapEpoch;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::harness::World;
 
 #[test]
-fn osds_are_told_what_is_known_up_to_the_newest_map() {
+fn osds_receive_purged_snaps_up_to_the_newest_map() {
     let mut world = World::new();
     let gone: BTreeMap<i64, BTreeMap<u64, u64>> = [(1, [(4, 2)].into())].into();
     let mut write = Transaction::new();
@@ -23,10 +23,10 @@ fn osds_are_told_what_is_known_up_to_the_newest_map() {
             1,
             MMonGetPurgedSnaps { start: MapEpoch(start), last: MapEpoch(9), ..Default::default() },
         );
-        let heard = world.heard(osd);
-        let Some(Message::GetPurgedSnapsReply(reply)) = heard.first().map(|envelope| &envelope.message)
+        let replies = world.heard(osd);
+        let Some(Message::GetPurgedSnapsReply(reply)) = replies.first().map(|envelope| &envelope.message)
         else {
-            panic!("no answer: {heard:?}")
+            panic!("no reply: {replies:?}")
         };
         assert_eq!(
             (reply.start, reply.last, reply.purged_snaps.len()),

@@ -1,4 +1,5 @@
-//! What sets Quincy and Squid apart from their neighbours. The expected values are from Ceph's source and release notes.
+//! Differences of Quincy and Squid from the adjacent releases. The expected values are from Ceph's source and
+//! release notes.
 
 use mon_osdmap::OsdId;
 use mon_types::features::{Features, MonFeatures};
@@ -14,7 +15,7 @@ use crate::service::versions::stored_optional;
 
 const UUID: &str = "00000009-0000-4000-8000-000000000009";
 
-/// The releases for which something holds, by number.
+/// Returns the numbers of the releases for which `holds` is true.
 fn releases(holds: impl Fn(Release) -> bool) -> Vec<u8> {
     Release::ALL.into_iter().filter(|release| holds(*release)).map(|release| release as u8).collect()
 }

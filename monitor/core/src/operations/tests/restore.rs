@@ -34,7 +34,7 @@ fn restore(mut world: World) -> World {
     world
 }
 
-/// A cluster that went on after the backup, and the restored one. Equal worlds have equal histories.
+/// Returns a cluster that continued after the backup, and the restored one. Equal worlds have equal histories.
 fn lost_and_restored() -> (World, World) {
     let mut lost = with_data();
     do_all(&mut lost, &[json!({"prefix": "osd pool create", "pool": "later", "pg_num": 2})]);

@@ -48,27 +48,27 @@ fn pool_op(world: &mut World, pool: u32, op: u32, snapid: u64) -> i32 {
     }
 }
 
-/// Whether the request was acknowledged.
+/// Sends `MRemoveSnaps`, and returns whether it was acknowledged.
 fn remove_snaps(world: &mut World, caps: &str, snaps: &[(i32, &[u64])]) -> bool {
     let session = world.open_session(2, "mds.a", caps);
     let snaps = snaps.iter().map(|(pool, ids)| (*pool, ids.to_vec())).collect();
-    let asked = MRemoveSnaps { snaps, ..Default::default() };
-    world.say(session, 0, asked.clone());
-    world.heard(session).iter().any(|envelope| envelope.message == asked.clone().into())
+    let request = MRemoveSnaps { snaps, ..Default::default() };
+    world.say(session, 0, request.clone());
+    world.heard(session).iter().any(|envelope| envelope.message == request.clone().into())
 }
 
 #[test]
 fn deleted_cephfs_snapshots_are_queued_for_trimming_once() {
     let mut world = with_pools();
-    let asked: &[(i32, &[u64])] = &[(5, &[2, 3, 7, u64::MAX]), (99, &[2])];
-    assert!(!remove_snaps(&mut world, "allow r", asked));
+    let request: &[(i32, &[u64])] = &[(5, &[2, 3, 7, u64::MAX]), (99, &[2])];
+    assert!(!remove_snaps(&mut world, "allow r", request));
     assert_eq!(queued(&world, 5), []);
-    assert!(remove_snaps(&mut world, "allow profile mds", asked));
+    assert!(remove_snaps(&mut world, "allow profile mds", request));
     assert_eq!((queued(&world, 5), pool(&world, 5).snap_seq), (vec![(2, 2), (7, 1)], 7));
     assert!(pool(&world, 5).flags.contains(PoolFlags::SELFMANAGED_SNAPS));
 
     let epoch = world.services.osdmap().epoch;
-    assert!(remove_snaps(&mut world, "allow profile mds", asked));
+    assert!(remove_snaps(&mut world, "allow profile mds", request));
     assert_eq!(world.services.osdmap().epoch, epoch);
 }
 

@@ -1,4 +1,4 @@
-//! Stretch mode, from its refusals over the loss of a site to the day on which both have everything again.
+//! Stretch mode: its preconditions, the loss of a site, and the recovery to healthy mode.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ pub(super) fn boot(world: &mut World, osd: i32) {
     assert!(world.services.state.maps.osd.map.is_up(OsdId(osd)), "osd.{osd}");
 }
 
-/// The same by the monitor of the other site.
+/// Boots an OSD through the monitor of the other site.
 fn boot_elsewhere(world: &mut World, osd: i32) {
     let mut peon = World::new();
     become_peon(&mut peon);
@@ -64,7 +64,7 @@ pub(super) fn do_all(world: &mut World, commands: &[Value]) {
     }
 }
 
-/// Four OSDs in two sites with a monitor each; the third monitor is elsewhere.
+/// Creates four OSDs in two sites with a monitor each; the third monitor is elsewhere.
 pub(super) fn two_sites() -> World {
     let mut world = World::new();
     for osd in 0..4 {
@@ -114,7 +114,8 @@ fn stretched() -> World {
     world
 }
 
-/// The mode, and of the first pool: its size, its least size, in how many sites its groups need OSDs, and in which.
+/// Returns the stretch mode and, of the first pool: size, min_size, the number of sites that its PGs need to peer,
+/// and the mandatory site.
 fn mode(world: &World) -> (StretchMode, (u8, u8, u32, i32)) {
     let map = &world.services.state.maps.osd.map;
     let (_, pool) = map.pools.iter().next().unwrap();
@@ -129,9 +130,9 @@ fn with_members(world: &mut World, ranks: &[u32]) {
 }
 
 #[test]
-fn it_begins_only_where_a_site_can_be_lost() {
+fn enabling_stretch_mode_checks_its_preconditions() {
     let mut world = two_sites();
-    let mut refused = |change: Option<Value>, command: Value, code: i32, text: &str| {
+    let mut assert_rejected = |change: Option<Value>, command: Value, code: i32, text: &str| {
         change.iter().for_each(|change| do_all(&mut world, std::slice::from_ref(change)));
         let reply = world.run(&command);
         assert_eq!((reply.code, reply.message.as_str()), (code, text));
@@ -140,20 +141,20 @@ fn it_begins_only_where_a_site_can_be_lost() {
     };
     let connectivity = json!({"prefix": "mon set election_strategy", "strategy": "connectivity"});
     let text = "Monitors must use the connectivity strategy to enable stretch mode";
-    refused(None, enable("c", "spread"), -22, text);
+    assert_rejected(None, enable("c", "spread"), -22, text);
     let text = "Could not find location entry for datacenter on monitor a";
-    refused(Some(connectivity), enable("c", "spread"), -22, text);
-    refused(Some(set_location("a", "dc1")), enable("c", "nosuch"), -2, "unrecognized crush rule -2");
-    refused(Some(set_location("b", "dc2")), enable("nomon", "spread"), -2, "mon nomondoes not seem to exist");
+    assert_rejected(Some(connectivity), enable("c", "spread"), -22, text);
+    assert_rejected(Some(set_location("a", "dc1")), enable("c", "nosuch"), -2, "unrecognized crush rule -2");
+    assert_rejected(Some(set_location("b", "dc2")), enable("nomon", "spread"), -2, "mon nomondoes not seem to exist");
     let text = "The named tiebreaker monitor c is in the same CRUSH bucket dc2 as other monitors";
-    refused(Some(set_location("c", "dc2")), enable("c", "spread"), -22, text);
+    assert_rejected(Some(set_location("c", "dc2")), enable("c", "spread"), -22, text);
     do_all(&mut world, &[set_location("c", "dc3"), enable("c", "spread")]);
     let again = world.run(&enable("c", "spread"));
     assert_eq!((again.code, again.message.as_str()), (-22, "stretch mode is already engaged"));
 }
 
 #[test]
-fn a_lost_site_is_done_without_until_it_has_caught_up() {
+fn cluster_stays_degraded_until_a_lost_site_has_recovered() {
     let mut world = stretched();
     let healthy = StretchMode { enabled: true, bucket_count: 2, degraded: 0, recovering: 0, bucket: 8 };
     assert_eq!(mode(&world), (healthy, (4, 2, 2, OsdId::NONE.0)));
@@ -163,7 +164,7 @@ fn a_lost_site_is_done_without_until_it_has_caught_up() {
         ("c".into(), ["c".into()].into())
     );
 
-    // OSDs alone, or monitors alone, are no site.
+    // A site counts as lost only if both its OSDs and its monitors are down.
     with_members(&mut world, &[0, 2]);
     assert_eq!(mode(&world).0, healthy);
     do_all(&mut world, &[json!({"prefix": "osd down", "ids": ["2", "3"]})]);
@@ -175,14 +176,14 @@ fn a_lost_site_is_done_without_until_it_has_caught_up() {
     let health = world.text(&json!({"prefix": "health"}));
     let text = "We are missing stretch mode buckets, only requiring 1 of 2 buckets to peer";
     assert!(health.contains(text), "{health}");
-    // New pools are served by the site that is left, too.
+    // New pools are also served by the surviving site.
     do_all(&mut world, &[json!({"prefix": "osd pool create", "pool": "new", "pg_num": 1})]);
     let map = &world.services.state.maps.osd.map;
     let new = map.pool(map.pool_named("new").unwrap()).unwrap();
     assert_eq!((new.size, new.min_size, new.peering_crush.unwrap().mandatory_member), (4, 1, left));
 
     with_members(&mut world, &[0, 1, 2]);
-    assert_eq!(mode(&world).0, degraded, "its monitor is back, and no data");
+    assert_eq!(mode(&world).0, degraded, "the site's monitor is back, but not its OSDs");
     boot_elsewhere(&mut world, 2);
     boot_elsewhere(&mut world, 3);
     world.pass(5);
@@ -196,7 +197,7 @@ fn a_lost_site_is_done_without_until_it_has_caught_up() {
     world.say(manager, 1, available("x", 11));
     world.pass(5);
     world.pass(16);
-    assert_eq!(mode(&world).0, recovering, "nobody has said that groups are clean");
+    assert_eq!(mode(&world).0, recovering, "the manager has not reported clean PGs");
     world.say(manager, 2, MMonMgrReport { digest: clean.to_bytes(), ..report(11) });
     world.pass(1);
     assert_eq!(mode(&world), (healthy, (4, 2, 2, OsdId::NONE.0)));
@@ -204,7 +205,7 @@ fn a_lost_site_is_done_without_until_it_has_caught_up() {
 }
 
 #[test]
-fn osds_speak_to_monitors_of_their_site() {
+fn osds_must_connect_to_monitors_of_their_site() {
     let mut world = stretched();
     world.pass(5);
     let here = world.open_session(200, "osd.1", "allow profile osd");
@@ -215,15 +216,15 @@ fn osds_speak_to_monitors_of_their_site() {
         world.effects.iter().any(is_it)
     };
     assert!(!closed(&world, here) && closed(&world, elsewhere));
-    // osd.0 and osd.2 had come before the cluster was stretched.
+    // osd.0 and osd.2 connected before stretch mode was enabled.
     assert!(!closed(&world, SessionId(100)) && closed(&world, SessionId(102)));
 }
 
 #[test]
-fn it_can_be_ended() {
+fn stretch_mode_can_be_disabled() {
     let mut world = stretched();
     let disable = |rule: &str| json!({"prefix": "mon disable_stretch_mode", "crush_rule": rule, "yes_i_really_mean_it": true});
-    assert_eq!(world.run(&disable("spread")).code, -22, "pools are under this rule already");
+    assert_eq!(world.run(&disable("spread")).code, -22, "pools already use this rule");
     do_all(&mut world, &[disable("replicated_rule")]);
     let (osdmap, monmap) = (&world.services.state.maps.osd.map, &world.services.state.maps.monmap.map);
     assert_eq!(osdmap.stretch, StretchMode::default());

@@ -1,4 +1,4 @@
-//! What clients are told as it changes.
+//! Updates that subscribers receive.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +41,8 @@ fn a_client_gets_what_the_cli_needs_to_start() {
 }
 
 fn data(world: &mut World, session: SessionId) -> Vec<MKVData> {
-    let heard = world.heard(session);
-    heard
+    let replies = world.heard(session);
+    replies
         .into_iter()
         .map(|envelope| match envelope.message {
             Message::KvData(data) => data,
@@ -70,7 +70,7 @@ fn key_subscribers_get_everything_first_and_changes_then() {
 }
 
 #[test]
-fn keys_are_shown_to_those_with_caps_for_them_alone() {
+fn keys_are_sent_only_to_subscribers_with_caps() {
     let mut world = World::new();
     world.run(&json!({"prefix": "config-key set", "key": "mgr/secret", "val": "x"}));
     let reader = world.open_session(1, "client.reader", "allow r");
@@ -81,9 +81,9 @@ fn keys_are_shown_to_those_with_caps_for_them_alone() {
     assert_eq!(data(&mut world, writer).len(), 1);
 }
 
-/// Found by the simulator: caps for one key let its holder follow every key that begins like it.
+/// Found by the simulator: caps for one key let a client subscribe to every key with that prefix.
 #[test]
-fn caps_for_one_key_do_not_show_others_that_begin_like_it() {
+fn caps_for_one_key_do_not_expose_keys_with_that_prefix() {
     let mut world = World::new();
     world.run(&json!({"prefix": "config-key set", "key": "r", "val": "x"}));
     world.run(&json!({"prefix": "config-key set", "key": "r/secret", "val": "x"}));
@@ -95,9 +95,9 @@ fn caps_for_one_key_do_not_show_others_that_begin_like_it() {
     assert_eq!(shown[0].data, BTreeMap::from([("r".to_owned(), Some("x".into()))]));
 }
 
-/// Found by the simulator: what a store holds in the midst of a sync was told to subscribers.
+/// Found by the simulator: subscribers were served from a partially synced store.
 #[test]
-fn without_a_quorum_subscribers_are_told_nothing_of_the_store() {
+fn store_content_is_not_sent_without_a_quorum() {
     let mut world = World::new();
     world.run(&json!({"prefix": "config-key set", "key": "a", "val": "x"}));
     world.lose_quorum();
@@ -130,30 +130,30 @@ fn peers_that_only_pass_through_are_not_sessions() {
 }
 
 #[test]
-fn the_later_subscription_to_the_log_takes_the_place_of_the_earlier() {
+fn later_log_subscription_replaces_the_earlier() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
     world.run(&json!({"prefix": "log", "logtext": ["first"]}));
-    let mut heard_after = |names: &[(&str, u64, u8)], line: &str| {
+    let mut received_after = |names: &[(&str, u64, u8)], line: &str| {
         world.say(session, 0, subscribe(names));
         world.heard(session);
         world.run(&json!({"prefix": "log", "logtext": [line]}));
-        let heard = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
+        let received = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
             Message::Log(log) => Some(log.entries.iter().filter(|entry| entry.message == line).count()),
             _ => None,
         });
-        heard.collect::<Vec<_>>()
+        received.collect::<Vec<_>>()
     };
-    assert_eq!(heard_after(&[("log-info", 0, 0)], "second"), [1]);
-    assert_eq!(heard_after(&[("log-debug", 0, 0)], "third"), [1]);
-    assert_eq!(heard_after(&[("log-info", 0, 0), ("log-debug", 0, 0)], "fourth"), [1], "both at once");
-    assert_eq!(heard_after(&[("log-error", 0, 0)], "fifth"), [0; 0]);
-    assert_eq!(heard_after(&[("log-nonsense", 0, 0), ("monmap", 0, 0)], "sixth"), [0; 0]);
+    assert_eq!(received_after(&[("log-info", 0, 0)], "second"), [1]);
+    assert_eq!(received_after(&[("log-debug", 0, 0)], "third"), [1]);
+    assert_eq!(received_after(&[("log-info", 0, 0), ("log-debug", 0, 0)], "fourth"), [1], "both at once");
+    assert_eq!(received_after(&[("log-error", 0, 0)], "fifth"), [0; 0]);
+    assert_eq!(received_after(&[("log-nonsense", 0, 0), ("monmap", 0, 0)], "sixth"), [0; 0]);
 }
 
-/// They pass it on. A pool that nobody wrote to got no new groups, as no OSD had heard of them.
+/// OSDs share maps with each other. A pool without writes got no new PGs, because no OSD had received the map.
 #[test]
-fn each_new_map_is_told_to_one_that_is_up_without_being_asked() {
+fn each_new_map_is_pushed_to_one_up_osd() {
     let mut world = with_osds();
     let sessions = [0, 1].map(|id| boot(&mut world, id));
     world.open_session(7, "client.x", "allow *");
@@ -163,8 +163,8 @@ fn each_new_map_is_told_to_one_that_is_up_without_being_asked() {
     for (word, key) in [("osd set", "noout"), ("osd unset", "noout")] {
         assert_eq!(world.run(&json!({"prefix": word, "key": key})).code, 0);
         let epoch = world.services.versions()["osdmap"].0 as u32;
-        let told = sessions.iter().flat_map(|session| world.heard(*session));
-        let maps = told.filter_map(|envelope| match envelope.message {
+        let sent = sessions.iter().flat_map(|session| world.heard(*session));
+        let maps = sent.filter_map(|envelope| match envelope.message {
             Message::OsdMap(maps) => Some(maps.incremental_maps.into_keys().collect::<Vec<_>>()),
             _ => None,
         });

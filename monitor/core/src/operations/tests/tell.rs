@@ -15,7 +15,7 @@ use crate::effect::{Asker, CommandReply, Effect};
 use crate::event::{AdminCommand, RequestId, SessionId};
 use crate::quorum::ConsensusCommand;
 
-/// What `ceph tell` says to a monitor, and what comes back at once.
+/// Sends a command as `ceph tell` does, and returns the immediate reply, if any.
 fn tell(world: &mut World, session: SessionId, command: &Value) -> Option<CommandReply> {
     let message = MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() };
     world.say(session, 9, message);
@@ -28,7 +28,7 @@ fn tell(world: &mut World, session: SessionId, command: &Value) -> Option<Comman
 }
 
 fn json_of(reply: Option<CommandReply>) -> Value {
-    let reply = reply.expect("an answer");
+    let reply = reply.expect("a reply");
     assert_eq!(reply.code, 0, "{}", reply.message);
     serde_json::from_slice(&reply.output).unwrap()
 }
@@ -37,12 +37,12 @@ fn socket(world: &mut World, words: &str) -> CommandReply {
     let request = RequestId(99);
     let command = AdminCommand::Socket { prefix: words.into(), arguments: BTreeMap::new() };
     world.with(|services, cx| services.admin(cx, request, command).unwrap());
-    world.reply_to(request).unwrap_or_else(|| panic!("no answer to {words}"))
+    world.reply_to(request).unwrap_or_else(|| panic!("no reply to {words}"))
 }
 
-/// `config show` went through where `fsid` did not.
+/// Regression test: `config show` was allowed where `fsid` was denied.
 #[test]
-fn full_rights_from_elsewhere_are_none() {
+fn full_caps_for_another_network_do_not_apply() {
     let mut world = World::new();
     let confined = world.open_session(1, "client.x", "allow * network 10.0.0.0/8");
     let reader = world.open_session(2, "client.y", "allow rw");
@@ -51,10 +51,10 @@ fn full_rights_from_elsewhere_are_none() {
         let command = json!({ "prefix": prefix });
         assert_eq!(tell(&mut world, confined, &command).map(|reply| reply.code), Some(-13), "{prefix}");
     }
-    let refused = tell(&mut world, reader, &json!({"prefix": "config show"}));
-    assert_eq!(refused.map(|reply| reply.code), Some(-13));
+    let denied = tell(&mut world, reader, &json!({"prefix": "config show"}));
+    assert_eq!(denied.map(|reply| reply.code), Some(-13));
     let help = tell(&mut world, other, &json!({"prefix": "help"}));
-    assert_eq!(help.map(|reply| reply.code), Some(0), "rwx is enough, as with stock");
+    assert_eq!(help.map(|reply| reply.code), Some(0), "rwx is enough, as in ceph-mon");
 }
 
 #[test]
@@ -74,9 +74,9 @@ fn every_command_is_answered_by_the_monitor_or_passed_to_the_process() {
         });
         let about_process = socket::about_process().any(|word| word == words);
         assert_eq!((answer.is_some(), passed), (!about_process, about_process), "{words}");
-        let refused = answer.is_some_and(|reply| reply.code == -95 || reply.message.contains("unknown"));
+        let is_rejected = answer.is_some_and(|reply| reply.code == -95 || reply.message.contains("unknown"));
         let is_unsupported = socket::find(words).unwrap().about == socket::About::Unsupported;
-        assert_eq!(refused, is_unsupported, "{words}");
+        assert_eq!(is_rejected, is_unsupported, "{words}");
     }
 }
 
@@ -91,7 +91,7 @@ fn arguments_reach_the_process() {
 }
 
 #[test]
-fn telling_asks_for_rights() {
+fn tell_requires_caps() {
     let mut world = World::new();
     let reader = world.open_session(1, "client.reader", "allow r");
     for words in ["config show", "quorum exit", "perf dump", "no such thing", "version", "sessions"] {
@@ -111,7 +111,7 @@ fn operations(world: &mut World, words: &str, list: &str) -> Vec<Value> {
     serde_json::from_value(shown[list].take()).unwrap()
 }
 
-/// Its keys, sorted.
+/// Returns the keys of an object, sorted.
 fn keys(value: &Value) -> Vec<String> {
     let mut keys: Vec<_> = value.as_object().unwrap().keys().cloned().collect();
     keys.sort();
@@ -119,7 +119,7 @@ fn keys(value: &Value) -> Vec<String> {
 }
 
 #[test]
-fn operations_are_shown_while_they_wait_and_after_they_ended() {
+fn ops_and_history_show_pending_and_completed_operations() {
     let mut world = World::new();
     world.services.state.settings.history =
         HistoryLimits { size: 3, slow_size: 2, ..HistoryLimits::default() };
@@ -143,12 +143,12 @@ fn operations_are_shown_while_they_wait_and_after_they_ended() {
     }
     let kept = operations(&mut world, "dump_historic_ops", "ops");
     let descriptions: Vec<_> = kept.iter().map(|one| one["description"].as_str().unwrap()).collect();
-    let told = |key: &str| format!(r#"mon_command({{"prefix": "config-key set", "key": "{key}"}} v 0)"#);
-    assert_eq!(descriptions, [told("slow"), told("k3"), told("k4")], "the longest, as they came");
+    let describe = |key: &str| format!(r#"mon_command({{"prefix": "config-key set", "key": "{key}"}} v 0)"#);
+    assert_eq!(descriptions, [describe("slow"), describe("k3"), describe("k4")], "the longest, in order of arrival");
     assert!(!kept.iter().any(|one| one.to_string().contains("secret")));
     let slow = &kept[0];
     assert_eq!((&slow["duration"], &slow["initiated_at"]), (&json!(12.0), &json!("2000000.000005")));
-    // As a stock monitor of 20 shows them.
+    // The fields that ceph-mon 20 shows.
     assert_eq!(keys(slow), ["age", "continuous", "description", "duration", "initiated_at", "type_data"]);
     assert_eq!(keys(&slow["type_data"]), ["events", "info"]);
     assert_eq!(keys(&slow["type_data"]["events"][0]), ["duration", "event", "time"]);
@@ -156,7 +156,7 @@ fn operations_are_shown_while_they_wait_and_after_they_ended() {
     let by_duration = operations(&mut world, "dump_historic_ops_by_duration", "ops");
     assert_eq!(
         by_duration.iter().map(|one| &one["description"]).collect::<Vec<_>>(),
-        [&json!(told("slow")), &json!(told("k4")), &json!(told("k3"))]
+        [&json!(describe("slow")), &json!(describe("k4")), &json!(describe("k3"))]
     );
     assert_eq!(operations(&mut world, "dump_historic_slow_ops", "Ops").len(), 1);
     world.now.mono += Duration::from_secs(600);
@@ -165,7 +165,7 @@ fn operations_are_shown_while_they_wait_and_after_they_ended() {
 }
 
 #[test]
-fn mon_status_names_who_is_outside_of_the_quorum() {
+fn mon_status_lists_monitors_outside_the_quorum() {
     let mut world = World::new();
     let outside = |world: &mut World| -> Value {
         let reply = socket(world, "mon_status");
@@ -173,7 +173,7 @@ fn mon_status_names_who_is_outside_of_the_quorum() {
     };
     assert_eq!(outside(&mut world), json!([]));
     world.lose_quorum();
-    // As probing finds them.
+    // The members that probing would find.
     world.services.outside_quorum = BTreeSet::from(["a".to_owned(), "c".to_owned()]);
     assert_eq!(outside(&mut world), json!(["a", "c"]));
 }
@@ -193,7 +193,7 @@ fn connection_scores_have_cephs_shape() {
     assert_eq!(shown["reports"][0]["peer_scores"], peer);
     assert_eq!(socket(&mut world, "connection scores reset").code, 0);
 
-    // In 16 objects with one key for all entries.
+    // Ceph 16 prints objects with the same key for all entries.
     let mut old = World::of_release(Release::Pacific);
     old.services.connection_scores.clone_from(&world.services.connection_scores);
     let text = String::from_utf8(socket(&mut old, "connection scores dump").output.to_vec()).unwrap();
@@ -207,8 +207,8 @@ fn a_monitor_that_the_quorum_needs_leaves_it_only_by_force() {
     let mut world = World::new();
     world.view.members = [Rank(0), Rank(1)].into();
     world.form_quorum();
-    let asked = socket(&mut world, "quorum exit");
-    assert_eq!((asked.code, asked.message.contains("'quorum enter'")), (-1, true), "{}", asked.message);
+    let reply = socket(&mut world, "quorum exit");
+    assert_eq!((reply.code, reply.message.contains("'quorum enter'")), (-1, true), "{}", reply.message);
     assert!(world.services.take_consensus_commands().is_empty());
     let admin = world.open_session(1, "client.admin", "allow *");
     tell(&mut world, admin, &json!({"prefix": "quorum exit", "yes_i_really_mean_it": true}));
@@ -216,7 +216,7 @@ fn a_monitor_that_the_quorum_needs_leaves_it_only_by_force() {
 }
 
 #[test]
-fn the_audit_log_has_what_one_monitor_was_told_to_do() {
+fn socket_and_tell_commands_are_audited() {
     let mut world = World::new();
     let admin = world.open_session(1, "client.admin", "allow *");
     tell(&mut world, admin, &json!({"prefix": "mon_status"}));

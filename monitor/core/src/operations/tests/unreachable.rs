@@ -1,4 +1,4 @@
-//! No change of the monmap costs the quorum: members are listed where they can be spoken to, and enough of them are there.
+//! No monmap change may break the quorum: members must have reachable addresses, and enough of them must be up.
 
 use std::sync::Arc;
 
@@ -17,11 +17,11 @@ fn add(name: &str, addr: &str) -> Value {
     json!({"prefix": "mon add", "name": name, "addr": addr})
 }
 
-/// Old guides have `IP:6789`. As the address of msgr1 alone it made a member that can never start.
+/// Old guides use `IP:6789`. Taken as a msgr1-only address, it created a member that could never start.
 #[test]
 fn a_new_monitor_is_listed_with_msgr2_whatever_port_is_typed() {
     let both = "[v2:10.0.0.4:3300/0,v1:10.0.0.4:6789/0]";
-    for (typed, there) in [
+    for (typed, expected) in [
         ("10.0.0.4", both),
         ("10.0.0.4:6789", both),
         ("v1:10.0.0.4:6789", both),
@@ -36,7 +36,7 @@ fn a_new_monitor_is_listed_with_msgr2_whatever_port_is_typed() {
     ] {
         let mut world = World::new();
         let reply = world.run(&add("d", typed));
-        assert_eq!((reply.code, listed(&world, "d").as_str()), (0, there), "{typed}: {}", reply.message);
+        assert_eq!((reply.code, listed(&world, "d").as_str()), (0, expected), "{typed}: {}", reply.message);
         assert_eq!(world.run(&add("d", typed)).code, 0, "{typed} again");
         assert_eq!(world.services.monmap().epoch.0, 2);
         assert_eq!(world.run(&json!({"prefix": "mon learner add", "name": "l", "addr": typed})).code, -17);
@@ -55,7 +55,7 @@ const NOWHERE: [&str; 8] = [
 ];
 
 #[test]
-fn no_monitor_is_listed_where_nobody_can_speak_to_it() {
+fn unreachable_addresses_are_rejected() {
     let mut world = World::new();
     let before = world.services.monmap().clone();
     for typed in NOWHERE.iter().filter(|typed| **typed != "[v1:10.0.0.4:6789]") {
@@ -89,7 +89,7 @@ fn addresses_are_listed_without_nonces() {
     assert_eq!(world.run(&set).code, 0);
     assert_eq!(listed(&world, "b"), "[v2:127.0.0.1:3301/0,v1:127.0.0.1:6789/0]");
     world.run(&json!({"prefix": "mon set-addrs", "name": "c", "addrs": "127.0.0.1:6789"}));
-    assert_eq!(listed(&world, "c"), "v2:127.0.0.1:6789/0", "as stock reads it");
+    assert_eq!(listed(&world, "c"), "v2:127.0.0.1:6789/0", "as ceph-mon parses it");
     let join = MMonJoin {
         fsid: fsid(),
         name: "d".into(),
@@ -105,10 +105,10 @@ fn a_monitor_is_not_added_where_a_learner_is() {
     let mut world = World::new();
     world.run(&json!({"prefix": "mon learner add", "name": "l", "addr": "10.0.0.4"}));
     assert_eq!(world.run(&add("d", "v2:10.0.0.4:3300")).code, -17);
-    assert_eq!(world.run(&add("l", "v2:10.0.0.4:3300")).code, 0, "it gets a vote");
+    assert_eq!(world.run(&add("l", "v2:10.0.0.4:3300")).code, 0, "the learner becomes a voter");
 }
 
-/// A quorum of these ranks.
+/// Creates a quorum of these ranks.
 fn without(members: &[u32]) -> World {
     let mut world = World::new();
     world.view.members = members.iter().copied().map(Rank).collect();
@@ -116,9 +116,9 @@ fn without(members: &[u32]) -> World {
     world
 }
 
-/// Of three with one down the wrong one was removed: the one that was left waited for the dead one for ever.
+/// With one of three monitors down, a live one was removed, and the remaining one waited forever for the dead one.
 #[test]
-fn those_who_are_up_are_not_removed_while_others_are_down() {
+fn live_monitors_are_not_removed_while_others_are_down() {
     let mut world = without(&[0, 1]);
     for name in ["a", "b"] {
         let reply = world.run(&json!({"prefix": "mon rm", "name": name}));
@@ -136,22 +136,22 @@ fn a_monitor_moves_to_another_host_only_while_enough_others_are_up() {
     let set = |name: &str, addrs: &str| json!({"prefix": "mon set-addrs", "name": name, "addrs": addrs});
     let mut world = without(&[0, 1]);
     assert_eq!(world.run(&set("a", "v2:10.0.0.1:3300")).code, -16);
-    assert_eq!(world.run(&set("c", "v2:10.0.0.3:3300")).code, 0, "who is down cannot get lost");
+    assert_eq!(world.run(&set("c", "v2:10.0.0.3:3300")).code, 0, "moving a down monitor cannot break the quorum");
     let mut world = without(&[0, 1, 2]);
     assert_eq!(world.run(&set("b", "v2:10.0.0.1:3300")).code, 0);
 }
 
-/// Another port of the same host is there after a restart.
+/// A monitor is reachable on another port of the same host after a restart.
 #[test]
 fn a_monitor_that_is_needed_moves_to_another_port_only_by_force() {
     let set = |name: &str, port: u16| json!({"prefix": "mon set-addrs", "name": name, "addrs": format!("v2:127.0.0.1:{port}")});
     let mut world = without(&[0, 1]);
-    let asked = world.run(&set("a", 3310));
+    let reply = world.run(&set("a", 3310));
     assert_eq!(
-        (asked.code, asked.message.contains("until mon.a is started")),
+        (reply.code, reply.message.contains("until mon.a is started")),
         (-1, true),
         "{}",
-        asked.message
+        reply.message
     );
     assert_eq!(listed(&world, "a"), addrs(3300).to_string());
     let mut forced = set("a", 3310);
@@ -163,7 +163,7 @@ fn a_monitor_that_is_needed_moves_to_another_port_only_by_force() {
 }
 
 #[test]
-fn new_monitors_are_added_as_long_as_they_make_a_quorum_with_those_who_are_up() {
+fn monitors_are_added_only_if_they_form_a_quorum_with_the_live_ones() {
     let mut world = without(&[0, 1]);
     world.services.note_followers(["d", "e", "f"].map(|name| (name.to_owned(), 0)).into());
     assert_eq!(world.run(&add("d", "10.0.0.4")).code, 0, "a, b and d are three of four");
@@ -174,7 +174,7 @@ fn new_monitors_are_added_as_long_as_they_make_a_quorum_with_those_who_are_up() 
 }
 
 #[test]
-fn somebody_who_is_up_may_always_lead() {
+fn one_live_monitor_must_remain_an_allowed_leader() {
     let mut world = without(&[0, 1]);
     world.run(&json!({"prefix": "mon set election_strategy", "strategy": "disallow"}));
     let disallow = |name: &str| json!({"prefix": "mon add disallowed_leader", "name": name});
@@ -187,9 +187,9 @@ fn somebody_who_is_up_may_always_lead() {
     assert_eq!(world.run(&json!({"prefix": "mon rm", "name": "c"})).code, -22);
 }
 
-/// A mistyped address: the quorum would wait for ever for who is not there.
+/// With a mistyped address, the quorum would wait forever for a monitor that does not exist.
 #[test]
-fn a_monitor_that_nobody_has_heard_of_is_not_counted_on() {
+fn monitor_that_never_connected_does_not_count_toward_the_quorum() {
     let mut alone = without(&[0, 1, 2]);
     for name in ["b", "c"] {
         assert_eq!(alone.run(&json!({"prefix": "mon rm", "name": name})).code, 0);
@@ -200,7 +200,7 @@ fn a_monitor_that_nobody_has_heard_of_is_not_counted_on() {
         let reply = world.run(&add("d", "10.0.0.44"));
         assert_eq!((reply.code, world.services.monmap().size()), (0, size), "{}", reply.message);
         assert!(reply.message.contains("start it"), "{}", reply.message);
-        // It is somewhere else, and says so.
+        // The monitor joins from its real address.
         let at = "v2:10.0.0.4:3300/0".parse::<AddrVec>().unwrap();
         let join = MMonJoin { fsid: fsid(), name: "d".into(), addrs: at.clone(), ..Default::default() };
         world.peer_says(&at, join);
@@ -208,7 +208,7 @@ fn a_monitor_that_nobody_has_heard_of_is_not_counted_on() {
     }
 }
 
-/// With the codes of stock 16 and 20.
+/// The result codes are those of ceph-mon 16 and 20.
 #[test]
 fn stretch_mode_keeps_its_tiebreaker_and_the_locations() {
     let mut world = without(&[0, 1, 2]);

@@ -1,4 +1,4 @@
-//! Managers and MDSs whose death is proven, or reported.
+//! Fast failover of managers and MDS daemons whose death is proven or reported.
 
 use mon_types::fsmap::{Gid, MdsState};
 use mon_types::message::{DaemonProbe, DaemonProbeOp, MMgrBeacon};
@@ -10,7 +10,7 @@ use super::{map, ok, served, turned_away};
 use crate::effect::Effect;
 use crate::event::{ProbeResult, SessionId};
 
-/// Gives this monitor's probes a result. Returns them.
+/// Completes this monitor's pending probes with `result`, and returns them.
 fn probes_find(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
     let probes = world.effects.extract_if(.., |effect| matches!(effect, Effect::ProbeDaemon(_)));
     let probes: Vec<_> = probes
@@ -23,7 +23,7 @@ fn probes_find(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
     probes
 }
 
-/// The session closes, this monitor finds `result`, and these peons are refused.
+/// Closes the session. This monitor's probes get `result`, and `peons` report refused connections.
 fn lose(world: &mut World, session: SessionId, result: ProbeResult, peons: &[u16]) {
     world.with(|services, cx| services.client_closed(cx, session));
     for probe in probes_find(world, result) {
@@ -104,7 +104,7 @@ fn nothing_is_probed_when_the_option_is_off_or_beside_ceph_mon() {
     }
 }
 
-/// x (gid 4101) is active at this address, and y stands by.
+/// Creates a cluster in which x (gid 4101) is active at this address, and y is a standby.
 fn managers(server_addrs: &str) -> (World, SessionId) {
     let mut world = World::new();
     let [x, y] =

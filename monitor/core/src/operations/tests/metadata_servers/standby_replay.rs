@@ -11,7 +11,7 @@ fn state(world: &World, mds: &Mds) -> Option<MdsState> {
     map(world).daemon(Gid(mds.gid)).map(|info| info.state)
 }
 
-/// The file system `f`, with the active MDS a and the standby-replay MDS b.
+/// Creates the file system `f`, with the active MDS a and the standby-replay MDS b.
 fn followed() -> (World, Mds, Mds) {
     let (mut world, mut a, mut b) = served();
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "allow_standby_replay", "val": "true"}));
