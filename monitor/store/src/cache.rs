@@ -1,11 +1,13 @@
-//! Small values that were read lately. After each commit every service reads its counters, and most have not changed.
+//! A cache of small, recently read values. After each commit every service reads its counters, and most have not
+//! changed.
 
 use bytes::Bytes;
 use mon_types::kv::Key;
 
 use crate::overlay::{ANY_KEY, Layer, detached, hash, outcome};
 
-/// Each key has one slot, which it shares with others. A slot has the hash of its key.
+/// A direct-mapped cache: each key maps to one slot, which it shares with other keys. A slot stores the hash of its
+/// key.
 #[derive(Debug)]
 pub(crate) struct Cache(Vec<(u32, Option<Box<Entry>>)>);
 
@@ -17,7 +19,7 @@ struct Entry {
 }
 
 const SLOTS: usize = 1021;
-/// Of key and value together.
+/// Maximum size of key and value together.
 const ENTRY_BYTES_MAX: usize = 4096;
 
 impl Cache {
@@ -38,11 +40,11 @@ impl Cache {
         }
     }
 
-    /// Follows a write.
+    /// Applies a write to the cached entries.
     pub(crate) fn update(&mut self, layer: &Layer) {
         for (hash, op) in layer.hashes.iter().zip(layer.write.ops()) {
             let slot = *hash as usize % SLOTS;
-            // The hashes lie side by side, and the entries all over the memory.
+            // Compare hashes first: they are contiguous in memory, while the entries are scattered.
             let slots = self.0[if *hash == ANY_KEY { 0..SLOTS } else { slot..slot + 1 }].iter_mut();
             for (_, entry) in slots.filter(|(of_entry, _)| [*of_entry, ANY_KEY].contains(hash)) {
                 entry.take_if(|entry| {

@@ -1,4 +1,4 @@
-//! What a number of writes leave behind, whatever their order was: the last value of each key, and the ranges that went.
+//! The net effect of a sequence of writes: the last value of each key, and the erased ranges.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -15,7 +15,8 @@ pub struct Changes(BTreeMap<Key, OfPrefix>);
 
 #[derive(Debug, Default)]
 struct OfPrefix {
-    /// Start to end, none touching another. They count for the store below, not for `keys`.
+    /// Erased ranges from start to end, disjoint and not adjacent. They apply to the underlying store, not to
+    /// `keys`.
     erased: BTreeMap<Key, Key>,
     keys: BTreeMap<Key, Option<Bytes>>,
 }
@@ -35,16 +36,17 @@ impl Changes {
         self.0.entry(prefix).or_default()
     }
 
-    /// What they leave in a key, if they concern it.
+    /// Returns the key's value after the changes, or `None` if they do not affect the key.
     #[must_use]
     pub fn find(&self, prefix: &str, key: &str) -> Option<Option<&Bytes>> {
         self.0.get(prefix)?.find(key)
     }
 
-    /// A scan of a prefix with the changes applied. `below` scans the store, from a key on and up to the same limit.
+    /// Scans a prefix with the changes applied. `below` scans the underlying store from a given key, with the same
+    /// limit.
     ///
     /// # Errors
-    /// Those of `below`.
+    /// Returns the errors of `below`.
     pub fn scan(
         &self,
         prefix: &str,
@@ -78,7 +80,7 @@ impl OfPrefix {
         self.keys.get(key).map(Option::as_ref).or_else(|| self.end_of_range(key).map(|_| None))
     }
 
-    /// The end of the erased range that a key lies in.
+    /// Returns the end of the erased range that contains `key`.
     fn end_of_range(&self, key: &str) -> Option<&str> {
         let (_, end) = self.erased.range::<str, _>((Unbounded, Included(key))).next_back()?;
         (key < end.as_str()).then_some(end)
@@ -111,7 +113,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn they_read_as_the_writes_that_they_are_made_of() {
+    fn reads_match_a_store_with_the_same_writes() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let (below, expected) = (MemoryStore::new(), MemoryStore::new());
         for _ in 0..500 {

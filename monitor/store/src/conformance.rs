@@ -1,33 +1,34 @@
-//! Tests that every backend must pass, and runs against itself.
+//! Conformance tests that every backend must pass.
 
 use bytes::Bytes;
 use mon_types::kv::{StoreError, Transaction};
 
 use crate::store::KvStore;
 
-/// Runs all checks; `make` gives an empty store each time.
+/// Runs all checks. `create` returns a new, empty store on each call.
 ///
 /// # Panics
 /// When the store does not conform.
-pub fn conformance<S: KvStore>(mut make: impl FnMut() -> S) {
-    puts_and_reads(&make());
-    operations_apply_in_order(&make());
-    prefixes_do_not_leak(&make());
-    ranges_are_half_open(&make());
-    scans_are_ordered_and_bounded(&make());
-    counters(&make());
-    batches_are_one(&make());
-    binary_values_and_empty_ones(&make());
-    hints_change_nothing(&make());
-    digests(&make(), &make());
+pub fn conformance<S: KvStore>(mut create: impl FnMut() -> S) {
+    puts_and_reads(&create());
+    operations_apply_in_order(&create());
+    prefixes_do_not_leak(&create());
+    ranges_are_half_open(&create());
+    scans_are_ordered_and_bounded(&create());
+    counters(&create());
+    batches_are_one(&create());
+    binary_values_and_empty_ones(&create());
+    hints_change_nothing(&create());
+    digests(&create(), &create());
 }
 
-/// The prefixes of [`any_write`]: one begins with the other.
+/// The prefixes that [`any_write`] uses; one is a prefix of the other.
 pub const PREFIXES: [&str; 2] = ["p", "pa"];
-/// Its keys: so few that writes often meet.
+/// The keys that [`any_write`] uses; few enough that writes often collide.
 pub const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
 
-/// A few puts, erases and ranges. `below` gives a random number that is less than its argument.
+/// Returns a transaction of a few random puts, erases and range erases. `below` returns a random number that is
+/// less than its argument.
 pub fn any_write(mut below: impl FnMut(usize) -> usize) -> Transaction {
     let mut write = Transaction::new();
     for _ in 0..below(5) {
@@ -174,7 +175,7 @@ fn hints_change_nothing(store: &impl KvStore) {
 
 fn digests(left: &impl KvStore, right: &impl KvStore) {
     assert_eq!(left.digest("p").map(|d| (d.keys, d.bytes)), Ok((0, 0)));
-    // More than a page of the scan below it, written in different orders.
+    // More keys than one page of the digest's scan, written in different orders.
     for i in 0..700 {
         apply(left, |t| t.put("p", i.to_string(), format!("value {i}")));
         apply(right, |t| t.put("p", (699 - i).to_string(), format!("value {}", 699 - i)));

@@ -1,23 +1,23 @@
-//! Measures free space on the disk under the store, and when it matters.
+//! Measures the free space on the store's disk, and compares it with the limits.
 
 use std::io;
 use std::path::Path;
 
-/// The state of a file system.
+/// The size and free space of a file system.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Its size in bytes.
+    /// The total size in bytes.
     pub bytes_total: u64,
-    /// Free for this process, without what is kept for root.
+    /// Bytes available to this process, excluding the reserve for root.
     pub bytes_available: u64,
 }
 
-/// Percentages of free space at which something must be done.
+/// Thresholds of free space, in percent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DiskLimits {
     /// Warn at or below this (`mon_data_avail_warn`).
     pub warn_percent: u8,
-    /// Refuse writes at or below this (`mon_data_avail_crit`).
+    /// Reject writes at or below this (`mon_data_avail_crit`).
     pub stop_percent: u8,
 }
 
@@ -27,12 +27,12 @@ pub enum DiskLevel {
     Enough,
     /// Low: warn.
     Low,
-    /// Full: refuse writes, while there is room to keep the store intact.
+    /// Full: reject writes while there is still room to keep the store intact.
     Critical,
 }
 
 impl Default for DiskLimits {
-    /// Ceph's defaults.
+    /// Returns Ceph's defaults.
     fn default() -> Self {
         Self { warn_percent: 30, stop_percent: 5 }
     }
@@ -42,7 +42,7 @@ impl DiskSpace {
     /// Measures the file system that holds `path`.
     ///
     /// # Errors
-    /// What the system says.
+    /// When `statvfs` fails.
     pub fn measure(path: &Path) -> io::Result<Self> {
         let stat = rustix::fs::statvfs(path)?;
         Ok(Self {
@@ -51,14 +51,14 @@ impl DiskSpace {
         })
     }
 
-    /// Free space in percent, rounded down. A file system without a size counts as empty.
+    /// Returns the free space in percent, rounded down. A file system without a size counts as empty.
     #[must_use]
     pub fn available_percent(&self) -> u8 {
         let percent = (u128::from(self.bytes_available) * 100).checked_div(u128::from(self.bytes_total));
         percent.map_or(100, |percent| percent.min(100) as u8)
     }
 
-    /// What it means under these limits.
+    /// Returns the level of the free space under these limits.
     #[must_use]
     pub fn level(&self, limits: DiskLimits) -> DiskLevel {
         let percent = self.available_percent();

@@ -1,4 +1,4 @@
-//! The store of a monitor: the trait of backends, and everything about stores that does not need RocksDB.
+//! A monitor's store: the backend trait, and all store code that does not need RocksDB.
 //!
 //! A store holds `prefix -> key -> bytes` and knows nothing of what the keys mean. `mon-rocksdb` is the
 //! backend that daemons run on; [`MemoryStore`] serves the tests and the simulator. Both pass

@@ -1,4 +1,4 @@
-//! A store in memory that forgets un-synced writes when it is told to crash.
+//! An in-memory store that loses unsynced writes in a simulated crash.
 //!
 //! ```text
 //!   durable writes | un-synced batch 1 | batch 2 | batch 3
@@ -31,7 +31,7 @@ struct State {
     /// By prefix, then key, so that a lookup needs no combined key. Empty prefixes remain.
     content: BTreeMap<String, Keys>,
     unsynced: Vec<Undo>,
-    /// Once set, every write fails with this.
+    /// Once set, every write fails with this message.
     write_error: Option<String>,
 }
 
@@ -45,25 +45,25 @@ struct Keys {
 type Undo = Vec<(Key, Option<Bytes>)>;
 
 impl MemoryStore {
-    /// An empty store.
+    /// Creates an empty store.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How many applied batches a crash could undo.
+    /// Returns the number of applied batches that a crash could undo.
     #[must_use]
     pub fn unsynced_batches(&self) -> usize {
         self.read_state().unsynced.len()
     }
 
-    /// A power cut that loses every write since the last synced one.
+    /// Simulates a power cut that loses every write since the last synced one.
     pub fn crash(&self) {
         self.crash_keeping(0);
     }
 
-    /// A power cut before which the disk got around to the first `batches` of the un-synced ones.
-    /// What is kept is durable from then on.
+    /// Simulates a power cut in which the first `batches` unsynced batches reached the disk. They are durable from
+    /// then on.
     pub fn crash_keeping(&self, batches: usize) {
         let mut state = self.write_state();
         while state.unsynced.len() > batches {
@@ -78,18 +78,18 @@ impl MemoryStore {
         state.unsynced.clear();
     }
 
-    /// Makes every write from now on fail with this text, as a full or broken disk does.
+    /// Fails every later write with this message, like a full or broken disk.
     pub fn fail_writes(&self, why: impl Into<String>) {
         self.write_state().write_error = Some(why.into());
     }
 
-    /// Number of changes of a prefix. While it is the same, so is the content.
+    /// Returns the change counter of a prefix. The content is unchanged while the counter is.
     #[must_use]
     pub fn changes(&self, prefix: &str) -> u64 {
         self.read_state().content.get(prefix).map_or(0, |keys| keys.changes)
     }
 
-    /// The whole content, in order.
+    /// Returns the whole content, in order.
     #[must_use]
     pub fn dump(&self) -> Vec<(String, String, Bytes)> {
         let state = self.read_state();
@@ -146,8 +146,8 @@ impl State {
                     return;
                 }
                 let erased: Undo = self.change(prefix, |keys| {
-                    let doomed = keys.extract_if(start.to_string()..end.to_string(), |_, _| true);
-                    doomed.map(|(key, before)| ((prefix.to_string(), key), Some(before))).collect()
+                    let removed = keys.extract_if(start.to_string()..end.to_string(), |_, _| true);
+                    removed.map(|(key, before)| ((prefix.to_string(), key), Some(before))).collect()
                 });
                 if let Some(undo) = undo {
                     undo.extend(erased);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_undoes_what_was_not_synced_and_nothing_else() {
+    fn crash_undoes_only_unsynced_writes() {
         let store = MemoryStore::new();
         store.apply(&put("a", "1"), false).unwrap();
         store.apply(&put("b", "1"), true).unwrap();
@@ -250,7 +250,7 @@ mod tests {
         store.crash();
         assert_eq!(keys(&store), ["a=1", "b=1"]);
         fork.crash();
-        assert_eq!(keys(&fork), ["a=2", "b=1"], "what a crash kept is durable");
+        assert_eq!(keys(&fork), ["a=2", "b=1"], "writes that survived a crash are durable");
     }
 
     #[test]
@@ -263,7 +263,7 @@ mod tests {
         let after = store.changes("p");
         assert!(after > before);
         store.crash();
-        assert!(store.changes("p") > after, "what is undone is a change, too");
+        assert!(store.changes("p") > after, "an undo also counts as a change");
     }
 
     #[test]

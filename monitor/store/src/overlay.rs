@@ -1,4 +1,4 @@
-//! Writes that can be read before the store shows them.
+//! An overlay of writes that are readable before the store has applied them.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
@@ -15,29 +15,30 @@ use crate::changes::{Changes, Page};
 pub(crate) struct Layer {
     pub(crate) id: u64,
     pub(crate) write: Arc<Transaction>,
-    /// One for each op. A layer lives for a few reads, so to go through these is quicker than to build a table.
+    /// The key hash of each op. A layer serves only a few reads, so scanning these is faster than building a hash
+    /// table.
     pub(crate) hashes: Vec<u32>,
 }
 
-/// Oldest first.
+/// Layers of writes, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Overlay(pub(crate) VecDeque<Layer>);
 
-/// Stands for the keys of a range. No key has this hash.
+/// The hash that stands for all keys of a range. No key has this hash.
 pub(crate) const ANY_KEY: u32 = 0;
 
 pub(crate) fn hash(prefix: &str, key: &str) -> u32 {
-    // Tests have few hashes, so that keys share them.
+    // Tests use few distinct hashes, to force collisions.
     let mask = if cfg!(test) { 7 } else { u32::MAX };
     (FixedState::default().hash_one((prefix, key)) as u32 & mask).max(1)
 }
 
-/// A value of a write may be a part of a whole Paxos value, which nobody should keep alive by keeping what they read.
+/// Copies a value. It may be a slice of a whole Paxos value, which a reader that keeps it must not keep alive.
 pub(crate) fn detached(value: &Bytes) -> Bytes {
     Bytes::copy_from_slice(value)
 }
 
-/// What an op leaves in a key, if it concerns that key.
+/// Returns the key's value after `op`, or `None` if `op` does not affect the key.
 pub(crate) fn outcome<'a>(op: &'a Op, prefix: &str, key: &str) -> Option<Option<&'a Bytes>> {
     match op {
         Op::Put { prefix: p, key: k, value } => (k == key && p == prefix).then_some(Some(value)),
@@ -60,7 +61,7 @@ impl Layer {
 }
 
 impl Overlay {
-    /// What the writes leave in a key, if any of them concerns it.
+    /// Returns the key's value after the writes, or `None` if none of them affects the key.
     pub(crate) fn find(&self, prefix: &str, key: &str) -> Option<Option<&Bytes>> {
         let wanted = hash(prefix, key);
         self.0.iter().rev().find_map(|layer| {

@@ -1,54 +1,55 @@
-//! The trait of backends.
+//! The trait that store backends implement.
 
 use std::sync::Arc;
 
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
-/// Hears how a compaction has ended.
+/// A callback that receives the result of a compaction.
 pub type Compacted = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
-/// A store that can be written. It is shared: one thread writes while others read.
+/// A writable store. It is shared: one thread writes while others read.
 ///
 /// Writes become durable in the order in which they were applied: when a power cut undoes an un-synced
 /// write, it undoes every later one too. A synced write makes all writes before it durable.
 pub trait KvStore: KvRead + Send + Sync {
-    /// Applies transactions in order and as one: after a crash either all of them are there or none.
-    /// With `sync` they are durable when the call returns.
+    /// Applies transactions in order and atomically: after a crash either all of them are present or none. With
+    /// `sync` they are durable when the call returns.
     ///
     /// # Errors
-    /// [`StoreError`] when the backend failed. What reached the disk is then unknown, so the caller must
-    /// not try again but stop the process: a page that failed to be written may read back as written.
+    /// [`StoreError`] when the backend failed. What reached the disk is then unknown, so the caller must exit the
+    /// process rather than retry: a page that failed to be written may read back as written.
     fn apply(&self, batch: &[Transaction], sync: bool) -> Result<(), StoreError>;
 
-    /// The half of [`KvStore::apply`] that waits for the disk. A backend that daemons run on does not show the batch to
-    /// readers before [`KvStore::reveal`]. For one thread at a time.
+    /// Writes a batch to disk: the blocking half of [`KvStore::apply`]. A production backend hides the batch from
+    /// readers until [`KvStore::reveal`]. Only one thread may call this at a time.
     ///
     /// # Errors
-    /// The same.
+    /// As [`KvStore::apply`].
     fn record(&self, batch: Vec<Arc<Transaction>>, sync: bool) -> Result<(), StoreError> {
         self.apply(&batch.into_iter().map(Arc::unwrap_or_clone).collect::<Vec<_>>(), sync)
     }
 
-    /// The other half, for the oldest batch that was recorded and not revealed. So a reader chooses when its store changes.
+    /// Exposes the oldest batch that was recorded and not yet revealed: the other half of [`KvStore::apply`]. This
+    /// lets a reader choose when its store changes.
     fn reveal(&self) {}
 
-    /// About how many bytes the store takes where it is kept.
+    /// Returns the approximate size of the store on its medium, in bytes.
     fn size_bytes(&self) -> u64;
 
-    /// Compacts everything in the background, so that no write waits. `done` is called at the end, or when the store is
-    /// closed before.
+    /// Compacts everything in the background, without blocking writes. `done` is called on completion, or when the
+    /// store is closed first.
     fn compact(&self, done: Compacted);
 
-    /// Makes a copy of the whole content beside the store, and returns its path. The caller must have no writes under
-    /// way that the copy needs.
+    /// Copies the whole content next to the store, and returns the path of the copy. The caller must have no writes
+    /// in progress that the copy needs.
     ///
     /// # Errors
-    /// [`StoreError`] when there is no room, when the backend failed, or when it has no place for copies.
+    /// [`StoreError`] when the disk is full, when the backend failed, or when it does not support copies.
     fn keep_copy(&self) -> Result<String, StoreError> {
-        Err(StoreError::Backend("this kind of store has no place for a copy".into()))
+        Err(StoreError::Backend("this store backend does not support copies".into()))
     }
 
-    /// A checksum of all keys and values of a prefix; equal for equal content in every backend.
+    /// Returns a checksum of all keys and values of a prefix. Equal content has the same checksum in every backend.
     ///
     /// # Errors
     /// As [`KvRead::scan`].
@@ -71,10 +72,10 @@ pub trait KvStore: KvRead + Send + Sync {
     }
 }
 
-/// Bounds what is held in memory at once.
+/// Number of keys read at a time, which bounds memory use.
 const DIGEST_PAGE_KEYS: usize = 256;
 
-/// What [`KvStore::digest`] says of a prefix.
+/// The result of [`KvStore::digest`] for a prefix.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest {
     pub keys: u64,

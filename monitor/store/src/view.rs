@@ -1,11 +1,11 @@
-//! What the core reads: the store as of the last write that it was told of.
+//! The core's view of the store, as of the last write that was reported to it as persisted.
 //!
 //! ```text
 //!   writes   ... 4 | 5   6   | 7 (synced)   8
 //!            store | overlay | hidden
 //! ```
-//! A write without a sync promises only that it can be read. So it is shown from memory as soon as all writes before it
-//! are shown, and nobody waits for the writer's thread.
+//! A write without a sync guarantees only that it is readable. So it is served from memory as soon as all earlier
+//! writes are visible, without waiting for the writer thread.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -18,23 +18,25 @@ use crate::cache::Cache;
 use crate::overlay::{Layer, Overlay, detached};
 use crate::store::KvStore;
 
-/// A store with later writes on top. It must be told of every write, and the store changes by [`View::advance`] alone.
+/// A store with later writes on top. Every write must be registered with it, and only [`View::advance`] may change
+/// the store.
 #[derive(Debug)]
 pub struct View<S> {
     store: Arc<S>,
     overlay: Overlay,
-    /// With whether each is synced.
+    /// Writes that are not visible yet, each with its sync flag.
     hidden: VecDeque<(Layer, bool)>,
     cache: RefCell<Cache>,
-    /// The store has all writes up to this one.
+    /// The ID of the last write that the store has applied.
     stored: u64,
 }
 
-/// More writes wait for the store, so that a slow disk slows down those who write instead of filling the memory.
+/// Maximum number of writes visible ahead of the store. Further writes wait, so that a slow disk throttles writers
+/// instead of filling the memory.
 const OVERLAY_WRITES_MAX: usize = 4;
 
 impl<S: KvStore> View<S> {
-    /// Over a store that shows all writes so far.
+    /// Creates a view of a store in which all writes so far are visible.
     pub fn new(store: Arc<S>) -> Self {
         Self {
             store,
@@ -45,17 +47,17 @@ impl<S: KvStore> View<S> {
         }
     }
 
-    /// A write is on its way to the store; ids must rise.
+    /// Registers a write that was queued for the store. IDs must increase.
     pub fn note_write(&mut self, id: u64, write: Arc<Transaction>, sync: bool) {
         self.hidden.push_back((Layer::new(id, write), sync));
     }
 
-    /// Whether a further write would have to wait for the store.
+    /// Returns whether a further write would have to wait for the store.
     pub fn is_full(&self) -> bool {
         self.shown_early() + self.hidden.len() >= OVERLAY_WRITES_MAX
     }
 
-    /// Whether the next write need not wait for the store.
+    /// Returns whether the next write can become visible without waiting for the store.
     pub fn can_show_next(&self) -> bool {
         self.shown_early() < OVERLAY_WRITES_MAX && self.hidden.front().is_some_and(|(_, sync)| !sync)
     }
@@ -64,7 +66,7 @@ impl<S: KvStore> View<S> {
         self.overlay.0.iter().rev().take_while(|layer| layer.id > self.stored).count()
     }
 
-    /// Shows the next write if that need not wait for the store, and returns its id.
+    /// Exposes the next write if it need not wait for the store, and returns its ID.
     pub fn show_next(&mut self) -> Option<u64> {
         let can_show = self.can_show_next();
         let (layer, _) = self.hidden.pop_front_if(|_| can_show)?;
@@ -74,14 +76,15 @@ impl<S: KvStore> View<S> {
         Some(id)
     }
 
-    /// Has the store reveal its next batch, which ends with write `last`. Returns whether more is shown now.
+    /// Reveals the store's next batch, which ends with write `last`. Returns whether more writes are visible now.
     pub fn advance(&mut self, last: u64) -> bool {
         self.stored = last;
         self.overlay.0.retain(|layer| layer.id > last);
         let hidden = self.hidden.len();
         while let Some((layer, _)) = self.hidden.pop_front_if(|(layer, _)| layer.id <= last) {
             self.cache.get_mut().update(&layer);
-            // The core reads a commit next, and the store would have to sort all that it has in memory for that.
+            // Keep the layer: the core reads a commit next, and the store would have to sort everything that it has
+            // in memory for that.
             self.overlay.0.push_back(layer);
         }
         self.store.reveal();
@@ -96,7 +99,8 @@ impl<S: KvRead> KvRead for View<S> {
             return Ok(known.cloned());
         }
         let value = match self.overlay.find(prefix, key) {
-            // A version is read once, when it is new, and would push the counters out. They have eight or sixteen bytes.
+            // A version is read only once, when it is new, and would evict the counters, which have eight or
+            // sixteen bytes.
             Some(Some(value)) if value.len() > 16 => return Ok(Some(detached(value))),
             Some(value) => value.map(detached),
             None => self.store.read(prefix, key)?,
@@ -120,12 +124,12 @@ mod tests {
     use crate::changes::tests::{KEYS, PREFIXES, any_write};
 
     #[test]
-    fn it_shows_the_writes_that_it_has_reported_and_no_synced_one_early() {
+    fn shows_reported_writes_and_no_synced_write_early() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let store = MemoryStore::new();
         let (below, mut queued) = (Arc::new(MemoryStore::new()), Vec::new());
         let mut view = View::new(below.clone());
-        // By id: the store after a write, and whether that is synced.
+        // By ID: the store after a write, and whether that write is synced.
         let mut history = vec![(store.clone(), true)];
         let (mut stored, mut shown, mut early) = (0, 0, 0);
         for _ in 0..4000 {

@@ -8,8 +8,8 @@
 //! ```
 //!
 //! Writes that arrive while a batch is being written go into the next one. After a failed write nothing more is
-//! written, and the process must end: after a failed fsync it is unknown what is on the disk, and a second attempt may
-//! report success for pages that were dropped.
+//! written, and the process must exit: after a failed fsync it is unknown what is on the disk, and a second attempt
+//! may report success for pages that were dropped.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -20,26 +20,26 @@ use mon_types::kv::{StoreError, Transaction};
 
 use crate::store::KvStore;
 
-/// The thread's handle; dropping it finishes what was queued, and all reports have been made by then.
+/// The thread's handle. Dropping it waits until all queued writes are written and reported.
 #[derive(Debug)]
 pub struct Writer {
-    /// None once it is being dropped.
+    /// `None` once the writer is being dropped.
     queue: Option<Sender<Pending>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// A round that the store has recorded. Whoever reads the store [reveals](KvStore::reveal) it.
+/// A batch of writes that the store has recorded. The store's reader [reveals](KvStore::reveal) it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Round {
-    /// The last write of it; all with lower numbers are in the store too.
+    /// The ID of the batch's last write; all writes with lower IDs are in the store too.
     pub last: u64,
-    /// How many writes it took together.
+    /// The number of writes in the batch.
     pub writes: usize,
-    /// Their size in bytes.
+    /// The size of the batch in bytes.
     pub bytes: u64,
-    /// Whether it, and all before it, are on the disk.
+    /// Whether this batch and all earlier ones are on disk.
     pub synced: bool,
-    /// What the write, with its fsync, took.
+    /// The latency of the write, including its fsync.
     pub took: Duration,
 }
 
@@ -52,7 +52,7 @@ pub struct Round {
 pub struct WriteFailed {
     /// The first write of the round that failed.
     pub first: u64,
-    /// What the store said.
+    /// The store's error.
     pub cause: StoreError,
 }
 
@@ -62,15 +62,15 @@ struct Pending {
     sync: bool,
 }
 
-/// A round takes what waits up to this size, so that a bulk load (store sync) does not become one huge
-/// batch in memory. The write that crosses it is the last one taken.
+/// Size limit of a round, so that a bulk load (store sync) does not become one huge batch in memory. The write that
+/// crosses the limit is the last one in the round.
 const ROUND_BYTES_MAX: u64 = 8 << 20;
 
 impl Writer {
     /// Starts the thread. `report` is called on it after each round, and once after a failure.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// When the thread cannot be spawned.
     pub fn start(
         store: Arc<dyn KvStore>,
         report: impl FnMut(Result<Round, WriteFailed>) + Send + 'static,
@@ -82,13 +82,13 @@ impl Writer {
         Ok(Self { queue: Some(queue), thread: Some(thread) })
     }
 
-    /// Has all queued writes written.
+    /// Wakes the thread, which writes everything that is queued.
     pub fn wake(&self) {
         self.thread.iter().for_each(|thread| thread.thread().unpark());
     }
 
-    /// Queues a write until [`Writer::wake`] at the latest; ids must rise. After a failure it is dropped, as the report of the
-    /// failure said.
+    /// Queues a write, which starts at the next [`Writer::wake`] at the latest. IDs must increase. After a reported
+    /// failure the write is dropped.
     pub fn queue(&self, id: u64, transaction: Arc<Transaction>, sync: bool) {
         if let Some(queue) = &self.queue {
             let _ = queue.send(Pending { id, transaction, sync });
@@ -167,7 +167,7 @@ mod tests {
         writer.wake();
     }
 
-    /// A store whose writes wait until the test lets them go on.
+    /// A store whose writes block until the test releases them.
     struct Gated {
         inner: MemoryStore,
         entered: std::sync::mpsc::SyncSender<usize>,
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_arrives_during_a_round_rides_in_the_next() {
+    fn writes_during_a_round_are_batched_into_the_next() {
         let (entered, entries) = sync_channel(8);
         let (go, gate) = channel();
         let store = Arc::new(Gated { inner: MemoryStore::new(), entered, go: Mutex::new(gate) });
