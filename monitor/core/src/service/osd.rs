@@ -1,13 +1,14 @@
-//! The OSD map, Ceph's `OSDMonitor`: which OSDs there are and run, what pools there are, and where data is placed.
+//! The OSD map service, Ceph's `OSDMonitor`: OSDs and their states, pools, and data placement.
 //!
 //! ```text
-//! osdmap/N               what makes epoch N of the map before it; osdmap/full_N the whole map
-//! osd_metadata/ID        what an OSD told of itself when it booted
-//! osd_pg_creating/creating   placement groups that OSDs have still to make: see `creating`
-//! osd_snap/...           which snapshots are purged, and since when
+//! osdmap/N               the incremental of epoch N; osdmap/full_N is the full map
+//! osd_metadata/ID        the metadata that an OSD reported at boot
+//! osd_pg_creating/creating   PGs that OSDs have yet to create: see `creating`
+//! osd_snap/...           purged snapshots, and the epochs in which they were purged
 //! ```
-//! What maps are, and how one follows from another, is the library `mon-osdmap`. All operations of a round change the same
-//! [`Incremental`], each seeing what those before it did; `seal` makes the next epoch of it.
+//! The `mon-osdmap` crate defines the maps and applies incrementals. All operations of a round modify the same
+//! [`Incremental`], and each sees the changes of the earlier ones. The `finalize` module builds the next epoch from
+//! it.
 
 pub(crate) mod cephfs;
 mod commands;
@@ -60,20 +61,20 @@ pub(crate) use self::pg::prime::take_index;
 pub(crate) use self::query::{all_metadata, counts, hosts, objectstore, summary, summary_json};
 pub(crate) use self::stretch::osds_elsewhere;
 
-/// The service.
+/// The OSD map service.
 pub(crate) struct Osd;
 
-/// The map as committed.
+/// The committed OSD map.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Committed {
     pub(crate) versions: Versions,
     pub(crate) map: OsdMap,
-    /// Groups that OSDs have still to make.
+    /// PGs that OSDs have yet to create.
     creating: Arc<Creating>,
-    /// The same by the OSD that is to make them, once one has asked.
+    /// The creating PGs by primary OSD, computed on first use.
     creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
     recent: recent::RecentSteps,
-    /// What health has to say of this map.
+    /// Cached health findings for this map.
     found: Arc<health::Found>,
     compiled: OnceLock<Arc<Compiled>>,
     /// Set after a restore, until no OSD has a newer map.
@@ -87,29 +88,30 @@ impl Committed {
     }
 }
 
-/// What a round changes. Some of it is large, and shared with the copy that is kept while a command is prepared.
+/// The pending changes of a round. Large fields are shared with the copy that is kept while a command is prepared.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
-    /// What makes the next map, once anybody has looked at it to change it.
+    /// The pending incremental, created on first mutable access.
     inc: Option<Arc<Incremental>>,
-    /// The next CRUSH map. It goes into `inc` when that is sealed.
+    /// The pending CRUSH map. It is encoded into `inc` when the epoch is finalized.
     crush: Option<Arc<CrushMap>>,
-    /// Whether there is to be a next map. Refused operations may have looked at `inc`.
+    /// Whether a new epoch must be proposed. `inc` alone does not show that: rejected operations may have created
+    /// it.
     pub(super) is_due: bool,
-    /// Whether the round has had its upkeep.
+    /// Whether upkeep has run in this round.
     has_upkeep: bool,
-    /// What OSDs tell of themselves; none forgets it.
+    /// Pending OSD metadata. `None` removes the entry.
     metadata: Arc<BTreeMap<OsdId, Option<Metadata>>>,
-    /// Groups that OSDs have made.
+    /// PGs that OSDs have reported as created.
     created: Arc<BTreeSet<PgId>>,
-    /// Groups that are to be made anew, as their data is lost.
+    /// PGs to recreate because their data is lost.
     recreated: Vec<PgId>,
-    /// Ids that the removal of a self-managed snapshot has used up. They count as purged.
+    /// Snapshot IDs consumed by the removal of a self-managed snapshot. They count as purged.
     unused_snap_ids: Vec<(PoolId, u64)>,
     restore: restore::Changes,
 }
 
-/// What the leader has heard of OSDs.
+/// The leader's in-memory state about OSDs.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
     beacons: BTreeMap<OsdId, Beacon>,
@@ -117,9 +119,9 @@ pub(crate) struct Live {
     /// The down-to-out timers of OSDs that are down and in. Every member keeps them, so an election does not restart them.
     down_since: BTreeMap<OsdId, down_out::Timer>,
     last_epoch_clean: LastEpochClean,
-    /// Since when a lost site of a stretched cluster catches up.
+    /// The recovery of a failed site in stretch mode, with its start time.
     recovery: Option<stretch::Recovery>,
-    /// Whether the map that we build on has been compared with what is stored since we lead.
+    /// Whether the in-memory map has been verified against the store since this monitor became leader.
     is_checked: bool,
     index: prime::Index,
 }
@@ -160,26 +162,26 @@ impl Service for Osd {
         restore::COMMANDS,
     ];
     const MESSAGES: &'static [Handler] = &[
-        handler!(Query, MonGetOsdMap, |read, requester, asked| share::ranges(&read.view, requester, asked)
+        handler!(Query, MonGetOsdMap, |read, requester, request| share::ranges(&read.view, requester, request)
             .map(Some)),
-        handler!(Query, GetPurgedSnaps, |read, requester, asked| match requester.may("osd", Access::READ) {
-            true => Ok(Some(snaps::purged(&read.view, asked)?.into())),
+        handler!(Query, GetPurgedSnaps, |read, requester, request| match requester.may("osd", Access::READ) {
+            true => Ok(Some(snaps::purged(&read.view, request)?.into())),
             false => Ok(None),
         }),
-        handler!(Update, OsdBoot, |round, from, told| Ok(boot::boot(round, from, told))),
-        handler!(Update, OsdFailure, |round, from, told| Ok(failure::report(round, from, told))),
-        handler!(Update, OsdAlive, |round, from, told| Ok(beacon::alive(round, from, told))),
-        handler!(Update, OsdMarkMeDown, |round, from, told| Ok(failure::mark_me_down(round, from, told))),
-        handler!(Update, OsdMarkMeDead, |round, from, told| Ok(failure::mark_me_dead(round, from, told))),
-        handler!(Update, OsdFull, |round, from, told| Ok(beacon::full(round, from, told))),
-        handler!(Update, OsdBeacon, |round, from, told| Ok(beacon::beacon(round, from, told))),
-        handler!(Update, OsdPgTemp, |round, from, told| Ok(pg_temp::wish(round, from, told))),
-        handler!(Update, OsdPgCreated, |round, from, told| Ok(creating::created(round, from, told))),
-        handler!(Update, OsdPgReadyToMerge, |round, from, told| Ok(pg_temp::ready_to_merge(
-            round, from, told
+        handler!(Update, OsdBoot, |round, from, message| Ok(boot::boot(round, from, message))),
+        handler!(Update, OsdFailure, |round, from, message| Ok(failure::report(round, from, message))),
+        handler!(Update, OsdAlive, |round, from, message| Ok(beacon::alive(round, from, message))),
+        handler!(Update, OsdMarkMeDown, |round, from, message| Ok(failure::mark_me_down(round, from, message))),
+        handler!(Update, OsdMarkMeDead, |round, from, message| Ok(failure::mark_me_dead(round, from, message))),
+        handler!(Update, OsdFull, |round, from, message| Ok(beacon::full(round, from, message))),
+        handler!(Update, OsdBeacon, |round, from, message| Ok(beacon::beacon(round, from, message))),
+        handler!(Update, OsdPgTemp, |round, from, message| Ok(pg_temp::wish(round, from, message))),
+        handler!(Update, OsdPgCreated, |round, from, message| Ok(creating::created(round, from, message))),
+        handler!(Update, OsdPgReadyToMerge, |round, from, message| Ok(pg_temp::ready_to_merge(
+            round, from, message
         ))),
-        handler!(Update, PoolOp, |round, from, asked| pool::operation(round, from, asked)),
-        handler!(Update, RemoveSnaps, |round, from, asked| snaps::remove(round, from, asked)),
+        handler!(Update, PoolOp, |round, from, request| pool::operation(round, from, request)),
+        handler!(Update, RemoveSnaps, |round, from, request| snaps::remove(round, from, request)),
     ];
     const TOPICS: &'static [Topic] = &[share::OSDMAP, creating::TOPIC];
     type Map = Committed;
@@ -198,7 +200,7 @@ impl Service for Osd {
     fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
             beacon::map_changed(here);
-            // What health says of the new map.
+            // Recompute the health checks for the new map.
             here.want_upkeep();
         }
         Ok(())
@@ -206,7 +208,7 @@ impl Service for Osd {
 
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
         let Live { index, reports, down_since, last_epoch_clean, .. } = std::mem::take(&mut here.live.osd);
-        // OSDs do not repeat a report, and they take it back with whoever leads.
+        // OSDs do not resend failure reports, and they send cancellations to the current leader.
         let reports = if quorum.we_lead { reports } else { BTreeMap::new() };
         here.live.osd = Live { index, reports, down_since, last_epoch_clean, ..Live::default() };
         beacon::map_changed(here);
@@ -244,11 +246,11 @@ impl Service for Osd {
     }
 }
 
-/// How much of a round a command takes, from 0 to 1. Those on pools and the hierarchy look at every OSD, and a hundred of
-/// them in one turn would keep the heartbeats of a large cluster waiting.
+/// Returns the fraction of a round that a command uses, from 0 to 1. Pool and CRUSH commands visit every OSD, so a
+/// hundred of them in one round would delay the heartbeats of a large cluster.
 pub(crate) fn share_of_round(map: &OsdMap, command: &str) -> f32 {
     const OSDS_PER_ROUND: f32 = 20_000.0;
-    let looks_at_all =
+    let visits_all_osds =
         ["osd crush ", "osd pool ", "osd purge"].iter().any(|words| command.starts_with(words));
-    if looks_at_all { map.osds.len() as f32 / OSDS_PER_ROUND } else { 0.0 }
+    if visits_all_osds { map.osds.len() as f32 / OSDS_PER_ROUND } else { 0.0 }
 }

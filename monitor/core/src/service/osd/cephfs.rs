@@ -1,5 +1,5 @@
-//! Pools that file systems use: which may be, and what is noted at them. OSDs let clients in by those notes
-//! (`allow rw tag cephfs data=NAME`).
+//! CephFS pools: suitability checks and application tags. OSDs authorize clients by these tags (`allow rw tag
+//! cephfs data=NAME`).
 
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
@@ -9,31 +9,31 @@ use crate::service::Round;
 use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Errno, Failure};
 
-/// What a pool is for.
+/// The role of a pool in a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Use {
     /// Directories, inodes and journals.
     Metadata,
-    /// Files, and what the first data pool has of all others.
+    /// The first data pool: file data, and metadata about the files in all other data pools.
     DefaultData,
-    /// Files.
+    /// File data.
     Data,
 }
 
 const APPLICATION: &str = "cephfs";
 
-/// The pool of that name.
+/// Looks up a pool by name.
 pub(crate) fn named(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
     let id = round.next_osdmap().pool_named(name);
     id.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pool '{name}' does not exist")))
 }
 
-/// The pool of that name, or else the ID that the text spells, whether or not such a pool exists.
+/// Looks up a pool by name, or else parses the text as a pool ID, whether or not that pool exists.
 pub(crate) fn named_or_numbered(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
     named(round, name).or_else(|missing| name.parse().map(PoolId).map_err(|_| missing))
 }
 
-/// Whether a pool can be used so; gives advice about it.
+/// Checks that a pool is suitable for a role. Returns advice for the command reply.
 pub(crate) fn check(
     round: &mut Round<'_>,
     id: PoolId,
@@ -113,7 +113,7 @@ fn owner(name: &str, pool: &Pool) -> Option<String> {
     ))
 }
 
-/// Puts advice in front of a refusal.
+/// Prepends advice to the message of a rejection.
 pub(crate) fn after(advice: &str, failure: Failure) -> Failure {
     match failure {
         Failure::Refused(errno, text) => Failure::Refused(errno, format!("{advice}{text}")),
@@ -121,22 +121,22 @@ pub(crate) fn after(advice: &str, failure: Failure) -> Failure {
     }
 }
 
-/// Notes at its pools whose they are.
+/// Tags the metadata and data pools with the name of their file system.
 pub(crate) fn take(round: &mut Round<'_>, fs: &str, metadata: PoolId, data: &[PoolId]) {
     let data = data.iter().map(|id| (*id, "data"));
     let mut is_new = false;
     for (id, what) in data.chain([(metadata, "metadata")]) {
         let mut map = round.next_osdmap();
         let Some(pool) = map.pool_mut(id) else { continue };
-        let notes = pool.application_metadata.entry(APPLICATION.into()).or_default();
-        is_new |= notes.insert(what.into(), fs.into()).is_none_or(|before| before != *fs);
+        let tags = pool.application_metadata.entry(APPLICATION.into()).or_default();
+        is_new |= tags.insert(what.into(), fs.into()).is_none_or(|before| before != *fs);
     }
     if is_new {
         announce(round);
     }
 }
 
-/// Metadata come first when OSDs recover, and are spread over more groups than their size asks for.
+/// Sets the options of a metadata pool: a higher recovery priority, and more PGs than its size alone would get.
 pub(crate) fn prepare_metadata(round: &mut Round<'_>, id: PoolId) {
     let options = [
         ("recovery_priority", OptionValue::Int(5)),

@@ -1,4 +1,5 @@
-//! What people set about OSDs. Answers are those of stock monitors to the last blank: scripts read them.
+//! Administrator commands for OSDs. Replies match ceph-mon's exactly, including whitespace, because scripts parse
+//! them.
 
 pub(super) mod blocklist;
 pub(super) mod flags;
@@ -15,15 +16,15 @@ use mon_types::release::{Release, ReleaseNumber};
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Round, View};
 
-/// The OSD that an argument names, whether there is one or not.
+/// Parses an OSD ID argument. The OSD need not exist.
 pub(in crate::service::osd) fn osd(call: &Call, name: &str) -> Result<OsdId, Failure> {
     let number = call.arguments.int(name).and_then(|number| i32::try_from(number).ok());
     number
         .map(OsdId)
-        .ok_or_else(|| Failure::refused(Errno::EINVAL, format!("'{name}' is no number of an OSD")))
+        .ok_or_else(|| Failure::refused(Errno::EINVAL, format!("'{name}' is not a valid OSD id")))
 }
 
-/// An OSD that must be there.
+/// Parses an OSD ID argument, and rejects it unless the OSD exists.
 pub(super) fn existing_osd(round: &mut Round<'_>, call: &Call, name: &str) -> Result<OsdId, Failure> {
     let id = osd(call, name)?;
     match round.next_osdmap().exists(id) {
@@ -46,7 +47,7 @@ fn needs_firefly(round: &mut Round<'_>, feature: &str) -> Result<(), Failure> {
     Err(Failure::refused(Errno::EPERM, text))
 }
 
-/// The placement group that a command names. It must be there.
+/// Parses the `pgid` argument, and rejects it unless the PG exists.
 pub(super) fn group(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
     let text = call.arguments.text("pgid").unwrap_or_default();
     let pg: PgId =
@@ -63,11 +64,11 @@ pub(super) fn group(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
     }
 }
 
-/// What a command's list of OSDs means.
+/// A command's parsed list of OSDs.
 pub(super) enum Named {
-    /// Every OSD that there is. Those that need no change are not mentioned.
+    /// All existing OSDs. The reply omits those that need no change.
     All(Vec<OsdId>),
-    /// These, and for each word that is no OSD what is wrong with it.
+    /// The listed OSDs, with an error message for each word that is not a valid OSD ID.
     Single(Vec<Result<OsdId, String>>),
 }
 
@@ -76,7 +77,7 @@ pub(in crate::service::osd) fn is_wildcard(words: &[&str]) -> bool {
     words.first().is_some_and(|word| ["any", "all", "*"].contains(word))
 }
 
-/// Reads lists such as `3 osd.4`, `all`, `any` or `*`.
+/// Parses lists such as `3 osd.4`, `all`, `any` or `*`.
 pub(super) fn named(round: &mut Round<'_>, call: &Call) -> Named {
     let words = call.arguments.texts("ids");
     if is_wildcard(&words) {
@@ -87,7 +88,7 @@ pub(super) fn named(round: &mut Round<'_>, call: &Call) -> Named {
     Named::Single(words.into_iter().map(parse_osd).collect())
 }
 
-/// `3` or `osd.3`; what a stock monitor says to anything else.
+/// Parses `3` or `osd.3`. Returns ceph-mon's error message for anything else.
 pub(super) fn parse_osd(word: &str) -> Result<OsdId, String> {
     match osd_number(word) {
         Ok(number) if number >= 0 => Ok(OsdId(number)),
@@ -96,7 +97,7 @@ pub(super) fn parse_osd(word: &str) -> Result<OsdId, String> {
     }
 }
 
-/// The number in `3` or `osd.3`, whatever it is.
+/// Parses the number in `3` or `osd.3`, without a range check.
 pub(in crate::service::osd) fn osd_number(word: &str) -> Result<i32, String> {
     let number = word.strip_prefix("osd.").unwrap_or(word);
     number.parse().map_err(|_| format!("Expected option value to be integer, got '{number}'"))

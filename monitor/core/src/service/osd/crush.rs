@@ -1,4 +1,5 @@
-//! Commands on the CRUSH map. Edits are those of the library `mon-osdmap`; here is who asks for them, and what is answered.
+//! The CRUSH map commands. The `mon-osdmap` crate implements the edits; this module parses commands and builds
+//! replies.
 
 mod classes;
 mod erasure;
@@ -31,7 +32,7 @@ use crate::service::Round;
 use crate::service::osd::epoch::pending::set_crush;
 use crate::service::request::{Call, Errno, Failure};
 
-/// JSON whichever format is asked for. Stock ends what is for people twice.
+/// Formats a value as JSON regardless of the requested format. In plain format, ceph-mon adds a second newline.
 fn always_json(call: &Call, value: &Value) -> Bytes {
     let mut output = to_json(call.arguments.format(), value).to_vec();
     if call.arguments.format() == Format::Plain {
@@ -40,7 +41,7 @@ fn always_json(call: &Call, value: &Value) -> Bytes {
     output.into()
 }
 
-/// Makes an edit of the next map, all or nothing.
+/// Applies an edit to the pending CRUSH map atomically.
 fn edit<T>(
     round: &mut Round<'_>,
     change: impl FnOnce(&mut CrushMap) -> Result<T, EditError>,
@@ -51,7 +52,7 @@ fn edit<T>(
     Ok(result)
 }
 
-/// Refuses a map that clients would not understand who are let in.
+/// Rejects a map that clients allowed by `require_min_compat_client` would not support.
 fn check_clients(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
     let allowed = round.next_osdmap().require_min_compat_client();
     let mut map = round.osdmap().clone();

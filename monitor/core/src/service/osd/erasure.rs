@@ -42,7 +42,7 @@ pub(super) const COMMANDS: &[Command] = &[
     write("osd erasure-code-profile rm", "remove an erasure-code profile that no pool uses", remove),
 ];
 
-/// The profile of pools and rules that name none.
+/// The profile for pools and rules that do not name one.
 pub(super) const DEFAULT: &str = "default";
 
 /// Limit on a profile's name and settings together. Every OSD map carries all profiles.
@@ -134,7 +134,8 @@ fn configured(view: &View<'_>) -> Result<Profile, Failure> {
     Profile::parse(&view.option(opt::OSD_POOL_DEFAULT_ERASURE_CODE_PROFILE))
 }
 
-/// The default profile of a new cluster; none if `osd_pool_default_erasure_code_profile` does not parse.
+/// Returns the default profile of a new cluster, or `None` if `osd_pool_default_erasure_code_profile` does not
+/// parse.
 pub(super) fn initial_profile(view: &View<'_>) -> Option<ErasureCodeProfile> {
     configured(view).ok().map(|profile| (&profile).into())
 }
@@ -153,7 +154,7 @@ pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: boo
     Ok(true)
 }
 
-/// The code of a profile in the next map.
+/// Loads the erasure code of a profile in the pending map.
 pub(super) fn code(round: &mut Round<'_>, name: &str) -> Result<Code, Failure> {
     let release = round.identity.release;
     Code::of(release, round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()))

@@ -1,4 +1,4 @@
-//! Pools that take no more: their quota is reached, or a device that they use is full.
+//! The full flags of pools: set when a quota is reached, or when one of the pool's OSDs is full.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use crate::service::osd::epoch::pending::announce;
 use crate::service::{Round, View, log};
 
-/// Devices by how full they are, worst first, and what that makes of pools.
+/// The OSD fullness states, worst first, each with the pool flag that it causes.
 const DEGREES: [(OsdState, PoolFlags); 3] = [
     (OsdState::FULL, PoolFlags::FULL),
     (OsdState::BACKFILLFULL, PoolFlags::BACKFILLFULL),
@@ -19,13 +19,13 @@ const DEGREES: [(OsdState, PoolFlags); 3] = [
 ];
 const OF_DEVICES: PoolFlags = PoolFlags::FULL.with(PoolFlags::BACKFILLFULL).with(PoolFlags::NEARFULL);
 
-/// A ratio from the configuration, which may be given in percent.
+/// Reads a ratio from the configuration, where it may be a percentage.
 pub(super) fn configured_ratio(view: &View<'_>, option: Key<f64>) -> f32 {
     let ratio = view.option(option) as f32;
     if ratio > 1.0 { ratio / 100.0 } else { ratio }
 }
 
-/// A ratio of 0 counts as unset: the next epoch puts the configured one back.
+/// Resets ratios of 0, which count as unset, to their configured values in the next epoch.
 pub(super) fn restore_ratios(view: &View<'_>, inc: &mut Incremental) {
     let map = &view.maps.osd.map;
     for (now, next, option) in [
@@ -39,7 +39,8 @@ pub(super) fn restore_ratios(view: &View<'_>, inc: &mut Incremental) {
     }
 }
 
-/// Gives pools the state of the fullest OSD that they may use. OSDs that are down or out take no writes, and do not count.
+/// Flags each pool with the state of the fullest OSD that it may use. OSDs that are down or out take no writes, and
+/// do not count.
 pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
     let filling: Vec<(OsdId, OsdState)> = next
         .existing()
@@ -49,7 +50,7 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
         .collect();
     let mut devices_by_rule: BTreeMap<u8, BTreeSet<i32>> = BTreeMap::new();
     for (id, pool) in next.pools.iter() {
-        // What a quota says goes before.
+        // The quota flag takes precedence.
         if pool.flags.contains(PoolFlags::FULL_QUOTA)
             || (filling.is_empty() && !pool.flags.intersects(OF_DEVICES))
         {
@@ -59,10 +60,10 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
         let devices = devices_by_rule
             .entry(pool.crush_rule)
             .or_insert_with(|| taken.flat_map(|item| next.crush.devices_under(item)).collect());
-        let is_so = |state: OsdState| {
+        let any_osd_has = |state: OsdState| {
             filling.iter().any(|(osd, has)| has.contains(state) && devices.contains(&osd.0))
         };
-        let worst = DEGREES.into_iter().find(|(state, _)| is_so(*state));
+        let worst = DEGREES.into_iter().find(|(state, _)| any_osd_has(*state));
         let flags = pool.flags.without(OF_DEVICES).with(worst.map(|(_, flag)| flag).unwrap_or_default());
         if flags != pool.flags {
             inc.new_pools.entry(*id).or_insert_with(|| (**pool).clone()).flags = flags;
@@ -70,27 +71,27 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-/// Closes pools that have reached a quota, and opens them again.
+/// Marks pools full that have reached a quota, and clears the flags when they are below it again.
 pub(super) fn quotas(round: &mut Round<'_>) {
     let map = round.osdmap();
     let changed: Vec<(PoolId, bool, &'static str)> = map
         .pools
         .iter()
         .filter_map(|(id, pool)| {
-            // Before a manager has told, pools stay as they are.
+            // Pools stay unchanged until a manager has reported their usage.
             let over = reached(round, *id, pool)?;
-            let is_closed = pool.flags.contains(PoolFlags::FULL_QUOTA);
-            (over.is_some() != is_closed).then_some((*id, !is_closed, over.unwrap_or_default()))
+            let is_marked_full = pool.flags.contains(PoolFlags::FULL_QUOTA);
+            (over.is_some() != is_marked_full).then_some((*id, !is_marked_full, over.unwrap_or_default()))
         })
         .collect();
-    for (id, closes, over) in changed {
+    for (id, marks_full, over) in changed {
         let name = map.name_of_pool(id);
         let quota = PoolFlags::FULL_QUOTA.with(PoolFlags::FULL);
         if let Some(pool) = round.next_osdmap().pool_mut(id) {
             let rest = pool.flags.without(OF_DEVICES).without(quota);
-            pool.flags = if closes { rest.with(quota) } else { rest };
+            pool.flags = if marks_full { rest.with(quota) } else { rest };
         }
-        let (priority, text) = match closes {
+        let (priority, text) = match marks_full {
             true => (Priority::WARN, format!("pool '{name}' is full (reached quota's {over})")),
             false => {
                 (Priority::INFO, format!("pool '{name}' no longer out of quota; removing NO_QUOTA flag"))
@@ -101,7 +102,8 @@ pub(super) fn quotas(round: &mut Round<'_>) {
     }
 }
 
-/// Which quota a pool has reached, if any; none at all while no manager has counted.
+/// Returns the quota that a pool has reached, if any. The outer `None` means that no manager has reported its
+/// usage.
 fn reached(round: &Round<'_>, id: PoolId, pool: &Pool) -> Option<Option<&'static str>> {
     let sum = &round.maps.mgrstat.stat.digest.pool(id.0)?.stats.sum;
     let is_over = |quota: u64, used: i64| quota > 0 && u64::try_from(used).is_ok_and(|used| used >= quota);

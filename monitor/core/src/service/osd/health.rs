@@ -1,6 +1,6 @@
-//! What health says of OSDs, pools and what is set for all of them.
+//! Health checks for OSDs, pools and cluster-wide settings.
 //!
-//! Health is worked out in every round, and there may be thousands of OSDs: what was found in a map is kept with it.
+//! Health is computed in every round, and there may be thousands of OSDs, so the results are cached with the map.
 
 mod down;
 mod full;
@@ -18,7 +18,7 @@ use super::Committed;
 use crate::service::View;
 use crate::service::health::DETAIL_MAX;
 
-/// What of a monitor's options decides on warnings.
+/// The monitor options that affect these checks.
 #[derive(Debug, Clone, PartialEq)]
 struct Options {
     release: Release,
@@ -51,14 +51,14 @@ impl Options {
     }
 }
 
-/// What was found in a map, and by which options.
+/// The cached checks of a map, with the options that they were computed for.
 #[derive(Debug, Default)]
 pub(super) struct Found(OnceLock<(Options, HealthCheckMap)>);
 
 pub(super) fn checks(view: &View<'_>, of: &Committed) -> HealthCheckMap {
     let options = Options::of(view);
-    let look = || (options.clone(), look_at(&of.map, &options));
-    let (by, found) = of.found.0.get_or_init(look);
+    let compute = || (options.clone(), look_at(&of.map, &options));
+    let (by, found) = of.found.0.get_or_init(compute);
     if *by == options { found.clone() } else { look_at(&of.map, &options) }
 }
 
@@ -71,7 +71,7 @@ fn look_at(map: &OsdMap, options: &Options) -> HealthCheckMap {
     checks
 }
 
-/// Adds a check that names what it concerns; none where that is nothing.
+/// Adds a check with one detail line per affected item. Adds nothing if `detail` is empty.
 fn add<'a>(
     checks: &'a mut HealthCheckMap,
     code: &str,

@@ -1,4 +1,4 @@
-//! Commands on pools.
+//! Pool commands.
 
 mod application;
 mod create;
@@ -40,7 +40,7 @@ pub(super) fn unrecognized(name: &str) -> Failure {
     refused(Errno::ENOENT, format!("unrecognized pool '{name}'"))
 }
 
-/// The pool that an argument names, as it is in this round.
+/// Returns the pool that an argument names, with this round's pending changes.
 pub(super) fn named(round: &mut Round<'_>, call: &Call, argument: &str) -> Result<(PoolId, Pool), Failure> {
     let name = call.arguments.text(argument).unwrap_or_default();
     let map = round.next_osdmap();
@@ -48,12 +48,12 @@ pub(super) fn named(round: &mut Round<'_>, call: &Call, argument: &str) -> Resul
     found.ok_or_else(|| unrecognized(name))
 }
 
-/// Puts a changed pool into the next map.
+/// Stores a changed pool in the pending map.
 fn store(round: &mut Round<'_>, id: PoolId, pool: Pool) {
     round.next_osdmap().next.new_pools.insert(id, pool);
 }
 
-/// The same, with the answer of the command that changed it.
+/// Stores a changed pool, and builds the command's reply.
 fn stored(
     round: &mut Round<'_>,
     id: PoolId,
@@ -64,7 +64,8 @@ fn stored(
     Ok(changed(round, text))
 }
 
-/// The same where stock notes the epoch in what it sends. Whoever applies it would do so anyway.
+/// Like `store_and_reply`, but also sets `last_change`, for commands where ceph-mon sets it in the incremental.
+/// Applying the incremental would set it anyway.
 pub(super) fn stored_as_change(
     round: &mut Round<'_>,
     id: PoolId,

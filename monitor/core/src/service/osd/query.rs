@@ -1,4 +1,4 @@
-//! What people ask of the OSD map.
+//! Read-only commands on the OSD map.
 
 mod maps;
 mod metadata;
@@ -22,7 +22,7 @@ use crate::service::Read;
 use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
-/// The map that a command asks about: that of an epoch, or the newest.
+/// Returns the map of the `epoch` argument, or the newest map.
 fn map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
     let Some(epoch) = call.arguments.int("epoch").filter(|epoch| *epoch != 0) else {
         return Ok(read.maps.osd.map.clone());
@@ -34,7 +34,7 @@ fn map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
     found.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("there is no map for epoch {epoch}")))
 }
 
-/// The OSD that a command names, if it names one. It must be there.
+/// Returns the OSD of the `id` argument, if given. Rejects an OSD that does not exist.
 fn osd(read: &Read<'_>, call: &Call, errno: Errno) -> Result<Option<OsdId>, Failure> {
     let Some(number) = call.arguments.int("id") else { return Ok(None) };
     let id = i32::try_from(number).map(OsdId).unwrap_or(OsdId(-1));

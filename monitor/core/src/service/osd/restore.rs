@@ -49,7 +49,7 @@ pub(super) struct Pause {
     reported: BTreeMap<OsdId, MapEpoch>,
 }
 
-/// What a round changes while the map is paused.
+/// The pending changes of a round while the map is paused.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     reported: BTreeMap<OsdId, MapEpoch>,
@@ -59,7 +59,7 @@ pub(super) struct Changes {
 }
 
 impl Pause {
-    /// The OSDs that the map waits for: those with a newer epoch, and those that have not reported.
+    /// Returns the OSDs that the pause waits for: those with a newer epoch, and those that have not reported.
     fn awaited(&self, map: &OsdMap) -> BTreeMap<OsdId, Option<MapEpoch>> {
         let existing = map.existing().filter(|(_, osd)| !osd.state.contains(OsdState::DESTROYED));
         let silent = existing.filter(|(id, _)| !self.reported.contains_key(id)).map(|(id, _)| (id, None));
@@ -108,7 +108,8 @@ pub(super) fn refresh(map: &mut Arc<Committed>, cx: &Cx<'_>) -> Result<bool, Hal
     Ok(has_changed)
 }
 
-/// Runs a step of any service. While the map is paused, a step that needs a new epoch is undone and returns none.
+/// Runs a step of any service. While the map is paused, a step that needs a new epoch is rolled back and returns
+/// `None`.
 pub(in crate::service) fn guard<T>(
     round: &mut Round<'_>,
     step: impl FnOnce(&mut Round<'_>) -> T,
@@ -124,12 +125,13 @@ pub(in crate::service) fn guard<T>(
     }
 }
 
-/// The reply to a command that [`guard`] has undone.
+/// Returns the reply to a command that [`guard`] has rolled back.
 pub(in crate::service) fn rejection() -> Failure {
     Failure::refused(Errno::EBUSY, "the OSD map is paused after a restore: see `ceph osd restore status`")
 }
 
-/// Prepares a message under [`guard`]. Those that are dropped are sent again, as all sessions are closed when the pause ends.
+/// Prepares a message under [`guard`]. Dropped messages are resent, because all sessions are closed when the pause
+/// ends.
 pub(in crate::service) fn prepare(
     round: &mut Round<'_>,
     requester: &Requester,
@@ -154,7 +156,8 @@ pub(in crate::service) fn prepare(
     dropped
 }
 
-/// The pause with the reports of this round. A lower epoch never replaces a higher one: messages can be late.
+/// Returns the pause with this round's reports merged in. A lower epoch never replaces a higher one: messages can
+/// be late.
 fn current(round: &Round<'_>) -> Option<Pause> {
     let mut pause = round.maps.osd.pause.clone()?;
     for (id, epoch) in &round.next.osd.restore.reported {

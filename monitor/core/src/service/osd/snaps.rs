@@ -1,10 +1,11 @@
-//! Removed snapshots: their objects go from OSD to OSD, and once the manager knows that none is left, they leave the map.
+//! Removed snapshots. OSDs trim their clones, and once the manager reports that none is left, they are purged from
+//! the map.
 //!
 //! ```text
-//! osd_snap/purged_epoch_EPOCH      map<i64 pool, runs>: what that map tells to be gone
+//! osd_snap/purged_epoch_EPOCH      map<i64 pool, runs>: the snapshots purged in that epoch
 //! osd_snap/purged_snap_POOL_LAST   u64 first | u64 one past the last | u32 epoch: the same, by pool
 //! ```
-//! OSDs that missed maps ask for the former before they start.
+//! OSDs that missed maps request the by-epoch records before they boot.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -23,24 +24,25 @@ use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View};
 
 const PREFIX: &str = "osd_snap";
-/// In stock's stores; followed by the epoch.
+/// The key prefix that ceph-mon uses. The epoch follows it.
 const BY_EPOCH: &str = "purged_epoch_";
-/// The OSD goes on behind what it was told.
+/// The maximum number of epochs per reply. The OSD continues after the last one that it received.
 const EPOCHS_MAX: usize = 1000;
-/// Ids from here on are no snapshots: they name the head and the snapdir of an object (`CEPH_MAXSNAP`).
+/// IDs from here on are not snapshots: they name the head and the snapdir of an object (`CEPH_MAXSNAP`).
 const SNAP_ID_END: u64 = u64::MAX - 2;
 
-/// Queues deleted CephFS snapshots for trimming. The MDS assigns their ids, and repeats the request until it is acknowledged.
+/// Queues deleted CephFS snapshots for trimming. The MDS assigns their IDs, and repeats the request until it is
+/// acknowledged.
 pub(super) fn remove(
     round: &mut Round<'_>,
     requester: &Requester,
-    asked: &MRemoveSnaps,
+    request: &MRemoveSnaps,
 ) -> Result<Prepared, Halt> {
     if !requester.may_run("osd", "osd pool rmsnap", &BTreeMap::new(), Access::READ | Access::WRITE) {
         return Ok(Prepared::Unchanged(Answer::Nothing));
     }
     let mut has_changed = false;
-    for (id, snaps) in &asked.snaps {
+    for (id, snaps) in &request.snaps {
         let id = PoolId((*id).into());
         for snap in snaps.iter().copied().filter(|snap| *snap < SNAP_ID_END) {
             if is_removed(round, id, snap)? {
@@ -56,7 +58,7 @@ pub(super) fn remove(
             has_changed = true;
         }
     }
-    let ack = MRemoveSnaps { snaps: asked.snaps.clone(), ..MRemoveSnaps::default() };
+    let ack = MRemoveSnaps { snaps: request.snaps.clone(), ..MRemoveSnaps::default() };
     let ack = Answer::Message(Box::new(ack.into()));
     if !has_changed {
         return Ok(Prepared::Unchanged(ack));
@@ -75,7 +77,7 @@ pub(super) fn is_removed(round: &mut Round<'_>, pool: PoolId, snap: u64) -> Resu
     Ok(purged_run(&round.view, pool, snap)?.is_some_and(|run| run.contains(&snap)))
 }
 
-/// The first run of a pool's purged snapshots that ends after `snap`. A run's key has its last id.
+/// Returns the first run of a pool's purged snapshots that ends after `snap`. A run's key contains its last ID.
 pub(super) fn purged_run(view: &View<'_>, pool: PoolId, snap: u64) -> Result<Option<Range<u64>>, Halt> {
     let of_pool = format!("purged_snap_{pool}_");
     let found = view.store.scan(PREFIX, &format!("{of_pool}{snap:016x}"), 1)?;
@@ -87,8 +89,8 @@ pub(super) fn purged_run(view: &View<'_>, pool: PoolId, snap: u64) -> Result<Opt
     Ok(Some(first..end).filter(|run| run.end > snap))
 }
 
-/// Gives tiers the snapshots and applications of each base pool that this epoch changes. A tier serves its base pool's
-/// objects, and would otherwise overwrite them without a clone.
+/// Copies the snapshots and applications of each base pool that this epoch changes to its tiers. A tier serves its
+/// base pool's objects, and would otherwise overwrite them without a clone.
 pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
     let bases = inc.new_pools.iter().filter(|(_, pool)| !pool.tiers.is_empty());
     let bases: Vec<_> = bases.map(|(id, pool)| (*id, pool.clone())).collect();
@@ -113,11 +115,11 @@ pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-pub(super) fn purged(view: &View<'_>, asked: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
+pub(super) fn purged(view: &View<'_>, request: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
     let newest = view.maps.osd.map.epoch;
-    let mut last = asked.last.min(newest);
+    let mut last = request.last.min(newest);
     let mut purged_snaps = BTreeMap::new();
-    let from = format!("{BY_EPOCH}{:08x}", asked.start.0);
+    let from = format!("{BY_EPOCH}{:08x}", request.start.0);
     let found = view.store.scan(PREFIX, &from, EPOCHS_MAX)?;
     let is_cut = found.len() == EPOCHS_MAX;
     for (key, value) in found {
@@ -127,18 +129,18 @@ pub(super) fn purged(view: &View<'_>, asked: &MMonGetPurgedSnaps) -> Result<MMon
             Decode::from_bytes(&value).map_err(|error| StoreError::undecodable(PREFIX, &key, &error))?;
         purged_snaps.insert(epoch, pools);
     }
-    if let Some(told) = purged_snaps.keys().next_back().filter(|_| is_cut && purged_snaps.len() == EPOCHS_MAX)
+    if let Some(last_sent) = purged_snaps.keys().next_back().filter(|_| is_cut && purged_snaps.len() == EPOCHS_MAX)
     {
-        last = *told;
+        last = *last_sent;
     }
-    Ok(MMonGetPurgedSnapsReply { start: asked.start, last, purged_snaps, ..Default::default() })
+    Ok(MMonGetPurgedSnapsReply { start: request.start, last, purged_snaps, ..Default::default() })
 }
 
-/// Takes snapshots out of the map that the manager has seen to be gone everywhere.
+/// Removes snapshots from the map that the manager reports as purged everywhere.
 pub(super) fn retire(round: &mut Round<'_>) {
     let map = round.osdmap();
-    let told = round.maps.mgrstat.stat.digest.purged_snaps.iter();
-    let gone: Vec<(PoolId, SnapSet)> = told
+    let reported = round.maps.mgrstat.stat.digest.purged_snaps.iter();
+    let gone: Vec<(PoolId, SnapSet)> = reported
         .filter_map(|(pool, runs)| {
             let queue = map.removed_snaps_queue.get(&PoolId(*pool))?;
             let mut rest = queue.clone();
@@ -154,7 +156,7 @@ pub(super) fn retire(round: &mut Round<'_>) {
     }
 }
 
-/// Notes what the next map tells to be gone.
+/// Records the snapshots that the next epoch marks as purged.
 pub(super) fn store(inc: &Incremental, value: &mut Transaction) {
     if inc.new_purged_snaps.is_empty() {
         return;
@@ -168,7 +170,7 @@ pub(super) fn store(inc: &Incremental, value: &mut Transaction) {
     }
 }
 
-/// Records a run of a pool's snapshot ids as purged.
+/// Records a run of a pool's snapshot IDs as purged.
 pub(super) fn store_run(pool: PoolId, run: Range<u64>, epoch: MapEpoch, value: &mut Transaction) {
     let entry = ((run.start, run.end), epoch).to_bytes();
     value.put(PREFIX, format!("purged_snap_{pool}_{:016x}", run.end - 1), entry);

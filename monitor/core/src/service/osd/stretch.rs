@@ -1,8 +1,8 @@
-//! Stretch mode: data in two sites, and a monitor in a third that decides between them.
+//! Stretch mode: data in two sites, and a tiebreaker monitor in a third.
 //!
-//! A site is a CRUSH bucket, and monitors say in which they are. When all monitors and all OSDs of one are gone, the other
-//! goes on alone: see [`mon_osdmap::stretch`] for the steps, which this takes by itself. Monitors of a lost site may not lead
-//! until its OSDs have caught up.
+//! A site is a CRUSH bucket, and each monitor has a CRUSH location. When all monitors and all OSDs of one site are
+//! down, the other continues alone. This module performs the transitions of [`mon_osdmap::stretch`] automatically.
+//! Monitors of a failed site may not become leader until its OSDs have recovered.
 
 mod commands;
 mod pools;
@@ -26,27 +26,28 @@ use crate::service::osd::epoch::pending::announce;
 use crate::service::request::{Errno, Failure};
 use crate::service::{Round, View, log, monmap};
 
-/// A site with data.
+/// A data site.
 #[derive(Debug, Default)]
 struct Site {
-    /// Its bucket.
+    /// The ID of the site's bucket.
     id: i32,
-    /// Its monitors.
+    /// The names of the site's monitors.
     mons: BTreeSet<String>,
-    /// Whether one of them is in quorum.
+    /// Whether one of the site's monitors is in quorum.
     has_mon: bool,
-    /// Whether one of its OSDs is up.
+    /// Whether one of the site's OSDs is up.
     has_osd: bool,
 }
 
-/// Since when a site catches up, by our own clock, and which report of the manager was the last before.
+/// The start of a site's recovery: the local monotonic time, and the version of the manager's last report before
+/// it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Recovery {
     since: Duration,
     report: Version,
 }
 
-/// The sites by name: where monitors are, but for the one that decides.
+/// Returns the sites by name: the locations of all monitors but the tiebreaker.
 fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
     let (map, monmap) = (&view.maps.osd.map, view.monmap());
     let Some(kind) = map.crush.types.get(&map.stretch.bucket) else { return BTreeMap::new() };
@@ -66,7 +67,7 @@ fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
     sites
 }
 
-/// Takes the next step when it is time.
+/// Moves between healthy, degraded and recovery stretch mode when the conditions are met.
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let mode = round.osdmap().stretch;
     let is_changing = round.next.osd.inc.as_ref().is_some_and(|inc| inc.new_stretch.is_some());
@@ -74,11 +75,11 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
         return;
     }
     let sites = sites(&round.view);
-    let (there, lost): (Vec<_>, Vec<_>) = sites.iter().partition(|(_, site)| site.has_mon || site.has_osd);
+    let (alive, lost): (Vec<_>, Vec<_>) = sites.iter().partition(|(_, site)| site.has_mon || site.has_osd);
     if mode.degraded == 0 {
         round.live.osd.recovery = None;
-        if let ([(left, site)], [(name, gone)]) = (&there[..], &lost[..]) {
-            let text = format!("site {name} is lost: {left} goes on alone, with fewer copies");
+        if let ([(left, site)], [(name, gone)]) = (&alive[..], &lost[..]) {
+            let text = format!("site {name} is down: entering degraded stretch mode on site {left}");
             log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
             round.next_osdmap().lose_site(site.id);
             monmap::edit(round).stretch_marked_down.extend(gone.mons.iter().cloned());
@@ -94,7 +95,7 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     }
 }
 
-/// Of all OSDs, how many run.
+/// Returns the fraction of OSDs that are up.
 fn up_ratio(round: &Round<'_>) -> f64 {
     let (all, up) = round
         .osdmap()
@@ -104,14 +105,14 @@ fn up_ratio(round: &Round<'_>) -> f64 {
 }
 
 fn recover(round: &mut Round<'_>) {
-    let text = "the lost site is back and catches up".to_owned();
+    let text = "the failed site is back: entering recovery stretch mode".to_owned();
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     round.next_osdmap().begin_recovery();
     announce(round);
 }
 
 fn heal(round: &mut Round<'_>) {
-    log::write(round, Priority::INFO, CHANNEL_CLUSTER, "both sites have all data again".to_owned());
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, "entering healthy stretch mode".to_owned());
     let min_size = u8::try_from(round.option(opt::MON_STRETCH_POOL_MIN_SIZE)).unwrap_or(2);
     round.next_osdmap().end_recovery(min_size);
     if !monmap::current(round).stretch_marked_down.is_empty() {
@@ -121,7 +122,7 @@ fn heal(round: &mut Round<'_>) {
     announce(round);
 }
 
-/// Whether all groups are clean, by what the manager has told since the site is back: what it said before is of no use.
+/// Whether all PGs are clean according to a manager report from after the site returned. Earlier reports are stale.
 fn has_caught_up(round: &mut Round<'_>) -> bool {
     let (now, report) = (round.now.mono, round.view.maps.mgrstat.versions.last);
     let began = *round.live.osd.recovery.get_or_insert(Recovery { since: now, report });
@@ -136,15 +137,15 @@ fn is_clean(digest: &PgMapDigest) -> bool {
     is_active && digest.pg_sum.stats.sum.degraded == 0
 }
 
-/// Refuses pools that cannot do with one site.
+/// Rejects erasure-coded pools in stretch mode, because they cannot run on one site.
 pub(super) fn check_kind(round: &mut Round<'_>, kind: PoolType) -> Result<(), Failure> {
     match kind == PoolType::Erasure && round.next_osdmap().stretch().enabled {
-        true => Err(Failure::refused(Errno::EINVAL, "stretch mode has no erasure-coded pools")),
+        true => Err(Failure::refused(Errno::EINVAL, "stretch mode does not support erasure-coded pools")),
         false => Ok(()),
     }
 }
 
-/// Gives a new pool what all pools of a stretched cluster have.
+/// Applies the stretch mode settings to a new pool.
 pub(super) fn shape(
     round: &mut Round<'_>,
     pool: &mut Pool,
@@ -156,7 +157,7 @@ pub(super) fn shape(
     if !mode.enabled {
         return Ok(());
     }
-    // The rule is written down nowhere: it is the one that most pools have.
+    // The stretch rule is not stored anywhere: use the one that most pools have.
     let mut users: BTreeMap<u8, u32> = BTreeMap::new();
     map.pools().filter(|(_, other)| other.is_stretched()).for_each(|(_, other)| {
         *users.entry(other.crush_rule).or_default() += 1;
@@ -167,13 +168,13 @@ pub(super) fn shape(
     }
     let copies = round.option(opt::MON_STRETCH_POOL_SIZE);
     if size.is_some_and(|size| size > 0 && size != copies) {
-        let text = format!("in stretch mode pools have {copies} copies: leave the size out");
+        let text = format!("pools must have size {copies} in stretch mode: omit the size");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     let min_size = u8::try_from(round.option(opt::MON_STRETCH_POOL_MIN_SIZE)).unwrap_or(2);
     pool.size = u8::try_from(copies).unwrap_or(4);
     pool.min_size = if mode.degraded > 0 { (min_size / 2).max(1) } else { min_size };
-    // While a site is lost the others know which one is left.
+    // In degraded mode, the other pools record the surviving site.
     pool.peering_crush = Some(like.filter(|_| mode.degraded > 0).unwrap_or_else(|| mode.peering()));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Clients that OSDs turn away.
+//! The `osd blocklist` commands. OSDs reject blocklisted clients.
 
 use mon_options::opt;
 use mon_osdmap::blocklist::{Blocked, Blocklist};
@@ -59,48 +59,48 @@ fn whom(call: &Call) -> Result<Whom, Failure> {
 
 fn network(text: &str) -> Result<Whom, Failure> {
     let refused = |text: String| Failure::refused(Errno::EINVAL, text);
-    let none = || {
+    let not_cidr = || {
         let shown =
             text.parse::<std::net::IpAddr>().map_or_else(|_| text.to_owned(), |ip| format!("v2:{ip}:0/0"));
         refused(format!("You specified a range command, but {shown} does not parse as a CIDR range"))
     };
-    let (ip, bits) = text.split_once('/').ok_or_else(none)?;
+    let (ip, bits) = text.split_once('/').ok_or_else(not_cidr)?;
     // `osd blocklist ls` prints a range with port 0.
     let with_port = ip.parse::<std::net::SocketAddr>().ok().filter(|socket| socket.port() == 0);
-    let ip = with_port.map(|socket| socket.ip()).or_else(|| ip.parse().ok()).ok_or_else(none)?;
+    let ip = with_port.map(|socket| socket.ip()).or_else(|| ip.parse().ok()).ok_or_else(not_cidr)?;
     // A prefix length of 0 would blocklist every client.
-    let bits = bits.parse::<u32>().ok().filter(|bits| *bits > 0).ok_or_else(none)?;
+    let bits = bits.parse::<u32>().ok().filter(|bits| *bits > 0).ok_or_else(not_cidr)?;
     if bits > if ip.is_ipv4() { 32 } else { 128 } {
         return Err(refused("Too many bits in range for that protocol!".into()));
     }
-    // The prefix length stands where others have their nonce.
+    // The prefix length is stored in the nonce field.
     let addr = EntityAddr { kind: AddrType::Cidr, nonce: bits, socket: Some((ip, 0).into()) };
     Ok(Whom { addr, is_range: true })
 }
 
 fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let operation = call.arguments.text("blocklistop").or_else(|| call.arguments.text("blacklistop"));
-    let whom = whom(call)?;
+    let target = whom(call)?;
     match operation {
-        Some("add") => add(round, call, &whom),
-        Some("rm") => Ok(remove(round, &whom)),
+        Some("add") => add(round, call, &target),
+        Some("rm") => Ok(remove(round, &target)),
         _ => Ok(Prepared::unchanged(CommandReply::default())),
     }
 }
 
-fn add(round: &mut Round<'_>, call: &Call, whom: &Whom) -> Result<Prepared, Failure> {
+fn add(round: &mut Round<'_>, call: &Call, target: &Whom) -> Result<Prepared, Failure> {
     let secs = call.arguments.float("expire").unwrap_or(0.0);
     let secs = if secs == 0.0 { round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE) } else { secs };
     let until = later(round.now.wall, secs);
-    let key = Blocked(whom.addr);
+    let key = Blocked(target.addr);
     let next = round.next_osdmap().next;
-    let (new, old) = match whom.is_range {
+    let (new, old) = match target.is_range {
         true => (&mut next.new_range_blocklist, &mut next.old_range_blocklist),
         false => (&mut next.new_blocklist, &mut next.old_blocklist),
     };
     new.insert(key, until);
-    old.retain(|addr| *addr != whom.addr);
-    Ok(changed(round, format!("blocklisting {whom} until {} ({secs} sec)", stamp::text(until))))
+    old.retain(|addr| *addr != target.addr);
+    Ok(changed(round, format!("blocklisting {target} until {} ({secs} sec)", stamp::text(until))))
 }
 
 fn later(now: UTime, secs: f64) -> UTime {
@@ -108,24 +108,24 @@ fn later(now: UTime, secs: f64) -> UTime {
     UTime { sec: at as u32, nsec: now.nsec }
 }
 
-fn remove(round: &mut Round<'_>, whom: &Whom) -> Prepared {
-    let key = Blocked(whom.addr);
+fn remove(round: &mut Round<'_>, target: &Whom) -> Prepared {
+    let key = Blocked(target.addr);
     let map = round.next_osdmap();
-    let (list, new, old) = match whom.is_range {
+    let (list, new, old) = match target.is_range {
         true => {
             (&map.base.range_blocklist, &mut map.next.new_range_blocklist, &mut map.next.old_range_blocklist)
         }
         false => (&map.base.blocklist, &mut map.next.new_blocklist, &mut map.next.old_blocklist),
     };
     let is_new = new.remove(&key).is_some();
-    let is_there = list.contains_key(&key) && !old.contains(&whom.addr);
+    let is_there = list.contains_key(&key) && !old.contains(&target.addr);
     if !is_new && !is_there {
-        return Prepared::unchanged(CommandReply::done(format!("{whom} isn't blocklisted")));
+        return Prepared::unchanged(CommandReply::done(format!("{target} isn't blocklisted")));
     }
     if is_there {
-        old.push(whom.addr);
+        old.push(target.addr);
     }
-    changed(round, format!("un-blocklisting {whom}"))
+    changed(round, format!("un-blocklisting {target}"))
 }
 
 fn clear(round: &mut Round<'_>, _: &Call) -> Result<Prepared, Failure> {
@@ -151,7 +151,7 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             lines(&map.blocklist, "") + &lines(&map.range_blocklist, "cidr:")
         }
         Format::Json | Format::JsonPretty => {
-            // Stock prints two lists, one behind the other.
+            // ceph-mon prints two concatenated JSON arrays.
             let entries = |list: &Blocklist, key: &str| -> Value {
                 list.iter()
                     .map(|(addr, until)| json!({ key: shown(&addr.0), "until": stamp::text(*until) }))
@@ -164,7 +164,8 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(output).saying(format!("listed {count} entries")))
 }
 
-/// Turns clients away until a time, for a service whose daemon has to be kept from its old work. The epoch that says so.
+/// Blocklists addresses until `until`, for a service that must fence a daemon. Returns the epoch that will contain
+/// the entries.
 pub(crate) fn turn_away(
     round: &mut Round<'_>,
     addrs: impl IntoIterator<Item = EntityAddr>,

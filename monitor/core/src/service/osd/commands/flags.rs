@@ -1,4 +1,4 @@
-//! `noout` and the like, for the whole cluster, a part of it, or single OSDs.
+//! Commands that set flags such as `noout` on the cluster, on CRUSH nodes, on device classes or on single OSDs.
 
 use mon_osdmap::OsdId;
 use mon_osdmap::map::MapFlags;
@@ -47,7 +47,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 
 const PAUSE: MapFlags = MapFlags::PAUSERD.with(MapFlags::PAUSEWR);
 
-/// What people may set and unset.
+/// The flags that an administrator may set and unset.
 pub(in crate::service::osd) const SETTABLE: [MapFlags; 12] = [
     MapFlags::NOUP,
     MapFlags::NODOWN,
@@ -100,7 +100,7 @@ fn change(round: &mut Round<'_>, flags: MapFlags, on: bool) -> Prepared {
     changed(round, format!("{flags} is {verb}"))
 }
 
-/// Flags that hold for single OSDs, too.
+/// The flags that can also be set on single OSDs.
 const GROUP: [(&str, OsdState); 4] = [
     ("noup", OsdState::NOUP),
     ("nodown", OsdState::NODOWN),

@@ -1,4 +1,4 @@
-//! In, out, down and stop; how much of an OSD's weight counts, and how readily it is a primary.
+//! Commands that mark OSDs in, out, down or stopped, and set their override weight and primary affinity.
 
 use std::collections::BTreeMap;
 
@@ -28,14 +28,14 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd primary-affinity", "set the primary affinity of an OSD, from 0 to 1", primary_affinity),
 ];
 
-/// What becomes of one OSD of a list.
+/// The result for one OSD of a list.
 enum Outcome {
     Changed(String),
-    /// It is so already; of `all` nobody wants to know.
+    /// The OSD is already in that state. The message is omitted for `all`.
     Same(String),
 }
 
-/// Does something to each OSD of a list, to the end even where some are none.
+/// Applies `mark` to each listed OSD, and continues past invalid IDs.
 fn each(
     round: &mut Round<'_>,
     call: &Call,
@@ -60,11 +60,11 @@ fn each(
             continue;
         };
         match mark(round, id, osd) {
-            Outcome::Changed(said) => {
-                text += &said;
+            Outcome::Changed(message) => {
+                text += &message;
                 has_changed = true;
             }
-            Outcome::Same(said) if !all => text += &said,
+            Outcome::Same(message) if !all => text += &message,
             Outcome::Same(_) => {}
         }
     }
@@ -124,14 +124,14 @@ fn mark_in(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn mark_down(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let is_dead = call.arguments.switch("definitely_dead");
-    let mut buried = false;
+    let mut marked_dead = false;
     let prepared = each(round, call, |round, id, osd| {
         let mut map = round.next_osdmap();
         if is_dead {
             let mut xinfo = osd.xinfo;
             xinfo.dead_epoch = map.next.epoch;
             map.next.new_xinfo.insert(id, xinfo);
-            buried = true;
+            marked_dead = true;
         }
         match map.change_state(id, OsdState::default(), OsdState::UP) {
             true => Outcome::Changed(format!("marked down osd.{id}. ")),
@@ -139,7 +139,7 @@ fn mark_down(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
     })?;
     Ok(match prepared {
-        Prepared::Unchanged(answer) if buried => {
+        Prepared::Unchanged(answer) if marked_dead => {
             announce(round);
             Prepared::Changed(answer)
         }
@@ -157,7 +157,7 @@ fn stop(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     })
 }
 
-/// A share as people give it.
+/// Parses the `weight` argument. Returns it as given and as a fixed-point value.
 fn share(call: &Call) -> Result<(f64, Share), Failure> {
     let weight = call.arguments.float("weight").unwrap_or_default();
     if weight < 0.0 {
@@ -185,7 +185,7 @@ fn reweight_many(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
         if !round.next_osdmap().exists(id) {
             return Err(refused(Errno::ENOENT));
         }
-        // Stock takes the whole number that the text begins with.
+        // ceph-mon parses only the leading integer of the text.
         let digits = |text: &str| text.chars().take_while(char::is_ascii_digit).collect::<String>();
         let weight = weight.as_str().and_then(|text| digits(text).parse().ok());
         all.push((id, Share(weight.ok_or_else(|| refused(Errno::EINVAL))?)));
@@ -199,6 +199,6 @@ fn primary_affinity(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fail
     needs_firefly(round, "primary-affinity")?;
     let id = existing_osd(round, call, "id")?;
     round.next_osdmap().next.new_primary_affinity.insert(id, share);
-    // Stock writes the number between two that belong to its format.
+    // ceph-mon prints the value between an 8 and a 2, which are stray format flags.
     Ok(changed(round, format!("set osd.{id} primary-affinity to {weight} (8{}2)", share.0)))
 }

@@ -1,4 +1,4 @@
-//! Which OSDs there are: numbers given out and taken back.
+//! Commands that create, remove, destroy and purge OSDs.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -54,13 +54,13 @@ fn given_id(call: &Call) -> Result<Option<OsdId>, Failure> {
     }
 }
 
-/// The OSD that is this one, or the free number that it gets.
+/// The ID for an OSD being created: that of an existing OSD with the same UUID, or a free one.
 enum Place {
     Taken(OsdId),
     Free(OsdId),
 }
 
-/// `reuses_destroyed`: whether the id of a destroyed OSD may be asked for.
+/// Finds or allocates the ID for a UUID. `reuses_destroyed` allows a request for the ID of a destroyed OSD.
 fn place(
     round: &mut Round<'_>,
     uuid: Option<Fsid>,
@@ -98,7 +98,7 @@ fn place(
     Ok(Place::Free(free))
 }
 
-/// Puts an OSD under its number.
+/// Adds an OSD to the pending map.
 fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
     let mut map = round.next_osdmap();
     let max_osd = map.max_osd();
@@ -107,10 +107,10 @@ fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
         map.next.new_max_osd = Some(id.0 as u32 + 1);
     }
     if is_destroyed {
-        // NEW has the replacement disk marked in when it boots.
+        // NEW causes the replacement OSD to be marked in when it boots.
         map.change_state(id, OsdState::NEW, OsdState::DESTROYED);
     } else {
-        // The weight makes it exist.
+        // Applying a weight sets the EXISTS state.
         map.next.new_weight.insert(id, Share::WHOLE);
         map.change_state(id, OsdState::NEW, OsdState::default());
     }
@@ -183,7 +183,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed_with(round, remark, told(call, id)))
 }
 
-/// The keys that an OSD comes with, and what they may do.
+/// Builds the cephx entities of a new OSD, with their keys and caps.
 fn daemons(id: OsdId, uuid: Fsid, secrets: &Secrets) -> Result<Vec<Daemon>, Failure> {
     let key = |text: &str, what: &str| {
         text.parse::<CryptoKey>().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid {what}.")))
@@ -216,7 +216,7 @@ fn lockbox_key(uuid: Fsid) -> String {
 
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let uuid = uuid(call)?;
-    // Without an identity a number cannot be asked for.
+    // A specific ID can be requested only together with a UUID.
     let wanted = given_id(call)?.filter(|_| uuid.is_some());
     if wanted.is_some_and(|id| round.osdmap().state(id).contains(OsdState::DESTROYED)) {
         let text = "ceph osd create has been deprecated. Please use ceph osd new instead.";
@@ -232,7 +232,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
 }
 
-/// Takes an OSD out of the map, whatever is set for it.
+/// Removes an OSD from the map, whatever its state.
 fn forget(map: &mut Pending<'_>, id: OsdId, osd: &Osd) {
     map.change_state(id, OsdState::default(), osd.state);
     map.next.new_uuid.insert(id, Fsid::default());
@@ -260,7 +260,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             },
         }
     }
-    // Only now, as one that is up refuses the whole command.
+    // Remove only after all checks: one OSD that is up rejects the whole command.
     for (id, osd) in &removed {
         forget(&mut round.next_osdmap(), *id, osd);
         Arc::make_mut(&mut round.next.osd.metadata).insert(*id, None);
@@ -280,7 +280,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(reply))
 }
 
-/// What has to be confirmed before an OSD's keys go.
+/// Requires confirmation before an OSD's keys are deleted.
 fn confirm(call: &Call) -> Result<(), Failure> {
     match call.arguments.switch("yes_i_really_mean_it") {
         true => Ok(()),
@@ -292,7 +292,7 @@ fn confirm(call: &Call) -> Result<(), Failure> {
     }
 }
 
-/// Removes the keys that came with an OSD.
+/// Removes an OSD's cephx entities and config keys.
 fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure> {
     daemons::remove(round, &[osd_entity(id), lockbox_entity(osd.fsid)])?;
     // The next OSD with this id could read what is under daemon-private.
@@ -328,7 +328,7 @@ fn purge(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     drop_keys(round, id, &osd)?;
     let mut crush = round.next_crush().clone();
-    // One that has no place leaves the map as it is.
+    // An OSD that is not in the CRUSH map leaves that map unchanged.
     if crush.remove_item(id.0).is_err() {
         crush = round.next_crush().clone();
     }

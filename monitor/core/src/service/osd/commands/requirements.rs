@@ -1,4 +1,4 @@
-//! From how full on a device warns or takes no more, and who is let in.
+//! Commands that set the full ratios and the oldest allowed OSD and client releases.
 
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
@@ -61,7 +61,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
 ];
 
-/// In stock, too, this takes a setting that no cluster with data in it should have.
+/// ceph-mon also rejects this, unless an experimental setting is on that no cluster with data should have.
 const CRIMSON: &str = "This command will allow usage of crimson-osd osd daemons.  crimson-osd is not considered stable and \
     will likely cause crashes or data corruption.  At this time, crimson-osd is mainly useful for performance evaluation, \
     testing, and development.  If you are sure, add --yes-i-really-mean-it and add 'crimson' to the experimental features \
@@ -73,7 +73,7 @@ fn ratio(call: &Call) -> Result<f64, Failure> {
     call.arguments.float("ratio").ok_or_else(|| Failure::refused(Errno::EINVAL, "'ratio' is missing"))
 }
 
-/// A release by its name, if monitors of ours know it.
+/// Looks up a release by name, up to the release that this monitor runs as.
 fn release(round: &Round<'_>, name: &str) -> Option<ReleaseNumber> {
     (1..=round.identity.release as u8).map(ReleaseNumber).find(|release| release.name() == name)
 }

@@ -15,12 +15,13 @@ pub(super) struct Secrets {
     /// The lockbox's cephx key, and the dm-crypt key that it may read.
     pub(super) lockbox: Option<(String, String)>,
     pub(super) device_class: Option<String>,
-    /// The names of fields that have no meaning.
+    /// The names of unknown fields.
     pub(super) ignored: Vec<String>,
 }
 
 impl Secrets {
-    /// Input that does not parse is rejected, where ceph-mon creates the OSD without any key. Errors never quote a value.
+    /// Parses the input. Invalid input is rejected, whereas ceph-mon creates the OSD without any key. Errors never
+    /// quote a value.
     pub(super) fn read(input: &[u8]) -> Result<Self, Failure> {
         let mut fields = fields(input)?;
         let [key, lockbox, dmcrypt, device_class] = KNOWN.map(|name| fields.remove(name));
@@ -43,7 +44,7 @@ fn invalid(text: impl Into<String>) -> Failure {
     Failure::refused(Errno::EINVAL, text)
 }
 
-/// A JSON object of strings, or `name=value` words.
+/// Parses a JSON object of strings, or `name=value` words.
 fn fields(input: &[u8]) -> Result<BTreeMap<String, String>, Failure> {
     let json = match lenient::parse(input) {
         Ok(json) => json,

@@ -1,4 +1,4 @@
-//! Temporary OSDs of groups, and groups that are lost.
+//! Commands for `pg_temp` and `primary_temp` mappings, repeering, and recreating lost PGs.
 
 use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{OsdId, PgId};
@@ -25,12 +25,12 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 
 const NOBODY: OsdId = OsdId(-1);
 
-/// The ids that a command lists.
+/// Returns the OSD IDs that a command lists.
 pub(super) fn ids(call: &Call) -> Vec<OsdId> {
     call.arguments.ints("id").into_iter().map(|id| OsdId(i32::try_from(id).unwrap_or(-1))).collect()
 }
 
-/// Rejects an id that no OSD has.
+/// Rejects the ID of an OSD that does not exist.
 pub(super) fn check_exists(round: &mut Round<'_>, id: OsdId) -> Result<(), Failure> {
     if round.next_osdmap().exists(id) { Ok(()) } else { Err(no_such_osd(id)) }
 }
@@ -70,9 +70,9 @@ fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn primary_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = group(&round.view, call)?;
-    // Until 17 this command ended it, too.
-    let ends = round.identity.release < Release::Reef && call.arguments.int("id") == Some(-1);
-    let osd = if ends { NOBODY } else { existing_osd(round, call, "id")? };
+    // Up to Quincy (17), an ID of -1 removes the mapping.
+    let removes = round.identity.release < Release::Reef && call.arguments.int("id") == Some(-1);
+    let osd = if removes { NOBODY } else { existing_osd(round, call, "id")? };
     needs_firefly(round, "primary-temp")?;
     round.next_osdmap().next.new_primary_temp.insert(pg, osd);
     Ok(changed(round, format!("set {pg} primary_temp mapping to {osd}")))
@@ -98,7 +98,8 @@ fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     Ok(changed(round, format!("pg {pg} now creating, ok")))
 }
 
-/// Starts a new interval with a `pg_temp` that differs from the acting set. The primary stays, and asks for its set back.
+/// Starts a new interval with a `pg_temp` that differs from the acting set. The primary stays the same, and
+/// requests its previous acting set again.
 fn repeer(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = group(&round.view, call)?;
     let placed = round.maps.osd.placement().place(pg).unwrap_or_default();

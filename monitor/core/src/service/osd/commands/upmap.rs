@@ -1,4 +1,4 @@
-//! Groups placed by hand, mostly by the balancer.
+//! The `pg-upmap` commands: explicit PG mappings, mostly set by the balancer.
 
 use mon_osdmap::OsdId;
 use mon_types::release::ReleaseNumber;
@@ -50,7 +50,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 pub(in crate::service::osd) const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
 const REEF: ReleaseNumber = ReleaseNumber(18);
 
-/// Refuses what clients that are let in would not understand.
+/// Rejects a feature that clients allowed by `require_min_compat_client` would not support.
 fn needs(round: &mut Round<'_>, release: ReleaseNumber, what: &str) -> Result<(), Failure> {
     let now = round.next_osdmap().require_min_compat_client();
     if now >= release {

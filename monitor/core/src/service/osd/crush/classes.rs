@@ -1,4 +1,4 @@
-//! Classes of devices: `ssd`, `hdd` and whatever people call theirs.
+//! Commands for device classes: `ssd`, `hdd` and custom ones.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ fn class(call: &Call) -> &str {
     call.arguments.text("class").unwrap_or_default()
 }
 
-/// The devices that a command lists, with what is wrong with the other words.
+/// Parses the OSDs that a command lists, and appends errors to `text`. Also returns whether any ID failed to parse.
 fn devices(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, bool) {
     let words = call.arguments.texts("ids");
     if is_wildcard(&words) {

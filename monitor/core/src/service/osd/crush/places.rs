@@ -1,4 +1,4 @@
-//! Where devices and buckets are, and what they weigh.
+//! Commands that set the CRUSH locations and weights of OSDs and buckets.
 
 use mon_options::opt;
 use mon_osdmap::OsdId;
@@ -45,7 +45,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
 ];
 
-/// What commands say about a place that is none: no more than the number.
+/// Returns the error for an invalid location or weight, which contains only the errno.
 fn invalid() -> Failure {
     Failure::refused(Errno::EINVAL, "(22) Invalid argument")
 }
@@ -121,7 +121,7 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
 
 fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, kind) = (name(call), call.arguments.text("type").unwrap_or_default());
-    // A place that cannot be read counts for nothing here.
+    // A location that fails to parse is not an error here.
     let location = match Location::parse(&call.arguments.texts("args")) {
         Ok(location) => location,
         Err(bad) => bad.before,
@@ -134,7 +134,7 @@ fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, format!("added bucket {name} type {kind} to {to}")))
 }
 
-/// The item that a command names.
+/// Looks up a CRUSH item by name.
 fn item(round: &Round<'_>, name: &str) -> Result<i32, Failure> {
     let missing = || Failure::refused(Errno::ENOENT, format!("item {name} does not exist"));
     round.next_crush().item_named(name).ok_or_else(missing)
@@ -176,7 +176,7 @@ fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
 }
 
-/// The bucket below which something is taken out, if a command names one.
+/// Returns the ancestor bucket to remove the item from, if the command names one.
 fn ancestor(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> {
     let Some(name) = call.arguments.text("ancestor").filter(|name| !name.is_empty()) else { return Ok(None) };
     let text = format!("ancestor item '{name}' does not appear in the crush map");
@@ -208,12 +208,12 @@ fn take_out(
     let mut crush = round.next_crush().clone();
     match take(&mut crush, id, ancestor) {
         Ok(()) => {}
-        // Done already, as far as scripts are concerned.
+        // Scripts expect this to succeed, as if already done.
         Err(EditError::NoItem(_)) => return unchanged(format!("item {id} does not appear in that position")),
         Err(error) => return Err(error.into()),
     }
     if id < 0 && crush.bucket(id).is_none() {
-        // The next bucket with this id has flags of its own.
+        // A later bucket with this ID must not inherit the flags.
         round.next_osdmap().next.new_crush_node_flags.insert(id, OsdState::default());
     }
     super::set_crush(round, crush);

@@ -1,4 +1,4 @@
-//! The hierarchy of the CRUSH map.
+//! Commands that print the CRUSH map and its hierarchy.
 
 use mon_osdmap::crush::{DEFAULT_CHOOSE_ARGS, TreeNode};
 use mon_osdmap::{OsdMap, PoolId};
@@ -49,7 +49,7 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     }))
 }
 
-/// A line for each node, with a column for each weight-set.
+/// Formats the tree with one line per node and one column per weight-set.
 fn to_text(map: &OsdMap, nodes: &[TreeNode]) -> String {
     let crush = &map.crush;
     let pool_name = |pool: i64| map.name_of_pool(PoolId(pool));
@@ -65,7 +65,7 @@ fn to_text(map: &OsdMap, nodes: &[TreeNode]) -> String {
     for node in nodes {
         let mut row = begin_row(crush, node).to_vec();
         let dumped = crush.dump_tree_node(node, pool_name);
-        // Where it differs by position, the first is shown.
+        // If the weights differ by position, the first is shown.
         let first = |set: &String| dumped.get("pool_weights")?.get(set)?.get(0)?.as_f64();
         row.extend(sets.iter().map(|set| first(set).map(weight).unwrap_or_default()));
         row.push(label(crush, node));

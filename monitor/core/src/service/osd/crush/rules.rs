@@ -1,4 +1,4 @@
-//! Rules: which devices hold the copies of a pool.
+//! Commands for CRUSH rules, which select the OSDs of a pool's PGs.
 
 use mon_osdmap::crush::{NewRule, RuleType};
 use mon_types::release::Release;
@@ -68,21 +68,21 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(always_json(call, &shown)))
 }
 
-fn sizes(round: &Round<'_>, in_places: bool) -> [u8; 2] {
+fn sizes(round: &Round<'_>, indep: bool) -> [u8; 2] {
     match round.identity.release {
-        Release::Pacific if in_places => [3, 20],
+        Release::Pacific if indep => [3, 20],
         Release::Pacific => [1, 10],
         _ => [1, 100],
     }
 }
 
-fn add(round: &mut Round<'_>, call: &Call, class: &str, in_places: bool) -> Result<Prepared, Failure> {
+fn add(round: &mut Round<'_>, call: &Call, class: &str, indep: bool) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let name = text("name");
     if round.next_crush().rule_named(name).is_some() {
         return Ok(Prepared::unchanged(CommandReply::done(format!("rule {name} already exists"))));
     }
-    let sizes = sizes(round, in_places);
+    let sizes = sizes(round, indep);
     edit(round, |crush| {
         crush.add_rule(&NewRule {
             name,
@@ -90,7 +90,7 @@ fn add(round: &mut Round<'_>, call: &Call, class: &str, in_places: bool) -> Resu
             failure_domain: text("type"),
             class,
             rule_type: RuleType::REPLICATED,
-            in_places,
+            in_places: indep,
             failure_domains: 0,
             devices_per_failure_domain: 0,
             sizes,

@@ -1,4 +1,4 @@
-//! How CRUSH tries: profiles by release, and the one tunable that people still set.
+//! Commands for CRUSH tunables: the profiles, and `straw_calc_version`, the only tunable that is set individually.
 
 use mon_osdmap::crush::CrushMap;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Weight-sets: other weights than the devices' own, for single pools or for all; the balancer makes them.
+//! Commands for weight-sets: alternative CRUSH weights for one pool or for all, created by the balancer.
 
 use mon_osdmap::PoolId;
 use mon_osdmap::crush::{Alg, DEFAULT_CHOOSE_ARGS};
@@ -74,7 +74,7 @@ fn add(round: &mut Round<'_>, pool: i64, positions: usize, exists: String) -> Re
     Ok(changed(round, ""))
 }
 
-/// Only straw2 buckets heed weight-sets.
+/// Rejects a map with other than straw2 buckets, because only those use weight-sets.
 fn check_straw2(round: &Round<'_>) -> Result<(), Failure> {
     if round.next_crush().all_buckets().all(|bucket| bucket.alg() == Alg::Straw2) {
         return Ok(());

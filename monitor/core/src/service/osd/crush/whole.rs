@@ -1,4 +1,4 @@
-//! The whole map, out and in.
+//! `osd getcrushmap` and `osd setcrushmap`.
 
 use mon_osdmap::crush::{CrushMap, RuleType};
 use mon_osdmap::pool::PoolType;
@@ -19,7 +19,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd setcrushmap", "install a compiled CRUSH map given with -i", set),
 ];
 
-/// Rules of Ceph itself try hundreds of times, with the oldest tunables thousands.
+/// The limit on a rule's tries. Ceph's own rules need hundreds, or thousands with the oldest tunables.
 const TRIES_MAX: u64 = 1 << 20;
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
@@ -48,7 +48,7 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
             _ if call.input.is_empty() => "End of buffer [buffer:2]".into(),
             _ => error.to_string(),
         };
-        // Older ones do not give the error's number.
+        // Pacific omits the error code.
         let why = match round.identity.release {
             Release::Pacific => why.split(" [buffer:").next().unwrap_or_default().to_owned(),
             _ => why,
@@ -62,7 +62,7 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     let version = round.osdmap().crush_version;
     if let Some(prior) = call.arguments.int("prior_version") {
         if prior == i64::from(version) - 1 && *round.next_crush() == crush {
-            // The same request again, whose answer was lost.
+            // A resent request whose reply was lost.
             return Ok(Prepared::unchanged(CommandReply::done(version.to_string())));
         }
         if prior != i64::from(version) {
@@ -73,8 +73,8 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     check_pools(round, &crush)?;
     if crush.tries_max() > TRIES_MAX {
         let text = format!(
-            "a rule of this map would look for a device {} times before it gives up, and keep monitors and OSDs from everything \
-             else: see its tunables and the rules' tries",
+            "a rule of this CRUSH map allows {} tries per OSD, which would stall monitors and OSDs: \
+             check the map's tunables and the tries set by its rules",
             crush.tries_max()
         );
         return Err(Failure::refused(Errno::EINVAL, text));
@@ -86,7 +86,7 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
 
 /// Rejects a map in which a pool's rule is missing or does not suit the pool.
 fn check_pools(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
-    let heeds_sizes = round.identity.release == Release::Pacific;
+    let checks_sizes = round.identity.release == Release::Pacific;
     for (id, pool) in round.next_osdmap().pools() {
         let number = pool.crush_rule;
         let suitable = match pool.kind {
@@ -98,7 +98,7 @@ fn check_pools(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
             Some(rule) if !suitable.contains(&rule.rule_type) => {
                 format!("pool {id} type does not match rule {number}")
             }
-            Some(rule) if heeds_sizes && !(rule.min_size..=rule.max_size).contains(&pool.size) => format!(
+            Some(rule) if checks_sizes && !(rule.min_size..=rule.max_size).contains(&pool.size) => format!(
                 "pool {id} size {} does not fall within rule {number} min_size {} and max_size {}",
                 pool.size, rule.min_size, rule.max_size
             ),

@@ -1,4 +1,4 @@
-//! What an OSD says of itself while it runs: that it lives, how full it is, what its groups need.
+//! Status messages from running OSDs: beacons, `up_thru` requests and fullness.
 
 use std::time::Duration;
 
@@ -17,24 +17,24 @@ use crate::service::osd::epoch::pending::{announce, changed_for};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Here, Round, log};
 
-/// The latest sign of life.
+/// The latest beacon of an OSD.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service::osd) struct Beacon {
-    /// Monotonic time.
+    /// The time of receipt, on the monotonic clock.
     at: Duration,
-    /// How long until the next.
+    /// The OSD's beacon interval.
     interval: Duration,
-    /// The newest map that it has; unknown before its first beacon to this leader.
+    /// The OSD's newest map epoch. `None` until its first beacon to this leader.
     pub(in crate::service::osd) epoch: Option<MapEpoch>,
 }
 
-/// The OSD that a message comes from, up or not, if it has the caps of one.
+/// Returns the OSD that sent a message, up or not, if the sender has OSD caps.
 pub(in crate::service::osd) fn osd_of(requester: &Requester) -> Option<OsdId> {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::EXECUTE);
     requester.entity.id.parse().ok().filter(|_| is_osd).map(OsdId)
 }
 
-/// The OSD that a message comes from, if the map has it up at the sender's address.
+/// Returns the OSD that sent a message, if the map has it up at the sender's address.
 pub(in crate::service::osd) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
     osd_of(requester).filter(|id| map.is_up(*id) && is_at(map, *id, requester))
 }
@@ -44,8 +44,8 @@ pub(in crate::service::osd) fn is_at(map: &OsdMap, id: OsdId, requester: &Reques
     map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs)
 }
 
-/// Answers a message without a [`sender`]. An OSD that was marked down while it lived may have no peer left to tell it so,
-/// and boots again only when it has seen that map.
+/// Replies to a message without a [`sender_if_up`]. An OSD that was marked down while running may have no peer left
+/// to notify it, and boots again only after it has seen that map.
 pub(in crate::service::osd) fn tell_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::READ);
     Prepared::Unchanged(if is_osd && has < map.epoch { Answer::OsdMaps(has.next()) } else { Answer::Nothing })
@@ -85,7 +85,7 @@ pub(in crate::service::osd) fn alive(
     message: &MOSDAlive,
 ) -> Prepared {
     let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
-    // It has the map already that says of it what it wants.
+    // The map may already have the requested `up_thru`.
     let has = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
     let up_thru = round.next_osdmap().osd(id).map(|osd| osd.info.up_thru).unwrap_or_default();
     if message.want <= up_thru {
@@ -106,16 +106,16 @@ pub(in crate::service::osd) fn full(
     let map = round.osdmap();
     let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_at(map, *id, requester);
     let Some(id) = osd_of(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
-    let degrees = OsdState::FULL.with(OsdState::BACKFILLFULL).with(OsdState::NEARFULL);
-    let said = OsdState(message.state & degrees.0);
+    let full_states = OsdState::FULL.with(OsdState::BACKFILLFULL).with(OsdState::NEARFULL);
+    let reported = OsdState(message.state & full_states.0);
     let from = message.map_epoch.next();
-    if !round.next_osdmap().change_state(id, said, degrees.without(said)) {
+    if !round.next_osdmap().change_state(id, reported, full_states.without(reported)) {
         return Prepared::Unchanged(Answer::OsdMaps(from));
     }
     changed_for(round, from)
 }
 
-/// Updates what this monitor remembers of OSDs and PGs to a new map.
+/// Updates this monitor's in-memory OSD and PG state for a new map.
 pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     let map = &here.view.maps.osd.map;
     down_out::map_changed(here);
@@ -124,7 +124,7 @@ pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.apply_to(osd)));
 }
 
-/// What the leader does by itself: OSDs that are silent go down, those that stay down go out, clients are let in again.
+/// Runs the leader's periodic work: marks silent OSDs down, marks down OSDs out, and expires blocklist entries.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     mark_silent_down(round);
     down_out::upkeep(round);
@@ -136,7 +136,7 @@ fn mark_silent_down(round: &mut Round<'_>) {
     let up: Vec<OsdId> = round.osdmap().existing().filter(|(_, osd)| osd.is_up()).map(|(id, _)| id).collect();
     let mut silent = Vec::new();
     for id in up {
-        // Nobody has spoken to a new leader yet.
+        // A new leader has not received any beacons yet.
         let fresh = Beacon { at: now, interval: Duration::ZERO, epoch: None };
         let beacon = round.live.osd.beacons.entry(id).or_insert(fresh);
         if now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2) {
@@ -153,7 +153,7 @@ fn mark_silent_down(round: &mut Round<'_>) {
     }
 }
 
-/// How many seconds an OSD is likely to be away though it lives.
+/// Estimates for how many seconds a running OSD is likely to be unresponsive.
 pub(in crate::service::osd) fn laggy_secs(
     round: &Round<'_>,
     osd: &mon_osdmap::osd::Osd,
@@ -165,15 +165,16 @@ pub(in crate::service::osd) fn laggy_secs(
     decay * f64::from(osd.xinfo.laggy_interval) * probability
 }
 
-/// Entries that are over leave together, a few seconds late, as stock's tick finds them: each time makes a map for everybody.
+/// Removes expired entries in batches, a few seconds late, like ceph-mon's tick: each removal creates an epoch that
+/// all subscribers receive.
 fn expire_blocklist(round: &mut Round<'_>) {
     const LATE_SECS: u32 = 5;
     let now = UTime { sec: round.now.wall.sec.saturating_sub(LATE_SECS), ..round.now.wall };
     let map = round.osdmap();
-    let over = |list: &mon_osdmap::blocklist::Blocklist| -> Vec<_> {
+    let expired = |list: &mon_osdmap::blocklist::Blocklist| -> Vec<_> {
         list.iter().filter(|(_, until)| **until < now).map(|(addr, _)| addr.0).collect()
     };
-    let (addresses, ranges) = (over(&map.blocklist), over(&map.range_blocklist));
+    let (addresses, ranges) = (expired(&map.blocklist), expired(&map.range_blocklist));
     if addresses.is_empty() && ranges.is_empty() {
         return;
     }

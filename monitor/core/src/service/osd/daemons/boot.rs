@@ -1,4 +1,4 @@
-//! An OSD has started and wants to be up.
+//! OSD boot: handles `MOSDBoot` and marks the OSD up.
 
 use std::sync::Arc;
 
@@ -38,24 +38,24 @@ pub(in crate::service::osd) fn boot(
         return Prepared::Unchanged(Answer::Nothing);
     }
     let at = &osd.addrs;
-    let is_there = at.client == requester.addrs && at.cluster == message.cluster;
+    let has_same_addrs = at.client == requester.addrs && at.cluster == message.cluster;
     if osd.is_up() {
-        if is_there {
+        if has_same_addrs {
             return only_maps;
         }
         if round.osdmap().is_up(id) {
-            // It goes down first, so that everybody sees that this is another process, and comes again.
+            // Mark it down first and up in the next round, so that its peers see that this is a new process.
             round.next_osdmap().change_state(id, OsdState::default(), OsdState::UP);
             round.next.osd.is_due = true;
         }
         return Prepared::NextRound;
     }
-    let is_old = is_there && u64::from(osd.info.up_from.0) > message.paxos.version.0;
+    let is_old = has_same_addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0;
     if is_old || !may_come_up(round, id, &osd) {
         return only_maps;
     }
     if round.next_osdmap().next.new_state.get(&id).is_some_and(|change| change.contains(OsdState::UP)) {
-        // It went down in this very round.
+        // It was marked down in this round.
         return Prepared::NextRound;
     }
     come_up(round, id, &osd, requester, message);
@@ -64,19 +64,19 @@ pub(in crate::service::osd) fn boot(
     changed_for(round, from)
 }
 
-/// Why an OSD may not be part of this cluster as it is.
+/// Returns the reason why an OSD may not join this cluster, if any.
 fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     let block = &message.superblock;
     let map = round.osdmap();
     if osd.exists() && osd.fsid != Default::default() && osd.fsid != block.osd {
-        return Some(format!("its number belongs to the OSD {}, and this is {}", osd.fsid, block.osd));
+        return Some(format!("its id belongs to OSD uuid {}, but its uuid is {}", osd.fsid, block.osd));
     }
     if osd.fsid != block.osd
         && block.osd != Default::default()
         && let Some((other, _)) =
             map.existing().find(|(id, other)| *id != block.whoami && other.fsid == block.osd)
     {
-        return Some(format!("the OSD {} has the number {other}", block.osd));
+        return Some(format!("its uuid {} belongs to osd.{other}", block.osd));
     }
     if message.metadata.get("osd_type").is_some_and(|kind| kind == "crimson") && !map.allow_crimson {
         return Some("it is a crimson-osd, and the OSD map lacks the flag allow_crimson".into());
@@ -85,24 +85,24 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     let release = Features(message.osd_features).release().map_or(OCTOPUS, ReleaseNumber::from);
     if release < required {
         let (name, required) = (release.name(), required.name());
-        return Some(format!("it is of {name}, and require_osd_release is {required}"));
+        return Some(format!("it runs {name}, but require_osd_release is {required}"));
     }
     if release.0 > required.0 + RELEASES_AHEAD {
         let (name, required) = (release.name(), required.name());
         let next = ReleaseNumber(release.0 - RELEASES_AHEAD).name();
         return Some(format!(
-            "it is of {name}, and require_osd_release is {required}: run 'ceph osd require-osd-release {next}' first"
+            "it runs {name}, but require_osd_release is {required}: run 'ceph osd require-osd-release {next}' first"
         ));
     }
     None
 }
 
-/// Whether anything keeps an OSD down.
+/// Whether an OSD may be marked up: no `noup` flag applies to it.
 fn may_come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> bool {
     !has_flag(&round.next_osdmap(), id, osd, MapFlags::NOUP, OsdState::NOUP)
 }
 
-/// Whether a flag holds for an OSD: for the whole cluster, its own, its class's, or that of a bucket around it.
+/// Whether a flag applies to an OSD: set on the cluster, on the OSD, on its device class or on an ancestor bucket.
 pub(in crate::service::osd) fn has_flag(
     map: &Pending<'_>,
     id: OsdId,
@@ -119,8 +119,8 @@ pub(in crate::service::osd) fn has_flag(
     }
     let crush = &map.base.crush;
     let of_class = crush.item_classes.get(&id.0).and_then(|class| classes.get(class));
-    let around = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
-    let mut flags = around.filter_map(|item| nodes.get(&item)).chain(of_class);
+    let ancestors = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
+    let mut flags = ancestors.filter_map(|item| nodes.get(&item)).chain(of_class);
     flags.any(|flags| flags.contains(own))
 }
 
@@ -146,7 +146,7 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
         map.next.new_uuid.insert(id, block.osd);
     }
     if block.newest_map == MapEpoch(0) && osd.info.up_from > osd.info.lost_at {
-        // A new disk under an old number: what it had is gone.
+        // A new disk reuses an old ID: the previous data is lost.
         map.next.new_lost.insert(id, epoch);
     }
     let is_clean = block.mounted > osd.info.last_clean_begin
@@ -167,11 +167,12 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
     Arc::make_mut(&mut round.next.osd.metadata).insert(id, Some(message.metadata.clone()));
 }
 
-/// How often an OSD was marked down while it lived, and for how long: the next time it gets more patience.
+/// Updates the estimates of how often and for how long an OSD is marked down while running. They extend its grace
+/// period.
 fn judge(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f32, u32)) {
     let (mut probability, mut interval) = (xinfo.laggy_probability.to_f32(), xinfo.laggy_interval as f32);
     probability *= 1.0 - weight;
-    // A process that has not booted before was really down.
+    // A process that has not booted before was really down, not laggy.
     if boot_epoch == MapEpoch(0) {
         interval *= 1.0 - weight;
     } else {
@@ -186,8 +187,8 @@ fn judge(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f
     xinfo.laggy_interval = interval as u32;
 }
 
-/// How many releases an OSD may be ahead of what is required.
+/// The number of releases that an OSD may be ahead of `require_osd_release`.
 const RELEASES_AHEAD: u8 = 2;
 
-/// Before the releases that we know.
+/// The release assumed for an OSD that is older than all supported ones.
 const OCTOPUS: ReleaseNumber = ReleaseNumber(15);

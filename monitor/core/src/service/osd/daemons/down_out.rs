@@ -15,12 +15,13 @@ use crate::service::osd::daemons::boot::has_flag;
 use crate::service::osd::epoch::pending::announce;
 use crate::service::{Here, Round, log};
 
-/// Since when an OSD is down and in.
+/// The down-to-out timer of an OSD that is down and in.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service::osd) struct Timer {
-    /// The epoch that marked it down. A monitor that skips epochs sees by this that the OSD was up in between.
+    /// The epoch that marked the OSD down. It lets a monitor that skips epochs detect that the OSD was up in
+    /// between.
     down_at: MapEpoch,
-    /// Our monotonic time: the map's stamps come from another clock.
+    /// The start time, on this monitor's monotonic clock. The map's timestamps come from another clock.
     pub(in crate::service::osd) since: Duration,
 }
 
@@ -35,7 +36,7 @@ pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     here.live.osd.down_since = timers.collect();
 }
 
-/// Marks out the OSDs whose time is up, unless `noout` or `mon_osd_min_in_ratio` forbids it.
+/// Marks out the OSDs whose timer has expired, unless `noout` or `mon_osd_min_in_ratio` forbids it.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     if round.live.osd.down_since.is_empty() {
         return;
@@ -74,7 +75,8 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     }
 }
 
-/// An OSD with a history of being laggy gets longer, unless it is destroyed. An interval of 0 means never.
+/// Whether an OSD's down-out interval has expired. A laggy OSD gets longer, unless it is destroyed. An interval of
+/// 0 never expires.
 fn is_due(round: &Round<'_>, id: OsdId, down_for: Duration) -> bool {
     let Some(osd) = round.osdmap().osd(id) else { return false };
     let (interval, may_be_laggy) = match osd.state.contains(OsdState::DESTROYED) {
@@ -88,7 +90,7 @@ fn is_due(round: &Round<'_>, id: OsdId, down_for: Duration) -> bool {
     !interval.is_zero() && down_for.as_secs_f64() >= interval.as_secs_f64() + extra
 }
 
-/// The OSDs in buckets that are entirely down and of the limit's type or a higher one.
+/// Returns the OSDs in buckets that are entirely down and of type `limit` or higher.
 fn in_down_subtrees(map: &OsdMap, limit: &str) -> BTreeSet<OsdId> {
     let crush = &map.crush;
     let Some(limit) = crush.type_named(limit).filter(|limit| *limit > 0) else { return BTreeSet::new() };

@@ -1,4 +1,4 @@
-//! OSDs that do not answer, and those that stop.
+//! OSD failure reports, and OSDs that mark themselves down or dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::service::{Round, View, log};
 pub(in crate::service::osd) struct Reports {
     /// The epoch in which the reported OSD booted.
     up_from: MapEpoch,
-    /// By reporter: since when the OSD has not answered, by the monotonic clock.
+    /// For each reporter, the monotonic time since which the OSD has not responded.
     since: BTreeMap<OsdId, Duration>,
 }
 
@@ -50,13 +50,13 @@ pub(in crate::service::osd) fn report(
     };
     let (target, map) = (message.target, round.osdmap());
     let maps = Prepared::Unchanged(Answer::OsdMaps(message.epoch.next()));
-    // An OSD that was marked down while it lived comes up again at the same address.
+    // An OSD that was marked down while running comes up again at the same address.
     let is_recent = |osd: &Osd| osd.info.up_from <= message.epoch || bug::is_on(Bug::OldReportCounts);
     let is_known = map
         .osd(target)
         .is_some_and(|osd| osd.is_up() && osd.addrs.client == message.target_addrs && is_recent(osd));
     if message.fsid != round.identity.fsid || !is_known {
-        // It has an old map.
+        // The reporter has an old map.
         return maps;
     }
     if is_cancel {
@@ -94,8 +94,8 @@ pub(in crate::service::osd) fn report(
     }
 }
 
-/// Marks an OSD down if enough others miss it for long enough. They count by host: those of one host may have lost their
-/// own network.
+/// Marks an OSD down if enough peers have reported it failed for long enough. Reporters are counted by host,
+/// because the OSDs of one host may have lost their own network.
 fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let now = round.now.mono;
     let map = round.osdmap();
@@ -103,32 +103,32 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     let Some(reports) = round.live.osd.reports.get(&target) else { return false };
     let level = round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL);
     let level = map.crush.type_named(&level);
-    let place = |reporter: &OsdId| {
-        let around = std::iter::successors(map.crush.parent(reporter.0), |item| map.crush.parent(*item));
+    let subtree_of = |reporter: &OsdId| {
+        let ancestors = std::iter::successors(map.crush.parent(reporter.0), |item| map.crush.parent(*item));
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
-        around.into_iter().find(is_level).unwrap_or(reporter.0)
+        ancestors.into_iter().find(is_level).unwrap_or(reporter.0)
     };
-    let places: BTreeSet<i32> = reports.since.keys().filter(|id| map.exists(**id)).map(place).collect();
+    let reporter_subtrees: BTreeSet<i32> = reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
     let Some(last) = reports.since.values().max() else { return false };
-    let missing = now.saturating_sub(*last);
+    let failed_for = now.saturating_sub(*last);
     let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
         };
-        let theirs: f64 = reports
+        let reporters_lag: f64 = reports
             .since
             .keys()
             .filter_map(|reporter| map.osd(*reporter))
             .map(|reporter| laggy_secs(round, reporter, since_down(reporter)))
             .sum();
-        grace += laggy_secs(round, osd, missing) + theirs / reports.since.len() as f64;
+        grace += laggy_secs(round, osd, failed_for) + reporters_lag / reports.since.len() as f64;
     }
     let wanted = usize::try_from(round.option(opt::MON_OSD_MIN_DOWN_REPORTERS)).unwrap_or(usize::MAX);
-    if missing.as_secs_f64() < grace || (places.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
+    if failed_for.as_secs_f64() < grace || (reporter_subtrees.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
         return false;
     }
-    let (count, secs) = (places.len(), missing.as_secs_f64());
+    let (count, secs) = (reporter_subtrees.len(), failed_for.as_secs_f64());
     let text = format!(
         "osd.{target} failed ({}) ({count} reporters from different {} after {secs:.6} >= grace {grace:.6})",
         location(map, target),
@@ -139,7 +139,7 @@ fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
     true
 }
 
-/// An OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
+/// Formats an OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
 fn location(map: &OsdMap, id: OsdId) -> String {
     let crush = &map.crush;
     let ancestors = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
@@ -152,7 +152,7 @@ fn location(map: &OsdMap, id: OsdId) -> String {
     levels.join(",")
 }
 
-/// An OSD that goes down for the first time in 48 half-lives no longer counts as laggy.
+/// Resets the laggy statistics of an OSD that goes down for the first time in 48 half-lives.
 pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
     let threshold = view.option(opt::MON_OSD_LAGGY_HALFLIFE).saturating_mul(48);
     for (id, _) in inc.new_state.iter().filter(|(_, change)| change.contains(OsdState::UP)) {
@@ -168,9 +168,9 @@ pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Increme
     }
 }
 
-/// Looks again at what was reported: time alone may be enough now.
+/// Rechecks the failure reports, since the grace period may have expired by now.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
-    // A reporter that has died or started again never takes its report back.
+    // A reporter that has crashed or restarted never cancels its report.
     let (now, kept) = (
         round.now.mono,
         round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(round.option(opt::OSD_HEARTBEAT_STALE)),
@@ -187,10 +187,10 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     }
 }
 
-/// Whether an OSD is up, and nothing keeps it so: no flag, and not that hardly any would be left, when it is more likely that
-/// we are the ones who are cut off.
+/// Whether an OSD is up and may be marked down: `nodown` is not set, and `mon_osd_min_up_ratio` is met. If few OSDs
+/// are left, it is more likely that the monitors are cut off.
 pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
-    let least = round.option(opt::MON_OSD_MIN_UP_RATIO);
+    let min_up_ratio = round.option(opt::MON_OSD_MIN_UP_RATIO);
     let (all, up) = round
         .osdmap()
         .existing()
@@ -201,7 +201,7 @@ pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> 
         |(id, change): &(&OsdId, &OsdState)| change.contains(OsdState::UP) && map.base.is_up(**id);
     let up = up - map.next.new_state.iter().filter(goes_down).count() as u32;
     !has_flag(&map, id, &osd, MapFlags::NODOWN, OsdState::NODOWN)
-        && f64::from(up) / f64::from(all.max(1)) >= least
+        && f64::from(up) / f64::from(all.max(1)) >= min_up_ratio
 }
 
 pub(in crate::service::osd) fn mark_down(round: &mut Round<'_>, id: OsdId) {
@@ -211,7 +211,7 @@ pub(in crate::service::osd) fn mark_down(round: &mut Round<'_>, id: OsdId) {
     }
 }
 
-/// The same for one that serves nobody any more for certain: groups need not wait for it.
+/// Marks an OSD down and dead. It is certain to serve no more clients, so PGs need not wait for it.
 fn mark_dead(round: &mut Round<'_>, id: OsdId) {
     mark_down(round, id);
     let map = round.next_osdmap();
@@ -222,7 +222,7 @@ fn mark_dead(round: &mut Round<'_>, id: OsdId) {
     }
 }
 
-/// An OSD stops, and waits for the answer so that its clients go elsewhere at once.
+/// Handles `MOSDMarkMeDown`. A stopping OSD waits for the reply, so that its clients fail over at once.
 pub(in crate::service::osd) fn mark_me_down(
     round: &mut Round<'_>,
     requester: &Requester,

@@ -1,4 +1,4 @@
-//! What OSDs tell of themselves and their hosts, kept beside the map.
+//! The metadata that OSDs report about themselves and their hosts, stored outside the map.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use crate::service::versions::stored_optional;
 
 const PREFIX: &str = "osd_metadata";
 
-/// What an OSD told when it booted last; none before that.
+/// Returns the metadata from an OSD's last boot, or `None` if it has never booted.
 pub(in crate::service::osd) fn of(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
     stored_optional(view.store, PREFIX, &id.to_string())
 }
 
-/// Puts what is new into a value, and removes that of OSDs which are gone.
+/// Writes new metadata to a transaction, and erases that of removed OSDs.
 pub(in crate::service::osd) fn store(changes: &BTreeMap<OsdId, Option<Metadata>>, value: &mut Transaction) {
     for (id, metadata) in changes {
         match metadata {

@@ -1,4 +1,4 @@
-//! The map that a cluster starts with.
+//! The initial OSD map of a new cluster.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use crate::service::Round;
 use crate::service::osd::epoch::seal::checksum;
 use crate::service::osd::erasure;
 
-/// Epoch 1, as stock monitors of our release make it.
+/// Builds epoch 1, as ceph-mon of the same release does.
 pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
     let release = round.identity.release;
     let sizes = if release >= Release::Quincy { [1, 100] } else { [1, 10] };
     let domain = i32::try_from(round.option(opt::OSD_CRUSH_CHOOSELEAF_TYPE)).unwrap_or(HOST);
     let crush = CrushMap::of_new_cluster(domain, sizes)
         .or_else(|_| CrushMap::of_new_cluster(HOST, sizes))
-        .map_err(|error| Halt::Invariant(format!("the first CRUSH map: {error}")))?;
+        .map_err(|error| Halt::Invariant(format!("cannot build the initial CRUSH map: {error}")))?;
     let flags = MapFlags::SORTBITWISE
         .with(MapFlags::RECOVERY_DELETES)
         .with(MapFlags::PURGED_SNAPDIRS)
@@ -63,6 +63,6 @@ pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, H
     })
 }
 
-/// The CRUSH type that copies are spread over.
+/// The CRUSH type of the default failure domain.
 const HOST: i32 = 1;
 const LUMINOUS: ReleaseNumber = ReleaseNumber(12);

@@ -1,4 +1,4 @@
-//! Taking over what was committed or synced.
+//! Loads the OSD map from the store after a commit or a sync.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
         ..Committed::default()
     });
     if cx.store.read_version(Osd::NAME, FULL_LATEST)? != versions.last {
-        // Each stock monitor notes it for itself, and a scrub compares it.
+        // Each ceph-mon writes this key locally, and a scrub compares it.
         let mut note = Transaction::new();
         note.put_u64(Osd::NAME, FULL_LATEST, versions.last.0);
         cx.out.persist(note, false);
@@ -43,7 +43,8 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
     Ok(true)
 }
 
-/// The newest map out of the one that we have, if what leads there is at hand.
+/// Advances the in-memory map to the newest epoch. Returns `None` if the incrementals are unavailable or do not
+/// apply.
 fn follow(
     from: &Committed,
     versions: Versions,
@@ -62,15 +63,15 @@ fn follow(
         recent.push(Version(version), step);
         match map.apply(&inc) {
             Ok(next) => map = next,
-            // Our map came from another history.
+            // The in-memory map is from a different history.
             Err(_) => return Ok(None),
         }
     }
     Ok(Some((map, recent)))
 }
 
-/// The whole map of an epoch. That of the newest is always stored; of old ones some are pruned, and made again from the
-/// one before.
+/// Loads the full map of an epoch. The newest is always stored. A pruned one is rebuilt from the nearest earlier
+/// full map.
 pub(in crate::service::osd) fn full(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
     let first = store.read_version(Osd::NAME, crate::service::versions::FIRST_COMMITTED)?;
     let mut base = epoch;
@@ -83,7 +84,7 @@ pub(in crate::service::osd) fn full(store: &dyn KvRead, epoch: Version) -> Resul
             let what = format!("{}/full_{epoch}", Osd::NAME);
             return Err(StoreError::Damaged {
                 what,
-                why: "it is missing, and so are those before it".into(),
+                why: "it is missing, and so are all earlier full maps".into(),
             }
             .into());
         }
@@ -103,5 +104,5 @@ pub(in crate::service::osd) fn full(store: &dyn KvRead, epoch: Version) -> Resul
 pub(in crate::service::osd) const FULL_LATEST: &str = "full_latest";
 pub(in crate::service::osd) const CREATING_PREFIX: &str = "osd_pg_creating";
 pub(in crate::service::osd) const CREATING_KEY: &str = "creating";
-/// From further behind a whole map is read sooner.
+/// The maximum number of incrementals to apply. Beyond that, reading a full map is faster.
 const FOLLOWED_MAX: u64 = 100;

@@ -1,4 +1,4 @@
-//! The next map, as operations of this round see and change it.
+//! The pending OSD map, which the operations of a round read and modify.
 
 use std::sync::Arc;
 
@@ -11,31 +11,31 @@ use crate::service::Round;
 use crate::service::request::{Answer, Prepared};
 
 impl<'a> Round<'a> {
-    /// The committed map.
+    /// Returns the committed map.
     pub(crate) fn osdmap(&self) -> &'a OsdMap {
         &self.view.maps.osd.map
     }
 
-    /// The next map. Whoever changes it ends with [`changed`] or [`announce`].
+    /// Returns the pending map. A caller that modifies it must then call [`changed`] or [`request_epoch`].
     pub(crate) fn next_osdmap(&mut self) -> Pending<'_> {
         let base = &self.view.maps.osd.map;
         let next = self.next.osd.inc.get_or_insert_with(|| Incremental::after(base).into());
         Pending::new(base, Arc::make_mut(next))
     }
 
-    /// The next CRUSH map.
+    /// Returns the pending CRUSH map.
     pub(crate) fn next_crush(&self) -> &CrushMap {
         self.next.osd.crush.as_ref().unwrap_or(&self.view.maps.osd.map.crush)
     }
 }
 
-/// Sets the next CRUSH map, which makes an epoch even where it is the same.
+/// Sets the pending CRUSH map. This creates an epoch even if the map is unchanged.
 pub(in crate::service::osd) fn set_crush(round: &mut Round<'_>, crush: CrushMap) {
     round.next.osd.crush = Some(crush.into());
     announce(round);
 }
 
-/// There will be a next epoch, whatever is in it.
+/// Ensures that this round proposes a new epoch, even an empty one.
 pub(in crate::service::osd) fn announce(round: &mut Round<'_>) {
     if round.next.osd.inc.is_none() {
         let _ = round.next_osdmap();
@@ -43,12 +43,12 @@ pub(in crate::service::osd) fn announce(round: &mut Round<'_>) {
     round.next.osd.is_due = true;
 }
 
-/// A command that changed the next map, with its answer.
+/// Requests a new epoch, and builds the reply of the command that changed the pending map.
 pub(in crate::service::osd) fn changed(round: &mut Round<'_>, message: impl Into<String>) -> Prepared {
     changed_with(round, message, Bytes::new())
 }
 
-/// The same with output.
+/// Like [`changed`], with command output.
 pub(in crate::service::osd) fn changed_with(
     round: &mut Round<'_>,
     message: impl Into<String>,
@@ -58,7 +58,8 @@ pub(in crate::service::osd) fn changed_with(
     Prepared::changed(CommandReply::output(output).saying(message))
 }
 
-/// A message that changed the next map: its sender is told of that from an epoch on.
+/// Requests a new epoch for a message that changed the pending map. Its sender receives the maps from epoch `from`
+/// on.
 pub(in crate::service::osd) fn changed_for(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
     announce(round);
     Prepared::Changed(Answer::OsdMaps(from))

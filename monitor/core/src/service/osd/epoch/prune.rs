@@ -1,7 +1,8 @@
-//! While old maps cannot be trimmed, most of their whole forms go: an outage of weeks would otherwise fill the disk.
+//! Full map pruning. While old epochs cannot be trimmed, most of their full maps are deleted: an outage of weeks
+//! would otherwise fill the disk.
 //!
-//! `osdmap/osdmap_manifest` lists the pinned epochs, which keep theirs. Stock monitors rely on it: the oldest map is the
-//! first pin, and every epoch after the last pin has its whole map.
+//! `osdmap/osdmap_manifest` lists the pinned epochs, which keep their full maps. ceph-mon relies on two invariants:
+//! the oldest map is the first pin, and every epoch after the last pin has its full map.
 
 use std::collections::BTreeSet;
 
@@ -23,12 +24,12 @@ struct Manifest {
     pinned: BTreeSet<u64>,
 }
 
-/// Empty while nothing is pruned.
+/// Returns the pinned epochs. The set is empty while nothing is pruned.
 pub(crate) fn pinned_epochs(view: &View<'_>) -> Result<BTreeSet<u64>, Halt> {
     Ok(stored_optional::<Manifest>(view.store, Osd::NAME, MANIFEST)?.unwrap_or_default().pinned)
 }
 
-/// Prunes some more of the maps before an epoch, if there are enough of them.
+/// Prunes the next batch of full maps before epoch `before`, if there are enough of them.
 pub(in crate::service::osd) fn prune(
     view: &View<'_>,
     before: u64,
@@ -60,7 +61,8 @@ pub(in crate::service::osd) fn prune(
     Ok(())
 }
 
-/// The maps before `first` are trimmed: it becomes the first pin, and gets its whole map back.
+/// Updates the manifest after the maps before `first` were trimmed: `first` becomes the first pin, and its full map
+/// is restored.
 pub(in crate::service::osd) fn trimmed(
     view: &View<'_>,
     first: u64,

@@ -1,4 +1,4 @@
-//! The latest incrementals in memory: every OSD and client asks for each of them.
+//! A cache of the latest incrementals, each of which every OSD and client requests.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,7 @@ use mon_types::id::Version;
 const STEPS_MAX: usize = 1024;
 const BYTES_MAX: usize = 16 << 20;
 
-/// Consecutive epochs, as they are stored.
+/// The encoded incrementals of consecutive epochs.
 #[derive(Debug, Default, Clone)]
 pub(in crate::service::osd) struct RecentSteps {
     newest_first: VecDeque<Bytes>,
@@ -17,13 +17,13 @@ pub(in crate::service::osd) struct RecentSteps {
 }
 
 impl RecentSteps {
-    /// Adds the step that follows the newest.
-    pub(in crate::service::osd) fn push(&mut self, epoch: Version, step: Bytes) {
+    /// Adds the incremental of the epoch after the newest.
+    pub(in crate::service::osd) fn push(&mut self, epoch: Version, inc: Bytes) {
         self.newest = epoch;
-        self.bytes += step.len();
-        self.newest_first.push_front(step);
+        self.bytes += inc.len();
+        self.newest_first.push_front(inc);
         while self.newest_first.len() > STEPS_MAX || self.bytes > BYTES_MAX {
-            self.bytes -= self.newest_first.pop_back().map_or(0, |step| step.len());
+            self.bytes -= self.newest_first.pop_back().map_or(0, |inc| inc.len());
         }
     }
 
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_go_when_they_take_too_much() {
+    fn oldest_incrementals_are_evicted_over_the_byte_limit() {
         let mut recent = RecentSteps::default();
         for epoch in 5..9 {
             recent.push(Version(epoch.into()), vec![epoch; BYTES_MAX / 2].into());

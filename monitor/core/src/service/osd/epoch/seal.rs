@@ -1,4 +1,4 @@
-//! What a round has changed becomes the next epoch.
+//! Builds the next epoch from the pending changes of a round.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ use crate::service::osd::{
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
 
-/// All that the next epoch is made of. It borrows nothing, so that a job can take it.
+/// All inputs of the next epoch. It borrows nothing, so that it can move to a job.
 struct Draft {
     base: Arc<Committed>,
     inc: Incremental,
     crush: Option<Arc<CrushMap>>,
     features: Features,
-    /// None if priming is switched off.
+    /// `None` if `pg_temp` priming is disabled.
     index: Option<prime::Index>,
     created: Arc<BTreeSet<PgId>>,
     recreated: Vec<PgId>,
@@ -82,7 +82,7 @@ impl Draft {
         if let Some(crush) = &self.crush {
             inc.crush = crush.to_bytes(self.features).into();
         }
-        // None at all would mean `UP`.
+        // An empty state change would be read as `UP`.
         inc.new_state.retain(|_, change| !change.is_empty());
         note_times(&base.map, &mut inc);
         snaps::propagate_to_tiers(&base.map, &mut inc);
@@ -105,24 +105,24 @@ impl Draft {
     }
 }
 
-/// All maps of a term follow from the one that it began with. That is compared once with what is stored, as a difference
-/// would reach every daemon.
+/// Verifies the in-memory map against the store, once per leader term. All maps of the term derive from it, so a
+/// difference would reach every daemon.
 fn check_base(round: &mut Round<'_>) -> Result<(), Halt> {
     if round.live.osd.is_checked {
         return Ok(());
     }
     let base = &round.view.maps.osd;
     let stored = round.store.read(Osd::NAME, &format!("full_{}", base.versions.last))?;
-    let ours = base.map.to_bytes_for(base.map.encode_features());
-    if stored.is_some_and(|stored| OsdMap::full_crc(&stored) != OsdMap::full_crc(&ours)) {
-        let text = format!("osdmap {} is not as stored", base.map.epoch);
+    let in_memory = base.map.to_bytes_for(base.map.encode_features());
+    if stored.is_some_and(|stored| OsdMap::full_crc(&stored) != OsdMap::full_crc(&in_memory)) {
+        let text = format!("osdmap {} in memory differs from the stored one", base.map.epoch);
         return Err(Halt::Invariant(text));
     }
     round.live.osd.is_checked = true;
     Ok(())
 }
 
-/// When OSDs last went up or down, and in or out.
+/// Records when OSDs last went up or down, and in or out.
 fn note_times(map: &OsdMap, inc: &mut Incremental) {
     let turns = |change: &OsdState| change.contains(OsdState::UP);
     if !inc.new_up_client.is_empty() || inc.new_state.values().any(turns) {
@@ -146,12 +146,12 @@ fn store(value: &mut Transaction, mut inc: Incremental, map: &OsdMap) -> Result<
     Ok(())
 }
 
-/// What daemons compare their own map with.
+/// Returns the CRC of a full map, which daemons compare with that of their own map.
 pub(in crate::service::osd) fn checksum(full: &[u8]) -> Result<u32, Halt> {
-    OsdMap::full_crc(full).ok_or_else(|| Halt::Invariant("an osdmap without a checksum".into()))
+    OsdMap::full_crc(full).ok_or_else(|| Halt::Invariant("the encoded osdmap has no checksum".into()))
 }
 
-/// Operations check what they change.
+/// Converts an apply error into a halt. It cannot occur, because operations validate their changes.
 fn impossible(error: ApplyError) -> Halt {
-    Halt::Invariant(format!("the next osdmap: {error}"))
+    Halt::Invariant(format!("cannot apply the pending osdmap incremental: {error}"))
 }

@@ -1,4 +1,4 @@
-//! Sending maps: to subscribers, to daemons whose message led to one, and to whoever asks for some.
+//! Sends OSD maps to subscribers, to daemons whose message caused a new epoch, and in reply to `MMonGetOSDMap`.
 
 use std::ops::RangeInclusive;
 
@@ -27,14 +27,15 @@ pub(in crate::service::osd) const OSDMAP: Topic = Topic {
     update,
 };
 
-/// Maps of one message at most (`osd_map_message_max`), and about how many bytes (`osd_map_message_max_bytes`).
+/// The limits per message: maps (`osd_map_message_max`) and, approximately, bytes (`osd_map_message_max_bytes`).
 const MAPS_MAX: usize = 40;
 const BYTES_MAX: usize = 10 << 20;
-/// Messages for one subscriber in one turn of the event loop.
+/// The maximum number of messages per subscriber in one turn of the event loop.
 const MESSAGES_MAX: usize = 4;
 
-/// The newest map for a subscription from 0, else the incrementals from `next` on. A one-time subscription gets one message
-/// of them: an OSD subscribes again after each, and would otherwise receive its whole backlog over and over.
+/// Returns the newest map for a subscription from 0, or else the incrementals from `next` on. A one-time
+/// subscription gets only one message of incrementals: an OSD resubscribes after each, and would otherwise receive
+/// its whole backlog repeatedly.
 fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let reader = Features(session.requester.features);
     let last = view.maps.osd.versions.last;
@@ -58,7 +59,7 @@ fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     Ok(messages)
 }
 
-/// The maps from an epoch on, as many as one message takes; nothing when there is none yet.
+/// Builds one message with the maps from epoch `from` on. Returns `None` if that epoch does not exist yet.
 pub(crate) fn maps_from(
     view: &View<'_>,
     requester: &Requester,
@@ -71,18 +72,20 @@ pub(crate) fn maps_from(
     Ok(Some(steps(view, Features(requester.features), from)?.0.into()))
 }
 
-/// The newest epoch in a message with OSD maps.
+/// Returns the newest epoch in an `MOSDMap` message.
 pub(crate) fn last_epoch_in(message: &Message) -> Option<MapEpoch> {
-    let Message::OsdMap(told) = message else { return None };
-    told.maps.keys().chain(told.incremental_maps.keys()).max().copied().map(MapEpoch)
+    let Message::OsdMap(maps) = message else { return None };
+    maps.maps.keys().chain(maps.incremental_maps.keys()).max().copied().map(MapEpoch)
 }
 
-/// Whether an OSD is far behind and was `sent` the maps `from` an epoch on already. It subscribes for the rest by itself.
+/// Whether an OSD is far behind and was already `sent` the maps starting at `from`. It subscribes to the rest
+/// itself.
 pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bool {
     from.0.max(1) <= sent.0 && map.epoch.0.saturating_sub(from.0) as usize >= MAPS_MAX
 }
 
-/// One message of what leads on from an epoch, and the last epoch in it. What is no longer kept is skipped by a whole map.
+/// Builds one message of incrementals from `next` on, and returns it with its last epoch. If `next` is trimmed, the
+/// message contains the oldest full map instead.
 fn steps(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, Version), Halt> {
     let versions = view.maps.osd.versions;
     let mut message = empty(view);
@@ -107,11 +110,11 @@ fn steps(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, V
     Ok((message, reached))
 }
 
-/// The answer to somebody who asks for ranges.
+/// Builds the reply to `MMonGetOSDMap`, a request for ranges of epochs.
 pub(in crate::service::osd) fn ranges(
     view: &View<'_>,
     requester: &Requester,
-    asked: &MMonGetOSDMap,
+    request: &MMonGetOSDMap,
 ) -> Result<Message, Halt> {
     let reader = Features(requester.features);
     let versions = view.maps.osd.versions;
@@ -120,7 +123,7 @@ pub(in crate::service::osd) fn ranges(
         return Ok(message.into());
     }
     let within = |first: u32, last: u32| -> RangeInclusive<u64> {
-        // A last of 0 asks for none.
+        // A last epoch of 0 requests nothing.
         if last == 0 {
             return RangeInclusive::new(1, 0);
         }
@@ -132,7 +135,7 @@ pub(in crate::service::osd) fn ranges(
         bytes += size;
         count < MAPS_MAX && bytes < BYTES_MAX
     };
-    for version in within(asked.full_first, asked.full_last) {
+    for version in within(request.full_first, request.full_last) {
         let map = full_map(view, reader, Version(version))?;
         let goes_on = has_room(map.len());
         message.maps.insert(version as u32, map);
@@ -140,7 +143,7 @@ pub(in crate::service::osd) fn ranges(
             return Ok(message.into());
         }
     }
-    for version in within(asked.inc_first, asked.inc_last) {
+    for version in within(request.inc_first, request.inc_last) {
         let inc = incremental(view, reader, Version(version))?;
         let goes_on = has_room(inc.len());
         message.incremental_maps.insert(version as u32, inc);
@@ -161,7 +164,7 @@ fn empty(view: &View<'_>) -> MOSDMap {
     }
 }
 
-/// A whole map in bytes, for readers with these features.
+/// Returns a full map, encoded for a peer with the features `reader`.
 pub(in crate::service::osd) fn full_map(
     view: &View<'_>,
     reader: Features,
@@ -193,12 +196,12 @@ fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Byte
     Ok(inc.to_bytes_for(reader).map_err(undecodable)?.into())
 }
 
-/// Whether maps can be handed out as they are stored. No map is encoded with more features than the newest.
+/// Whether maps can be sent as stored, without re-encoding. No map is encoded with more features than the newest.
 fn reads_all(view: &View<'_>, reader: Features) -> bool {
     reader.contains(view.maps.osd.map.encode_features())
 }
 
-/// The map of an epoch that is kept, for commands that look back.
+/// Returns the map of an epoch, unless it is trimmed, for commands that take an epoch.
 pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result<Option<OsdMap>, Halt> {
     let versions = view.maps.osd.versions;
     if epoch == versions.last {

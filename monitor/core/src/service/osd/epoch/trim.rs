@@ -1,4 +1,5 @@
-//! Trims old OSD maps. A PG that is not clean needs every map since it last was, and a running OSD every map after its own.
+//! Trims old OSD maps. An unclean PG needs every map since it was last clean, and a running OSD every map after its
+//! own.
 
 use mon_options::opt;
 use mon_types::id::MapEpoch;
@@ -11,7 +12,7 @@ use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
 
 pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
-    // Not with every value: there may be thousands of OSDs to ask.
+    // Skip most proposals: there may be thousands of OSDs to check.
     if !round.next.osd.is_due && !round.next.osd.has_upkeep {
         return Ok(());
     }
@@ -37,7 +38,7 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
     prune::trimmed(&round.view, until, value)
 }
 
-/// The epoch before which maps may be trimmed.
+/// Returns the epoch before which maps may be trimmed.
 fn trim_floor(round: &Round<'_>) -> u64 {
     if round.option(opt::MON_DEBUG_BLOCK_OSDMAP_TRIM) {
         return 0;
@@ -48,8 +49,8 @@ fn trim_floor(round: &Round<'_>) -> u64 {
     }
 }
 
-/// The oldest map that a PG or an OSD may still ask for; 0 while any PG is unreported. An OSD that is down holds nothing
-/// back by itself: if it has PGs, they are not clean.
+/// Returns the oldest epoch that a PG or an OSD may still request, or 0 while any PG is unreported. A down OSD does
+/// not itself block trimming: if it has PGs, they are not clean.
 fn oldest_needed(view: &View<'_>, live: &Live) -> MapEpoch {
     let osdmap = &view.maps.osd;
     let pgs = live.osd.last_epoch_clean.floors(&osdmap.map).map(|(_, floor)| floor);
@@ -57,7 +58,7 @@ fn oldest_needed(view: &View<'_>, live: &Live) -> MapEpoch {
     pgs.chain(osds).chain(osdmap.creating.oldest()).fold(osdmap.map.epoch, MapEpoch::min)
 }
 
-/// The section `osdmap_clean_epochs` of `ceph report`: which pool or OSD keeps old maps from being trimmed.
+/// Builds the `osdmap_clean_epochs` section of `ceph report`, which shows the pool or OSD that blocks trimming.
 pub(crate) fn clean_epochs(read: &Read<'_>) -> Value {
     let floors = read.live.osd.last_epoch_clean.floors(&read.maps.osd.map);
     let pools: Value = floors.map(|(id, floor)| json!({ "poolid": id.0, "floor": floor.0 })).collect();

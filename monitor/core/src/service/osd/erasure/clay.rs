@@ -30,7 +30,7 @@ pub(super) fn load(release: Release, profile: &mut Profile) -> Result<Code, Fail
     Ok(Code { alignment: sub_chunks.saturating_mul(load_scalar(2, 2)?.alignment), ..code })
 }
 
-/// The profile of the scalar code, without `k` and `m`.
+/// Builds the profile of the scalar code, without `k` and `m`.
 fn scalar_profile(profile: &Profile) -> Result<Profile, Failure> {
     let setting = |key: &str| profile.get(key).filter(|value| !value.is_empty());
     let plugin = setting("scalar_mds").unwrap_or("jerasure");

@@ -34,16 +34,16 @@ pub(in crate::service::osd) struct Placement {
     pub(in crate::service::osd) root: String,
     pub(in crate::service::osd) failure_domain: String,
     pub(in crate::service::osd) device_class: String,
-    /// 0: one for each chunk.
+    /// The number of failure domains. 0 means one per chunk.
     pub(in crate::service::osd) failure_domains: i32,
-    /// More than 1 asks for an MSR rule.
+    /// A value above 1 selects an MSR rule.
     pub(in crate::service::osd) osds_per_failure_domain: i32,
     /// The steps of an LRC rule, which replace the three settings above that concern failure domains.
     pub(in crate::service::osd) steps: Option<Vec<ChooseStep>>,
 }
 
 impl Code {
-    /// The code of a stored profile. The error is EIO if the plugin is unknown.
+    /// Loads the code of a stored profile. Fails with EIO if the plugin is unknown.
     pub(in crate::service::osd) fn of(
         release: Release,
         stored: &ErasureCodeProfile,
@@ -97,7 +97,7 @@ impl Code {
         }
     }
 
-    /// A code of `k` data and `m` coding chunks. Both must be positive.
+    /// Creates a code of `k` data and `m` coding chunks. Both must be positive.
     pub(super) fn new(release: Release, k: i64, m: i64, alignment: u64) -> Result<Self, Failure> {
         let most = chunks_max(release);
         if k + m > most {
@@ -112,7 +112,7 @@ impl Code {
         })
     }
 
-    /// The size of each chunk of a stripe of `bytes` bytes.
+    /// Returns the size of each chunk of a stripe of `bytes` bytes.
     pub(in crate::service::osd) fn chunk_size(&self, bytes: u64) -> u64 {
         bytes.div_ceil(self.divisor).div_ceil(self.alignment).saturating_mul(self.alignment)
     }
@@ -123,7 +123,7 @@ impl Code {
         width > 0 && self.chunk_size(width).saturating_mul(self.data_chunks.into()) == width
     }
 
-    /// The stripe width of a new pool. `default_unit` applies if the profile has no `stripe_unit`.
+    /// Returns the stripe width of a new pool. `default_unit` applies if the profile has no `stripe_unit`.
     pub(in crate::service::osd) fn stripe_width(&self, default_unit: u64) -> Result<u32, Failure> {
         let (unit, data) = (self.stripe_unit.map_or(default_unit, u64::from), u64::from(self.data_chunks));
         let width = self.chunk_size(unit.saturating_mul(data)).saturating_mul(data);
@@ -137,12 +137,12 @@ impl Code {
         }
     }
 
-    /// The `min_size` of a new pool: one chunk more than the data needs, unless that is all of them.
+    /// Returns the `min_size` of a new pool: k + 1, or k if there is only one coding chunk.
     pub(in crate::service::osd) fn min_size(&self) -> u8 {
         self.data_chunks + u8::from(self.chunks > self.data_chunks + 1)
     }
 
-    /// A bit for each shard that cannot be primary in an optimized pool: all data shards but the first.
+    /// Returns a bit for each shard that cannot be primary in an optimized pool: all data shards but the first.
     pub(in crate::service::osd) fn nonprimary_shards(&self) -> u128 {
         let positions = self.mapping.bytes().enumerate();
         let (data, coding): (Vec<_>, Vec<_>) = positions.partition(|(_, kind)| *kind == b'D');
@@ -153,7 +153,7 @@ impl Code {
     }
 }
 
-/// Shard IDs are signed bytes.
+/// Returns the maximum number of chunks. Shard IDs are signed bytes.
 pub(super) fn chunks_max(release: Release) -> i64 {
     if release >= Release::Tentacle { 127 } else { 128 }
 }

@@ -53,7 +53,7 @@ pub(super) fn load(release: Release, profile: &mut Profile) -> Result<Code, Fail
     generated(release, profile, k, m, l)
 }
 
-/// A global k+m code, and a local parity chunk for every `l` of its chunks.
+/// Builds a global k+m code with a local parity chunk for every `l` of its chunks.
 fn generated(release: Release, profile: &Profile, k: i64, m: i64, l: i64) -> Result<Code, Failure> {
     if let Some(key) = ["mapping", "layers", "crush-steps"].into_iter().find(|key| profile.get(key).is_some())
     {
@@ -99,7 +99,7 @@ fn explicit(release: Release, profile: &Profile) -> Result<Code, Failure> {
     combine(release, first, count(mapping, 'D'), mapping.len() as i64, steps)
 }
 
-/// The code as a whole. Its first layer determines the size of chunks.
+/// Builds the overall code. Its first layer determines the chunk size.
 fn combine(
     release: Release,
     first: &Code,

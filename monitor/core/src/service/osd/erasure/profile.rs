@@ -66,7 +66,7 @@ impl Profile {
         })
     }
 
-    /// Like [`Self::text`], for a switch that is off by default.
+    /// Like [`Self::text`], for a boolean that defaults to false.
     pub(super) fn switch(&mut self, key: &str) -> bool {
         matches!(self.text(key, false).as_str(), "yes" | "true")
     }

@@ -1,4 +1,4 @@
-//! OSDs that are in and do not run, and whole hosts, racks and so on of them.
+//! Health checks for OSDs that are in but down, and for hosts, racks and other buckets that are entirely down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +16,14 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
         .map(|(id, _)| id)
         .collect();
     if !down.is_empty() {
-        let places = Places::of(map);
-        let line = |id: &OsdId| format!("osd.{id} ({}) is down", places.around(id.0));
-        // After a power cut these are thousands, in every epoch. Lines that are not shown are only counted.
+        let hierarchy = Places::of(map);
+        let line = |id: &OsdId| format!("osd.{id} ({}) is down", hierarchy.around(id.0));
+        // After a power outage there are thousands of these in every epoch. Lines that are not shown are only
+        // counted.
         let mut lines: Vec<_> = down.iter().take(DETAIL_MAX).map(line).collect();
         lines.resize(down.len(), String::new());
         add(checks, "OSD_DOWN", Severity::Warning, lines, |count| format!("{count} osds down"));
-        places.subtrees(checks, &down);
+        hierarchy.subtrees(checks, &down);
     }
     let orphans =
         map.crush.names.range(0..).map(|(id, _)| OsdId(*id)).filter(|id| {
@@ -34,7 +35,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
     });
 }
 
-/// The hierarchy, read once: what is in what.
+/// The CRUSH hierarchy, with an index of each item's parent.
 struct Places<'a> {
     map: &'a OsdMap,
     parents: BTreeMap<i32, i32>,
@@ -63,7 +64,7 @@ impl<'a> Places<'a> {
         (kind.map_or("", String::as_str), name.map_or("", String::as_str))
     }
 
-    /// `root=default,host=a`.
+    /// Formats an item's CRUSH location: `root=default,host=a`.
     fn around(&self, item: i32) -> String {
         let mut all: Vec<String> = self
             .above(item)
@@ -76,7 +77,7 @@ impl<'a> Places<'a> {
         all.join(",")
     }
 
-    /// Whether nothing under an item runs. An empty bucket is down, too, when what it belongs to is.
+    /// Whether no OSD under an item is up. An empty bucket also counts as down when its parent is.
     fn is_down(&self, item: i32) -> bool {
         match self.map.crush.bucket(item) {
             Some(bucket) => bucket.items.iter().all(|item| self.is_down(*item)),
@@ -118,7 +119,7 @@ impl<'a> Places<'a> {
         items.filter(|item| **item < 0).for_each(|item| self.add_all(*item, found));
     }
 
-    /// One check for each type of bucket: OSD_HOST_DOWN and so on.
+    /// Adds the check for one bucket type, such as `OSD_HOST_DOWN`.
     fn warn(&self, checks: &mut HealthCheckMap, buckets: &[i32]) {
         let Some((kind, _)) = buckets.first().map(|bucket| self.type_and_name(*bucket)) else { return };
         let mut all = 0;
@@ -126,9 +127,9 @@ impl<'a> Places<'a> {
             let count = self.map.crush.devices_under(*bucket).len();
             all += count;
             let (_, name) = self.type_and_name(*bucket);
-            // Roots have nothing around them to be named.
-            let around = if kind == "root" { String::new() } else { format!(" ({})", self.around(*bucket)) };
-            format!("{kind} {name}{around} ({count} osds) is down")
+            // A root has no location to print.
+            let location = if kind == "root" { String::new() } else { format!(" ({})", self.around(*bucket)) };
+            format!("{kind} {name}{location} ({count} osds) is down")
         });
         let lines: Vec<String> = lines.collect();
         let plural = if lines.len() > 1 { "s" } else { "" };

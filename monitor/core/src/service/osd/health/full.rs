@@ -1,4 +1,4 @@
-//! Devices that fill up, and ratios that would be reached in the wrong order.
+//! Health checks for full OSDs and for full ratios that are out of order.
 
 use mon_osdmap::OsdMap;
 use mon_osdmap::osd::OsdState;
@@ -13,7 +13,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         (OsdState::BACKFILLFULL, "OSD_BACKFILLFULL", Severity::Warning, "backfillfull", "backfill full"),
         (OsdState::NEARFULL, "OSD_NEARFULL", Severity::Warning, "nearfull", "near full"),
     ] {
-        // Of several states the worst counts.
+        // Only an OSD's worst state counts.
         let worst = |osd: &mon_osdmap::osd::Osd| {
             let all = [OsdState::FULL, OsdState::BACKFILLFULL, OsdState::NEARFULL];
             all.into_iter().find(|state| osd.state.contains(*state))
@@ -24,7 +24,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
     }
 }
 
-/// A ratio below the one that has to come first works as if it were that one.
+/// Checks the order of the ratios. A ratio below the preceding one is treated as equal to it.
 fn out_of_order(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     // The option may be a percentage.
     let failsafe = options.failsafe_full_ratio;

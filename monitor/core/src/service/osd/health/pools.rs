@@ -1,4 +1,4 @@
-//! Pools that are full, or set up such that data may be lost.
+//! Health checks for pools that are full, or whose settings risk data loss.
 
 use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_osdmap::{OsdMap, PoolId};
@@ -50,15 +50,15 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         ("POOL_BACKFILLFULL", PoolFlags::BACKFILLFULL, "backfillfull", "is backfillfull"),
         ("POOL_NEARFULL", PoolFlags::NEARFULL, "nearfull", "is nearfull"),
     ] {
-        let is_so = |pool: &Pool| {
+        let has_flag = |pool: &Pool| {
             (pool.flags.contains(flag) && !pool.flags.contains(PoolFlags::FULL)).then_some(about)
         };
-        add(checks, code, Severity::Warning, lines(&is_so), |count| format!("{count} pool(s) {word}"));
+        add(checks, code, Severity::Warning, lines(&has_flag), |count| format!("{count} pool(s) {word}"));
     }
 }
 
-/// Describes how an erasure-coded pool contradicts its profile, and the way out. A forced change of the profile leads
-/// to such a pool, and so did earlier versions of this monitor.
+/// Describes how an erasure-coded pool contradicts its profile, and how to repair it. A forced change of the
+/// profile creates such a pool, and so did earlier versions of this monitor.
 fn erasure_mismatch(map: &OsdMap, release: Release, pool: &Pool) -> Option<String> {
     const RESTORE: &str = "Set the profile that the pool was created with ('ceph osd erasure-code-profile set --force'), \
                            or delete the pool";
@@ -99,7 +99,7 @@ fn full(pool: &Pool) -> Option<&'static str> {
     }
 }
 
-/// A notice only: its severity is `HEALTH_OK`.
+/// Reports pools with scrubbing disabled. This is only a notice, with severity `HEALTH_OK`.
 fn scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
     let flags = [(PoolFlags::NOSCRUB, "noscrub"), (PoolFlags::NODEEP_SCRUB, "nodeep-scrub")];
     let mut detail = Vec::new();

@@ -1,4 +1,4 @@
-//! What is set for the whole cluster or parts of it, and keeps it from doing what it would.
+//! Health checks for flags and settings that restrict the cluster or parts of it.
 
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::OsdState;
@@ -11,7 +11,7 @@ use mon_types::release::{Release, ReleaseNumber};
 use super::{Options, add};
 use crate::service::osd::commands::flags::SETTABLE;
 
-/// Flags of single OSDs, hosts and classes that are worth a warning.
+/// The flags on OSDs, CRUSH nodes and device classes that raise a warning.
 const OF_OSDS: OsdState = OsdState::NOUP.with(OsdState::NODOWN).with(OsdState::NOIN).with(OsdState::NOOUT);
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
@@ -22,7 +22,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let flags = set.to_string();
         let count = flags.len();
         let check = checks.add("OSDMAP_FLAGS", Severity::Warning, format!("{flags} flag(s) set"));
-        // Stock counts the letters; mutes compare that.
+        // ceph-mon uses the length of the string as the count, and mutes compare it.
         check.count = i64::try_from(count).unwrap_or(i64::MAX);
     }
     add(checks, "OSD_FLAGS", Severity::Warning, flagged(map), |count| {
@@ -39,7 +39,8 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
     }
 }
 
-/// OSDs with a public address outside `public_network`. Like ceph-mon, this skips OSDs with only one address.
+/// Reports OSDs with a public address outside `public_network`. Like ceph-mon, this skips OSDs with only one
+/// address.
 fn unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let listed = options.public_network.split([',', ';', ' ', '\t']).filter(|network| !network.is_empty());
     let networks: Vec<Network> = listed.map(|network| Network(network.into())).collect();
@@ -59,7 +60,7 @@ fn unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     });
 }
 
-/// A stretched cluster that does with fewer sites.
+/// Reports degraded or recovering stretch mode.
 fn sites(checks: &mut HealthCheckMap, map: &OsdMap) {
     let mode = map.stretch;
     if mode.degraded == 0 {
@@ -99,13 +100,13 @@ fn flagged(map: &OsdMap) -> Vec<String> {
 
 fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let least = map.crush.least_release();
-    // Ceph's releases are named in the order of the alphabet.
+    // Ceph's release names are in alphabetical order.
     if options.tunables && least < options.required_tunables.as_str() {
         let summary =
             format!("crush map has legacy tunables (require {least}, min is {})", options.required_tunables);
         let check = checks.add("OLD_CRUSH_TUNABLES", Severity::Warning, summary);
         check.count = 0;
-        check.detail.push("see 'ceph osd crush tunables': newer ones move data, and place it better".into());
+        check.detail.push("see 'ceph osd crush tunables': newer profiles place data better, but move it".into());
     }
     if options.straw_version && map.crush.tunables.straw_calc_version == 0 {
         let summary = "crush map has straw_calc_version=0";
@@ -115,7 +116,7 @@ fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     }
 }
 
-/// All OSDs are of a release that the map does not ask for yet: what is new in it stays off.
+/// Warns if all OSDs run a release newer than `require_osd_release`, whose features therefore stay disabled.
 fn upgrade(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let up = map.existing().filter(|(_, osd)| osd.is_up());
     let releases = up.map(|(_, osd)| osd.xinfo.features.release().map_or(ReleaseNumber(0), Release::number));

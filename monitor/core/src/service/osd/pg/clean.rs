@@ -1,11 +1,11 @@
-//! Exceptions from placement that say nothing any more are taken back with the change that made them pointless.
+//! Removes obsolete `pg_temp` and `primary_temp` entries, in the same epoch that makes them obsolete.
 
 use mon_osdmap::placement::{Placed, Placement};
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
-/// Removes `pg_temp` entries that are over: the pool or group is gone, none of them is up, or it is
-/// what the map says anyway.
+/// Removes obsolete entries: the pool or PG is gone, none of the entry's OSDs is up, or the entry equals the
+/// regular mapping.
 pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
     if next.pg_temp.is_empty() && next.primary_temp.is_empty() {
         return;
@@ -15,19 +15,19 @@ pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
         if !inc.may_move(*pg) {
             continue;
         }
-        let is_over = !next.has_pg(*pg)
+        let is_obsolete = !next.has_pg(*pg)
             || !osds.iter().any(|osd| next.is_up(*osd))
             || next.pool(pg.pool).zip(placement.place(*pg)).is_some_and(|(pool, placed)| {
                 osds.len() > pool.size.into() || is_redundant(pool, &placed, osds)
             });
-        if !is_over {
+        if !is_obsolete {
             continue;
         }
         inc.new_pg_temp.insert(*pg, Vec::new());
     }
     for (pg, osd) in next.primary_temp.iter() {
-        let is_over = !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_anyway(&placement, *pg);
-        if !is_over {
+        let is_obsolete = !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_anyway(&placement, *pg);
+        if !is_obsolete {
             continue;
         }
         inc.new_primary_temp.insert(*pg, NOBODY);
@@ -45,5 +45,5 @@ fn is_primary_anyway(placement: &Placement<'_>, pg: PgId) -> bool {
     placement.place(pg).is_none_or(|placed| placed.acting_primary == placed.up_primary)
 }
 
-/// Ends the wish for a primary.
+/// The value that removes a `primary_temp` entry.
 const NOBODY: OsdId = OsdId(-1);

@@ -1,8 +1,9 @@
-//! Placement groups that OSDs have still to make.
+//! PGs that OSDs have yet to create.
 //!
-//! A new pool's groups stand in this list from the epoch that made the pool until their OSDs say that they are there. Whoever
-//! is to lead one is told so by its subscription `osd_pg_creates`, also after the OSDs of the group have changed: what the list
-//! keeps of earlier ones tells the newcomer whom it has to ask for writes that may have been taken already.
+//! A new pool's PGs stay in this list from the epoch that created the pool until their OSDs report them as created.
+//! A PG's primary is notified through its `osd_pg_creates` subscription, also after the acting set has changed. The
+//! past intervals in the list show a new primary which OSDs to query for writes that may already have been
+//! accepted.
 
 mod history;
 
@@ -34,16 +35,16 @@ use crate::service::{Round, View};
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 3, compat = 1)]
 pub(crate) struct Creating {
-    /// Pools that changed until this epoch have been looked at.
+    /// Pools that changed up to this epoch have been scanned.
     last_scan_epoch: MapEpoch,
     groups: BTreeMap<PgId, Arc<Group>>,
-    /// Pools whose groups have been listed.
+    /// Pools whose PGs have been listed.
     created_pools: BTreeSet<PoolId>,
-    /// Pools whose groups are listed in part.
+    /// Pools whose PGs are only partly listed.
     queue: BTreeMap<PoolId, Queued>,
 }
 
-/// Groups of a pool that are not listed yet. It has no version header.
+/// The range of a pool's PGs that are not listed yet. It has no version header.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 struct Queued {
     created: MapEpoch,
@@ -52,7 +53,7 @@ struct Queued {
     end: u64,
 }
 
-/// A group that is to be made.
+/// A PG that is being created.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 struct Group {
@@ -66,7 +67,7 @@ struct Group {
     past_intervals: PastIntervals,
 }
 
-/// Every listed group is stored again with each epoch: the others wait in the queue.
+/// The limit on listed PGs, because each is stored again with every epoch. The others wait in the queue.
 const LISTED_MAX: usize = 4_096;
 const LISTED_PER_POOL_MIN: u64 = 32;
 
@@ -80,8 +81,8 @@ pub(in crate::service::osd) const TOPIC: Topic = Topic {
 };
 
 impl Creating {
-    /// The list after a change of the map. Pools that have all of their groups lose their mark in it. In a new term all
-    /// groups are placed again: another leader's list may be an epoch behind.
+    /// Returns the list after a map change, and clears the `creating` flag of pools whose PGs all exist. In a new
+    /// term all PGs are mapped again, because another leader's list may be an epoch behind.
     pub(in crate::service::osd) fn advance(
         &self,
         before: &OsdMap,
@@ -102,11 +103,11 @@ impl Creating {
         let is_idle = list.groups.is_empty() && recreated.is_empty() && !self.has_new_pools(next);
         let placement = (!is_idle).then(|| next.placement());
         if let Some(placement) = &placement {
-            for (pg, group) in &mut list.groups {
+            for (pg, entry) in &mut list.groups {
                 if (is_new_term || inc.may_move(*pg))
                     && let Some(placed) = placement.place(*pg)
                 {
-                    group_moved(group, before, next, *pg, &placed);
+                    group_moved(entry, before, next, *pg, &placed);
                 }
             }
             for pg in recreated {
@@ -127,7 +128,7 @@ impl Creating {
         list
     }
 
-    /// The list after a map was imported. The PGs of a pool without the `creating` flag exist, and may hold data.
+    /// Returns the list after a map import. The PGs of a pool without the `creating` flag exist, and may hold data.
     pub(in crate::service::osd) fn after_import(&self, before: &OsdMap, next: &OsdMap) -> Self {
         let is_creating =
             |id: &PoolId| next.pool(*id).is_some_and(|pool| pool.flags.contains(PoolFlags::CREATING));
@@ -140,7 +141,8 @@ impl Creating {
         list.advance(before, next, (&BTreeSet::new(), &[]), true, &mut scratch)
     }
 
-    /// Lists more groups where there is room. Each pool has a share, so that one whose groups are stuck holds up no other.
+    /// Moves queued PGs to the list while there is room. Each pool has a share, so that one with stuck PGs blocks
+    /// no other.
     fn take_from_queue(&mut self, placement: &Placement<'_>, epoch: MapEpoch, stamp: UTime) {
         let (pools, groups) = (self.queue.len().max(1), &mut self.groups);
         let room = (LISTED_MAX.saturating_sub(groups.len()) / pools) as u64;
@@ -158,7 +160,7 @@ impl Creating {
 
     fn by_primary(&self) -> BTreeMap<OsdId, Vec<PgId>> {
         let mut all = BTreeMap::<_, Vec<_>>::new();
-        self.groups.iter().for_each(|(pg, group)| all.entry(group.acting_primary).or_default().push(*pg));
+        self.groups.iter().for_each(|(pg, entry)| all.entry(entry.acting_primary).or_default().push(*pg));
         all
     }
 
@@ -170,40 +172,40 @@ impl Creating {
         !self.created_pools.contains(&id) && last_change > self.last_scan_epoch
     }
 
-    /// Takes the mark of pools that are being made off those that are.
+    /// Clears the `creating` flag of pools whose PGs have all been created.
     fn finish_pools(&self, next: &OsdMap, inc: &mut Incremental) {
-        let being_made: BTreeSet<PoolId> =
+        let creating: BTreeSet<PoolId> =
             self.groups.keys().map(|pg| pg.pool).chain(self.queue.keys().copied()).collect();
         for (id, pool) in next.pools.iter() {
-            if pool.flags.contains(PoolFlags::CREATING) && !being_made.contains(id) {
+            if pool.flags.contains(PoolFlags::CREATING) && !creating.contains(id) {
                 let pool = inc.new_pools.entry(*id).or_insert_with(|| (**pool).clone());
                 pool.flags = pool.flags.without(PoolFlags::CREATING);
             }
         }
     }
 
-    /// Whether a group is still to be made.
+    /// Whether a PG has yet to be created.
     pub(in crate::service::osd) fn has(&self, pg: PgId) -> bool {
         self.groups.contains_key(&pg)
             || self.queue.get(&pg.pool).is_some_and(|queued| u64::from(pg.seed) >= queued.start)
     }
 
-    /// From which map on OSDs need to know how the groups moved that are still to be made.
+    /// Returns the oldest epoch that OSDs need for the mapping history of the creating PGs.
     pub(in crate::service::osd) fn oldest(&self) -> Option<MapEpoch> {
-        self.groups.values().map(|group| group.create_epoch).min()
+        self.groups.values().map(|entry| entry.create_epoch).min()
     }
 }
 
 impl Group {
     fn new(epoch: MapEpoch, stamp: UTime, placed: Placed) -> Self {
-        let mut group = Self {
+        let mut entry = Self {
             create_epoch: epoch,
             create_stamp: stamp,
             history: History::new(epoch, stamp),
             ..Self::default()
         };
-        group.set_members(&placed);
-        group
+        entry.set_members(&placed);
+        entry
     }
 
     fn set_members(&mut self, placed: &Placed) {
@@ -214,30 +216,31 @@ impl Group {
     }
 }
 
-/// Where other OSDs serve a group from now on, an interval has ended: what may have been written in it counts.
-fn group_moved(group: &mut Arc<Group>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &Placed) {
-    let mut now = Group::clone(group);
+/// Updates a PG's mapping. A change ends the current interval, which is recorded because it may have accepted
+/// writes.
+fn group_moved(entry: &mut Arc<Group>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &Placed) {
+    let mut now = Group::clone(entry);
     now.set_members(placed);
     let pools = (before.pool(pg.pool), next.pool(pg.pool));
     let (Some(old_pool), Some(new_pool)) = pools else { return };
     let is_same = (&now.up, now.up_primary, &now.acting, now.acting_primary)
-        == (&group.up, group.up_primary, &group.acting, group.acting_primary);
+        == (&entry.up, entry.up_primary, &entry.acting, entry.acting_primary);
     if is_same && (old_pool.size, old_pool.min_size) == (new_pool.size, new_pool.min_size) {
         return;
     }
-    let interval = Interval::ended(before, old_pool, &group.acting, group.acting_primary, &group.history);
+    let interval = Interval::ended(before, old_pool, &entry.acting, entry.acting_primary, &entry.history);
     now.past_intervals.add(interval);
     now.history.same_interval_since = next.epoch;
-    if now.up != group.up {
+    if now.up != entry.up {
         now.history.same_up_since = next.epoch;
     }
-    if now.acting_primary != group.acting_primary {
+    if now.acting_primary != entry.acting_primary {
         now.history.same_primary_since = next.epoch;
     }
-    *group = Arc::new(now);
+    *entry = Arc::new(now);
 }
 
-/// What an OSD has to make since an epoch.
+/// Builds the create message for the PGs that an OSD must create since epoch `next`.
 fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let osdmap = &view.maps.osd;
     let entity = &session.requester.entity;
@@ -249,26 +252,26 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
     }
     let mut message = MOSDPGCreate2 { epoch: osdmap.map.epoch, ..MOSDPGCreate2::default() };
     let own = osdmap.creating_by_primary.get_or_init(|| osdmap.creating.by_primary()).get(&osd);
-    for (pg, group) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.groups.get_key_value(pg)) {
-        if Version(group.history.same_interval_since.0.into()) < next {
+    for (pg, entry) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.groups.get_key_value(pg)) {
+        if Version(entry.history.same_interval_since.0.into()) < next {
             continue;
         }
         let is_erasure =
             osdmap.map.pool(pg.pool).is_some_and(|pool| pool.kind == mon_osdmap::pool::PoolType::Erasure);
-        let place = group.acting.iter().position(|member| *member == osd).unwrap_or_default();
+        let place = entry.acting.iter().position(|member| *member == osd).unwrap_or_default();
         let shard = if is_erasure { i8::try_from(place).unwrap_or_default() } else { -1 };
         let pg = ShardPgId { pg: *pg, shard };
-        message.pgs.insert(pg, (group.create_epoch, group.create_stamp));
-        message.pg_extra.insert(pg, (as_is(&group.history)?, as_is(&group.past_intervals)?));
+        message.pgs.insert(pg, (entry.create_epoch, entry.create_stamp));
+        message.pg_extra.insert(pg, (as_is(&entry.history)?, as_is(&entry.past_intervals)?));
     }
     Ok(if message.pgs.is_empty() { Vec::new() } else { vec![message.into()] })
 }
 
 fn as_is(value: &impl Encode) -> Result<Versioned, Halt> {
-    Versioned::of(value).map_err(|error| Halt::Invariant(format!("a group that is to be made: {error}")))
+    Versioned::of(value).map_err(|error| Halt::Invariant(format!("cannot encode a creating PG: {error}")))
 }
 
-/// An OSD has made a group.
+/// Handles an OSD's report that it has created a PG.
 pub(in crate::service::osd) fn created(
     round: &mut Round<'_>,
     requester: &Requester,
@@ -290,9 +293,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_pool_is_listed_in_parts_and_holds_up_no_other() {
+    fn large_pool_is_listed_in_batches_and_blocks_no_other() {
         let (mut map, mut list) = (OsdMap::default(), Creating::default());
-        // One epoch: the groups that are listed after it, and the pools that are being made.
+        // Advances one epoch. Returns the listed PGs and the number of pools still being created.
         let mut step = |new: Option<(i64, u32)>, created: &[PgId]| {
             let mut inc = Incremental::after(&map);
             let pool =
@@ -319,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_is_written_as_stock_monitors_write_it() {
+    fn encoding_matches_ceph_mon() {
         for stored in [
             &include_bytes!("../../../../testdata/osd/creating-16")[..],
             include_bytes!("../../../../testdata/osd/creating-18"),

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use mon_osdmap::{OsdMap, PgId, PoolId};
 use mon_types::id::MapEpoch;
 
-/// By pool, then by PG; 0 for a PG that no OSD has reported. A PG's epoch only grows, so an old report stays a safe bound.
+/// The epochs by pool, then by PG; 0 for a PG that no OSD has reported. A PG's epoch only grows, so an old report
+/// stays a safe bound.
 #[derive(Debug, Default)]
 pub(in crate::service::osd) struct LastEpochClean(BTreeMap<PoolId, Vec<MapEpoch>>);
 
 impl LastEpochClean {
-    /// Notes that these PGs were clean in `epoch` or later.
+    /// Records that these PGs were clean in `epoch` or later.
     pub(in crate::service::osd) fn report(&mut self, map: &OsdMap, pgs: &[PgId], epoch: MapEpoch) {
         for pg in pgs {
             let Some(pool) = map.pool(pg.pool) else { continue };
@@ -22,14 +23,14 @@ impl LastEpochClean {
         }
     }
 
-    /// Forgets deleted pools and merged PGs. PGs from a split are unknown until they are reported.
+    /// Drops deleted pools and merged PGs. PGs from a split are unknown until they are reported.
     pub(in crate::service::osd) fn map_changed(&mut self, map: &OsdMap) {
         self.0.retain(|id, epochs| {
             map.pool(*id).inspect(|pool| epochs.resize(pool.pg_num as usize, MapEpoch(0))).is_some()
         });
     }
 
-    /// The oldest epoch among the PGs of each pool.
+    /// Returns the oldest epoch among the PGs of each pool.
     pub(in crate::service::osd) fn floors<'a>(
         &'a self,
         map: &'a OsdMap,

@@ -1,4 +1,4 @@
-//! What OSDs ask for on behalf of groups that they lead.
+//! Requests from primary OSDs about their PGs: `pg_temp` and merges.
 
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use mon_types::caps::Access;
@@ -9,7 +9,7 @@ use crate::service::osd::daemons::beacon::sender;
 use crate::service::osd::epoch::pending::changed_for;
 use crate::service::request::{Answer, Prepared, Requester};
 
-/// Others are to serve groups until those that should have the data.
+/// Handles `MOSDPGTemp`: a request for a temporary acting set until the up set has the data.
 pub(in crate::service::osd) fn wish(
     round: &mut Round<'_>,
     requester: &Requester,
@@ -40,7 +40,7 @@ pub(in crate::service::osd) fn wish(
             next.new_primary_temp.insert(pg, OsdId(-1));
         }
     }
-    // Whoever leads groups now has to be known to have been up by then.
+    // The new primary's `up_thru` must cover this epoch.
     let up_thru = next.new_up_thru.get(&id).copied().or_else(|| map.osd(id).map(|osd| osd.info.up_thru));
     if up_thru.is_some_and(|up_thru| up_thru < message.map_epoch) {
         next.new_up_thru.insert(id, message.map_epoch.min(map.epoch));
@@ -48,7 +48,7 @@ pub(in crate::service::osd) fn wish(
     changed_for(round, from)
 }
 
-/// A group has stopped so that its neighbour can take it in; or could not, and the merge is called off.
+/// Handles `MOSDPGReadyToMerge`: the source PG has quiesced for a merge, or could not, which cancels the merge.
 pub(in crate::service::osd) fn ready_to_merge(
     round: &mut Round<'_>,
     requester: &Requester,
@@ -61,7 +61,7 @@ pub(in crate::service::osd) fn ready_to_merge(
     let mut map = round.next_osdmap();
     let epoch = map.next.epoch;
     let Some(pool) = map.pool(message.pg.pool) else { return nothing };
-    // Only the last group can go, and only once.
+    // Only the last PG can be merged, and only once.
     if pool.pg_num_pending >= pool.pg_num || message.pg.seed != pool.pg_num_pending {
         return nothing;
     }

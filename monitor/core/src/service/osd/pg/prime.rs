@@ -1,8 +1,8 @@
-//! Groups are served by whom they were until others have their data.
+//! `pg_temp` priming: a PG keeps its previous acting set until the new OSDs have its data.
 //!
-//! An OSD that comes up, or gets a greater part, is to lead groups whose data it lacks. The earlier leaders would be asked for
-//! again one map later. But what they were writing in between would be dropped, and clients send that again only after ten
-//! seconds. So the change itself names the earlier OSDs, as Ceph's does (`mon_osd_prime_pg_temp`).
+//! An OSD that comes up or gains weight becomes the primary of PGs whose data it lacks. It would request the
+//! previous acting set one epoch later, but writes in flight would be dropped, and clients resend those only after
+//! ten seconds. So the same epoch sets `pg_temp` to the previous OSDs, as Ceph does (`mon_osd_prime_pg_temp`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,17 +16,19 @@ use crate::job::{Computed, Job};
 use crate::service::osd::pg::creating::Creating;
 use crate::service::{Here, Live};
 
-/// Groups that are looked at for one map: writes wait meanwhile. For the others their OSDs ask.
+/// The maximum number of PGs checked per epoch, because writes wait meanwhile. For the rest, OSDs request `pg_temp`
+/// themselves.
 const GROUPS_MAX: usize = 4_096;
 
-/// Tells the leader of a large cluster which groups to look at. Nothing is wrong if it is missing or old.
+/// An index of PGs by OSD, from which the leader of a large cluster picks the PGs to check. A missing or stale
+/// index is harmless.
 #[derive(Debug, Default, Clone)]
 pub(in crate::service::osd) struct Index {
     groups: Option<Arc<GroupsByOsd>>,
     is_computing: bool,
 }
 
-/// Has all groups placed by a job, if they have moved since the last one.
+/// Starts a job that rebuilds the index, if the mappings have changed since it was built.
 pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
     let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
     if !here.view.we_lead()
@@ -45,7 +47,7 @@ pub(crate) fn take_index(live: &mut Live, groups: Arc<GroupsByOsd>) {
     live.osd.index = Index { groups: Some(groups), is_computing: false };
 }
 
-/// `next` is what the change makes of the map so far.
+/// Adds `pg_temp` entries for PGs that `inc` remaps. `next` is `base` with the changes so far applied.
 pub(in crate::service::osd) fn temps(
     base: &OsdMap,
     next: &OsdMap,
@@ -65,18 +67,19 @@ pub(in crate::service::osd) fn temps(
         else {
             continue;
         };
-        let served = was.acting;
-        // Where somebody who served is gone, the others have to agree anew in any case.
-        let is_whole = served.iter().all(|osd| next.is_up(OsdId(*osd)))
-            && (usize::from(pool.min_size.max(1))..=usize::from(pool.size)).contains(&served.len());
-        if is_whole && served != placed.acting && served != placed.up {
-            let served: Vec<OsdId> = served.into_iter().map(OsdId).collect();
-            inc.new_pg_temp.insert(pg, pool.pg_temp_of(&served));
+        let previous = was.acting;
+        // If a previous acting OSD is down, the others must peer again anyway.
+        let is_usable = previous.iter().all(|osd| next.is_up(OsdId(*osd)))
+            && (usize::from(pool.min_size.max(1))..=usize::from(pool.size)).contains(&previous.len());
+        if is_usable && previous != placed.acting && previous != placed.up {
+            let previous: Vec<OsdId> = previous.into_iter().map(OsdId).collect();
+            inc.new_pg_temp.insert(pg, pool.pg_temp_of(&previous));
         }
     }
 }
 
-/// An OSD that comes up or loses weight moves only its own groups. Other changes may move any.
+/// Returns the PGs to check. An OSD that comes up or loses weight moves only its own PGs. Other changes may move
+/// any.
 fn candidates(base: &OsdMap, index: &Index, inc: &Incremental) -> BTreeSet<PgId> {
     let osds = || inc.new_up_client.keys().chain(inc.new_weight.keys());
     let own = index.groups.iter().flat_map(|groups| osds().flat_map(|osd| groups.on(*osd)));

@@ -1,4 +1,4 @@
-//! The application of a pool: `rbd`, `cephfs`, `rgw` or an application's own name.
+//! Pool application tags: `rbd`, `cephfs`, `rgw` or a custom name.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         .xml(Xml::Plain),
 ];
 
-/// How many applications a pool has at most, how many notes each, and how long names and notes are.
+/// Limits: applications per pool, metadata keys per application, and bytes per name, key or value.
 const APPLICATIONS_MAX: usize = 4;
 const KEYS_MAX: usize = 64;
 const LENGTH_MAX: usize = 128;
@@ -84,13 +84,13 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     stored_as_change(round, id, pool, format!("disable application '{app}' on pool '{name}'"))
 }
 
-/// The notes of an application that must be enabled.
+/// Returns the metadata of an application, which must be enabled.
 fn notes<'a>(pool: &'a mut Pool, name: &str, app: &str) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
-    let notes = pool.application_metadata.get_mut(app.as_bytes());
-    notes.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
+    let metadata = pool.application_metadata.get_mut(app.as_bytes());
+    metadata.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
 }
 
-/// In OSD caps (`tag cephfs data=all`), `all` matches any key or value.
+/// Rejects `all` as a key or value, because it is the wildcard in OSD caps (`tag cephfs data=all`).
 fn check_not_wildcard(call: &Call) -> Result<(), Failure> {
     match ["key", "value"].into_iter().find(|argument| text(call, argument) == "all") {
         Some(argument) => Err(refused(Errno::EINVAL, format!("{argument} cannot be 'all'"))),
@@ -106,22 +106,22 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if pool.is_tier() {
         return Err(refused(Errno::EINVAL, "application metadata must be set on base tier"));
     }
-    let notes = notes(&mut pool, name, app)?;
+    let metadata = notes(&mut pool, name, app)?;
     if key.is_empty() {
         return Err(refused(Errno::EINVAL, "key must be provided"));
     }
-    if !notes.contains_key(key.as_bytes()) && notes.len() >= KEYS_MAX {
+    if !metadata.contains_key(key.as_bytes()) && metadata.len() >= KEYS_MAX {
         let text = format!("too many keys set for application '{app}' on pool '{name}'; max {KEYS_MAX}");
         return Err(refused(Errno::EINVAL, text));
     }
     if key.len() > LENGTH_MAX {
-        // Stock names the application here.
+        // ceph-mon prints the application here, not the key.
         return Err(refused(Errno::EINVAL, format!("key '{app}' too long; max length {LENGTH_MAX}")));
     }
     if value.len() > LENGTH_MAX {
         return Err(refused(Errno::EINVAL, format!("value '{value}' too long; max length {LENGTH_MAX}")));
     }
-    notes.insert(key.into(), value.into());
+    metadata.insert(key.into(), value.into());
     stored_as_change(
         round,
         id,
@@ -146,12 +146,12 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = &read.maps.osd.map;
-    let json = |notes: &BTreeMap<Text, Text>| -> Value {
-        let all = notes.iter().map(|(key, value)| (key.to_string(), Value::from(value.to_string())));
+    let json = |metadata: &BTreeMap<Text, Text>| -> Value {
+        let all = metadata.iter().map(|(key, value)| (key.to_string(), Value::from(value.to_string())));
         all.collect::<Map<_, _>>().into()
     };
     let apps = |pool: &Pool| -> Value {
-        let all = pool.application_metadata.iter().map(|(app, notes)| (app.to_string(), json(notes)));
+        let all = pool.application_metadata.iter().map(|(app, metadata)| (app.to_string(), json(metadata)));
         all.collect::<Map<_, _>>().into()
     };
     let (name, app, key) = (text(call, "pool"), text(call, "app"), text(call, "key"));
@@ -164,12 +164,12 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if app.is_empty() {
         return Ok(CommandReply::output(to_json(form, &apps(pool))));
     }
-    let notes = pool.application_metadata.get(app.as_bytes());
-    let notes =
-        notes.ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
+    let metadata = pool.application_metadata.get(app.as_bytes());
+    let metadata =
+        metadata.ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
     if key.is_empty() {
-        return Ok(CommandReply::output(to_json(form, &json(notes))));
+        return Ok(CommandReply::output(to_json(form, &json(metadata))));
     }
-    let value = notes.get(key.as_bytes()).ok_or_else(|| refused(Errno::ENOENT, no_key(app, name, key)))?;
+    let value = metadata.get(key.as_bytes()).ok_or_else(|| refused(Errno::ENOENT, no_key(app, name, key)))?;
     Ok(CommandReply::output(format!("{value}\n")))
 }

@@ -21,10 +21,10 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 pub(in crate::service::osd) const COMMANDS: &[Command] =
     &[write("osd pool create", "create a replicated or erasure-coded pool", create)];
 
-/// Limit on the length of a pool name. Every OSD map carries all names.
+/// The maximum length of a pool name. Every OSD map carries all names.
 const NAME_BYTES_MAX: usize = 4096;
 
-/// The parameters of a new pool. Options supply those that are missing.
+/// The parameters of a new pool. Missing ones are taken from the configuration.
 pub(super) struct Wanted<'a> {
     pub(super) name: &'a str,
     pub(super) kind: PoolType,
@@ -36,7 +36,7 @@ pub(super) struct Wanted<'a> {
     pub(super) is_bulk: bool,
 }
 
-/// Further parameters, which only the command has.
+/// Additional parameters that only `osd pool create` has, not `MPoolOp`.
 #[derive(Default)]
 struct Modes<'a> {
     autoscale: Option<&'a str>,
@@ -99,7 +99,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, format!("pool '{name}' created")))
 }
 
-/// Names with a leading dot are reserved for Ceph itself. ceph-mon rejects them with the result code 0.
+/// Rejects names with a leading dot, which are reserved for Ceph itself. ceph-mon rejects them with result code 0.
 pub(super) fn refuse_hidden(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
     let is_hidden = name.starts_with('.') && round.identity.release >= Release::Reef;
     (is_hidden && !call.arguments.switch("yes_i_really_mean_it"))
@@ -114,8 +114,8 @@ pub(super) fn check_name(name: &str) -> Result<(), Failure> {
     }
 }
 
-/// Builds a pool and chooses its ID. Returns none after creating the profile or the rule that the pool needs: each
-/// takes an epoch of its own, and the request is prepared again in the next round.
+/// Builds a pool and chooses its ID. Returns `None` after creating the profile or the rule that the pool needs:
+/// each takes its own epoch, and the request is prepared again in the next round.
 pub(super) fn make(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
     build(round, wanted, &Modes::default())
 }
@@ -170,7 +170,7 @@ fn build(
     Ok(Some((PoolId(last.0 + 1), pool)))
 }
 
-/// Puts a new pool into the next map.
+/// Adds a new pool to the pending map.
 pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
     let next = round.next_osdmap().next;
     next.new_pool_max = Some(id);
@@ -178,7 +178,7 @@ pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
     next.new_pool_names.insert(id, name.into());
 }
 
-/// A pool with the settings that come from options.
+/// Builds a pool with the configured defaults.
 fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
     let last_change = round.next_osdmap().next.epoch;
     let mut flags = PoolFlags(round.option(opt::OSD_POOL_DEFAULT_FLAGS) as u64).with(PoolFlags::CREATING);
@@ -248,7 +248,7 @@ fn set_crimson(round: &Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
     Err(refused(Errno::EINVAL, format!("{problem} (--crimson specified or osd_pool_default_crimson set)")))
 }
 
-/// The `min_size` of a replicated pool of this size.
+/// Returns the default `min_size` of a replicated pool of this size.
 pub(super) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
     match u8::try_from(round.option(opt::OSD_POOL_DEFAULT_MIN_SIZE)) {
         Ok(0) | Err(_) => size - size / 2,
@@ -280,7 +280,7 @@ fn rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
     id.ok_or_else(|| refused(Errno::ENOENT, format!("specified rule {name} doesn't exist")))
 }
 
-/// The rule of replicated pools that name none: `osd_pool_default_crush_rule`, or else the first replicated rule.
+/// Returns the default rule of replicated pools: `osd_pool_default_crush_rule`, or else the first replicated rule.
 pub(in crate::service::osd) fn default_rule(round: &Round<'_>) -> Result<u8, Failure> {
     let crush = round.next_crush();
     let kind = |id: u8| crush.rule(id.into()).map(|rule| rule.rule_type);

@@ -34,7 +34,7 @@ pub(super) fn shape(round: &mut Round<'_>, pool: &mut Pool, profile: &str) -> Re
     Ok(())
 }
 
-/// `osd pool set POOL allow_ec_overwrites`.
+/// Handles `osd pool set POOL allow_ec_overwrites`.
 pub(super) fn set_overwrites(
     round: &Round<'_>,
     id: PoolId,
@@ -55,7 +55,8 @@ pub(super) fn set_overwrites(
     Ok(())
 }
 
-/// Overwritten chunks have no checksum of their own, so scrubbing depends on BlueStore's.
+/// Checks that the pool's OSDs use BlueStore. Overwritten chunks have no checksum of their own, so scrubbing
+/// depends on BlueStore's.
 fn check_bluestore(round: &Round<'_>, id: PoolId, pool: &Pool) -> Result<(), Failure> {
     let placement = round.osdmap().placement();
     let placed = (0..pool.pg_num.min(PGS_SAMPLED)).filter_map(|seed| placement.place(PgId::new(id, seed)));
@@ -71,7 +72,7 @@ fn check_bluestore(round: &Round<'_>, id: PoolId, pool: &Pool) -> Result<(), Fai
     Ok(())
 }
 
-/// `osd pool set POOL allow_ec_optimizations`.
+/// Handles `osd pool set POOL allow_ec_optimizations`.
 pub(super) fn set_optimizations(
     round: &mut Round<'_>,
     id: PoolId,
@@ -111,8 +112,8 @@ fn optimize(round: &mut Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// An optimized pool stores `pg_temp` with the shards first that can be primary. Entries in the old order would assign
-/// shards to the wrong OSDs.
+/// Reorders `pg_temp` for an optimized pool, which stores the primary-capable shards first. Entries in the old
+/// order would assign shards to the wrong OSDs.
 fn reorder_pg_temp(round: &mut Round<'_>, id: PoolId, pool: &Pool) {
     let map = round.next_osdmap();
     let mut shards: Vec<u8> = (0..pool.size).collect();

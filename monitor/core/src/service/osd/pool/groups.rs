@@ -11,7 +11,7 @@ use super::refused;
 use crate::service::Round;
 use crate::service::request::{Errno, Failure};
 
-/// Pools may be created before OSDs, so the limit per OSD assumes at least this many.
+/// Pools may be created before OSDs, so the per-OSD limit assumes at least this many OSDs.
 const OSDS_ASSUMED: u64 = 3;
 
 /// Checks a `pg_num` against `mon_max_pool_pg_num`.
@@ -26,7 +26,7 @@ pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure>
     })
 }
 
-/// Checks that a pool with `pg_num` PGs stays within `mon_max_pg_per_osd`. `id` is none for a new pool.
+/// Checks that a pool with `pg_num` PGs stays within `mon_max_pg_per_osd`. `id` is `None` for a new pool.
 ///
 /// Pacific counts all pools and the OSDs that are in. Later releases count the pools with the same CRUSH rule, and all
 /// OSDs under that rule.

@@ -1,4 +1,5 @@
-//! What clients ask for by a message of its own: pools, and snapshots that they manage themselves (RBD does).
+//! `MPoolOp`: client requests to create and delete pools and snapshots, including the self-managed snapshots of
+//! RBD.
 
 use bytes::Bytes;
 use mon_osdmap::PoolId;
@@ -27,7 +28,7 @@ const DELETE_SNAP: u32 = 0x12;
 const CREATE_UNMANAGED_SNAP: u32 = 0x21;
 const DELETE_UNMANAGED_SNAP: u32 = 0x22;
 
-/// What became of it.
+/// The result of an operation.
 enum Done {
     Changed(Option<Bytes>),
     Already,
@@ -37,16 +38,16 @@ enum Done {
 pub(in crate::service::osd) fn operation(
     round: &mut Round<'_>,
     requester: &Requester,
-    asked: &MPoolOp,
+    request: &MPoolOp,
 ) -> Result<Prepared, Halt> {
     let epoch = |round: &mut Round<'_>| round.next_osdmap().next.epoch.0;
     let answer = |code: i32, epoch: u32, response| {
-        let reply = MPoolOpReply { fsid: asked.fsid, code, epoch, response, ..Default::default() };
+        let reply = MPoolOpReply { fsid: request.fsid, code, epoch, response, ..Default::default() };
         Answer::Message(Box::new(reply.into()))
     };
-    // The client waits for this epoch. An earlier operation of the round may be what made this one redundant.
+    // The client waits for this epoch. An earlier operation in the same round may have made this one redundant.
     let now = if round.next.osd.is_due { epoch(round) } else { round.osdmap().epoch.0 };
-    Ok(match run(round, requester, asked) {
+    Ok(match run(round, requester, request) {
         Ok(Done::Changed(response)) => {
             announce(round);
             let epoch = epoch(round);
@@ -63,25 +64,26 @@ fn refused(errno: Errno) -> Failure {
     Failure::refused(errno, "")
 }
 
-fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<Done, Failure> {
-    let id = PoolId(asked.pool.into());
-    let is_snap = [CREATE_UNMANAGED_SNAP, DELETE_UNMANAGED_SNAP].contains(&asked.op);
-    // Whoever may write to a pool may make snapshots there: RBD's clients have no more.
-    let may = requester.may("osd", Access::WRITE) || is_snap && may_snapshot(round, requester, id);
-    if !may {
+fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Result<Done, Failure> {
+    let id = PoolId(request.pool.into());
+    let is_snap = [CREATE_UNMANAGED_SNAP, DELETE_UNMANAGED_SNAP].contains(&request.op);
+    // Write access to a pool allows self-managed snapshots in it: RBD clients have no other caps.
+    let is_allowed = requester.may("osd", Access::WRITE) || is_snap && may_snapshot(round, requester, id);
+    if !is_allowed {
         return Err(refused(Errno::EPERM));
     }
-    if asked.fsid != round.identity.fsid {
+    if request.fsid != round.identity.fsid {
         return Err(refused(Errno::EINVAL));
     }
-    // librados checks names against its own map, and resends after a lost connection: what is done already is a success.
-    if asked.op == CREATE {
-        if round.next_osdmap().pool_named(&asked.name).is_some() {
+    // librados checks names against its own map, and resends after a lost connection, so a repeated operation
+    // succeeds.
+    if request.op == CREATE {
+        if round.next_osdmap().pool_named(&request.name).is_some() {
             return Ok(Done::Already);
         }
-        let rule = round.next_crush().rule_names.get(&asked.crush_rule.into()).cloned();
+        let rule = round.next_crush().rule_names.get(&request.crush_rule.into()).cloned();
         let wanted = Wanted {
-            name: &asked.name,
+            name: &request.name,
             kind: PoolType::Replicated,
             profile: None,
             rule: rule.as_deref(),
@@ -91,16 +93,16 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
             is_bulk: false,
         };
         let Some((id, pool)) = make(round, &wanted)? else { return Ok(Done::NextRound) };
-        add(round, id, &asked.name, pool);
+        add(round, id, &request.name, pool);
         return Ok(Done::Changed(None));
     }
     let known = round.next_osdmap().pool(id).cloned();
     let Some(mut pool) = known else {
-        return if asked.op == DELETE { Ok(Done::Already) } else { Err(refused(Errno::ENOENT)) };
+        return if request.op == DELETE { Ok(Done::Already) } else { Err(refused(Errno::ENOENT)) };
     };
     let epoch = round.next_osdmap().next.epoch;
     let mut response = None;
-    match asked.op {
+    match request.op {
         DELETE => {
             let name = round.next_osdmap().name_of_pool(id);
             check(round, id, &name)?;
@@ -114,34 +116,34 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
             return Err(refused(Errno::EINVAL));
         }
         CREATE_SNAP if pool.tier_of.0 >= 0 => return Err(refused(Errno::EINVAL)),
-        CREATE_SNAP if find(&pool, &asked.name).is_some() => return Ok(Done::Already),
+        CREATE_SNAP if find(&pool, &request.name).is_some() => return Ok(Done::Already),
         // The MDS assigns snapshot ids in these pools. Deleting one snapshot would trim another with the same id.
         CREATE_SNAP | CREATE_UNMANAGED_SNAP if round.is_cephfs_pool(id) => {
             return Err(refused(Errno::EOPNOTSUPP));
         }
-        CREATE_SNAP => snapshots::add(&mut pool, &asked.name, round.now.wall, epoch),
+        CREATE_SNAP => snapshots::add(&mut pool, &request.name, round.now.wall, epoch),
         DELETE_SNAP => {
-            let Some(snap) = find(&pool, &asked.name) else { return Ok(Done::Already) };
+            let Some(snap) = find(&pool, &request.name) else { return Ok(Done::Already) };
             take_out(round, id, &mut pool, snap);
         }
         CREATE_UNMANAGED_SNAP => response = Some(new_unmanaged(&mut pool, epoch)),
         DELETE_UNMANAGED_SNAP => {
-            if is_removed(round, id, asked.snapid)? {
+            if is_removed(round, id, request.snapid)? {
                 return Ok(Done::Already);
             }
             if !pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
                 return Err(refused(Errno::EOPNOTSUPP));
             }
-            if asked.snapid > pool.snap_seq {
+            if request.snapid > pool.snap_seq {
                 return Err(refused(Errno::ENOENT));
             }
-            // Up to 18 a removal takes an id, too.
+            // Up to Reef (18), a removal also consumes a snapshot ID.
             if round.identity.release <= Release::Reef {
                 pool.snap_seq += 1;
                 round.next.osd.unused_snap_ids.push((id, pool.snap_seq));
             }
             pool.snap_epoch = epoch;
-            removed(round, id, asked.snapid, 1);
+            removed(round, id, request.snapid, 1);
         }
         AUID_CHANGE => return Err(refused(Errno::EOPNOTSUPP)),
         _ => return Err(refused(Errno::EINVAL)),
@@ -150,7 +152,7 @@ fn run(round: &mut Round<'_>, requester: &Requester, asked: &MPoolOp) -> Result<
     Ok(Done::Changed(response))
 }
 
-/// A number for a client's own snapshot. The first that a pool gives is 2: it had a snapshot of nothing before.
+/// Allocates a self-managed snapshot ID. A pool's first is 2, because 1 is taken by a placeholder snapshot.
 fn new_unmanaged(pool: &mut Pool, epoch: mon_types::id::MapEpoch) -> Bytes {
     pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
     pool.snap_seq = pool.snap_seq.max(1) + 1;

@@ -12,10 +12,10 @@ use crate::service::request::{Errno, Failure};
 const COMPRESSION_MODES: [&str; 4] = ["none", "passive", "aggressive", "force"];
 const COMPRESSION_ALGORITHMS: [&str; 5] = ["none", "snappy", "zlib", "zstd", "lz4"];
 
-/// `Checksummer`'s numbers.
+/// The checksum types in the order of their `Checksummer` codes.
 const CHECKSUMS: [&str; 6] = ["none", "xxhash32", "xxhash64", "crc32c", "crc32c_16", "crc32c_8"];
 
-/// The name of a checksum.
+/// Returns the name of a checksum type.
 pub(super) fn checksum(number: i64) -> Option<&'static str> {
     CHECKSUMS.get(usize::try_from(number).ok()?.checked_sub(1)?).copied()
 }
@@ -24,7 +24,7 @@ fn invalid(text: impl Into<String>) -> Failure {
     refused(Errno::EINVAL, text)
 }
 
-/// Turns a parser's error into the reply. `what` is Ceph's name for the type, which differs from variable to variable.
+/// Converts a parse error into the reply. `what` is Ceph's name for the type, which differs between variables.
 pub(super) fn parsed<T>(what: &str, text: &str, result: Result<T, String>) -> Result<T, Failure> {
     result.map_err(|why| invalid(format!("error parsing {what} '{text}': {why}")))
 }
@@ -45,7 +45,7 @@ pub(super) fn switch(text: &str) -> Result<bool, Failure> {
     }
 }
 
-/// Sets a pool option. The value 0, or `unset` for a text, removes it.
+/// Sets a pool option. The value 0, or `unset` for a string option, removes it.
 pub(super) fn set(
     round: &mut Round<'_>,
     pool_name: &str,
@@ -147,7 +147,7 @@ fn int(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Fa
     }
 }
 
-/// The ID of the pool that is to hold deduplicated chunks.
+/// Resolves the ID of the pool that will hold deduplicated chunks.
 fn dedup_tier(round: &mut Round<'_>, pool_name: &str, pool: &Pool, text: &str) -> Result<i64, Failure> {
     if integer::<i64>(text).is_ok() {
         return Err(invalid("expecting value 'pool name'"));
@@ -159,7 +159,7 @@ fn dedup_tier(round: &mut Round<'_>, pool_name: &str, pool: &Pool, text: &str) -
     round.next_osdmap().pool_named(text).map(|id| id.0).ok_or_else(|| unrecognized(text))
 }
 
-/// The value of an integer option; 0 if it is not set.
+/// Returns the value of an integer option, or 0 if it is not set.
 pub(super) fn int_value(pool: &Pool, name: &str) -> i64 {
     match PoolOption::from_name(name).and_then(|option| pool.options.0.get(&option)) {
         Some(OptionValue::Int(number)) => *number,

@@ -1,4 +1,4 @@
-//! Who may create and remove self-managed snapshots, as RBD clients do.
+//! Authorization for creating and removing self-managed snapshots, as RBD clients do.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use mon_types::entity::EntityType;
 use crate::service::Round;
 use crate::service::request::Requester;
 
-/// The name under which a monitor cap grants it: `allow command "..." with poolname=NAME`.
+/// The command name by which a monitor cap grants this: `allow command "..." with poolname=NAME`.
 const COMMAND: &str = "osd pool op unmanaged-snap";
 
 /// Whether the requester's monitor caps or its entity's OSD caps allow self-managed snapshots in a pool.

@@ -1,4 +1,4 @@
-//! What pools there are, and what is set for them.
+//! `osd pool ls` and `osd pool get`.
 
 use mon_osdmap::OsdMap;
 use mon_osdmap::pool::{HitSet, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
@@ -38,7 +38,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     }))
 }
 
-/// Why a pool has no value for a variable.
+/// The reason why a pool has no value for a variable.
 enum Lacks {
     Tier,
     Erasure,
@@ -47,7 +47,7 @@ enum Lacks {
     Unset,
 }
 
-/// A variable as JSON: most have one key, ratios of caches two.
+/// Returns a variable as JSON entries: one for most variables, two for cache ratios.
 fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, Lacks> {
     let one = |value: Value| Ok(vec![(name.to_owned(), value)]);
     let flag = |flag: PoolFlags| one(pool.flags.contains(flag).into());
@@ -124,7 +124,7 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
     }
 }
 
-/// A value as plain output shows it.
+/// Formats a value for plain output.
 fn shown(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -169,8 +169,8 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
                 all.extend(entries);
             }
             Err(_) if var == "all" => {}
-            Err(lacks) => {
-                let (errno, why) = match lacks {
+            Err(reason) => {
+                let (errno, why) = match reason {
                     Lacks::Tier => {
                         (Errno::EACCES, format!("pool '{name}' is not a tier pool: variable not applicable"))
                     }

@@ -1,4 +1,4 @@
-//! Pools that go or get another name.
+//! Pool deletion and renaming.
 
 use mon_options::opt;
 use mon_osdmap::PoolId;
@@ -25,7 +25,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let Some(id) = round.next_osdmap().pool_named(name) else {
         return Ok(Prepared::unchanged(CommandReply::done(format!("pool '{name}' does not exist"))));
     };
-    // In ceph-mon it is this switch that overrides mon_fake_pool_delete, and not the one whose name says so.
+    // In ceph-mon this switch overrides `mon_fake_pool_delete`, not the one whose name says so.
     let is_final = call.arguments.switch("yes_i_really_really_mean_it");
     let confirmed = is_final || call.arguments.switch("yes_i_really_really_mean_it_not_faking");
     if text("pool2") != name || !confirmed {
@@ -44,7 +44,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, format!("pool '{name}' removed")))
 }
 
-/// Whether a pool may be removed.
+/// Checks that a pool may be deleted.
 pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(), Failure> {
     let may_delete = round.option(opt::MON_ALLOW_POOL_DELETE);
     let is_used = round.is_cephfs_pool(id);
@@ -83,7 +83,7 @@ pub(super) fn take_out(round: &mut Round<'_>, id: PoolId) {
     map.next.new_pool_names.insert(id, name.as_str().into());
 }
 
-/// Removes a pool from the next map, with the mappings of its PGs.
+/// Removes a pool and its PGs' explicit mappings from the pending map.
 fn delete(round: &mut Round<'_>, id: PoolId) {
     let release = round.identity.release;
     let map = round.next_osdmap();
@@ -97,8 +97,8 @@ fn delete(round: &mut Round<'_>, id: PoolId) {
     map.next.new_pg_temp.retain(|pg, _| pg.pool != id);
     map.next.new_pg_temp.extend(base.pg_temp.keys().filter(|pg| pg.pool == id).map(|pg| (*pg, Vec::new())));
     map.next.new_primary_temp.retain(|pg, _| pg.pool != id);
-    let led = base.primary_temp.keys().filter(|pg| pg.pool == id);
-    map.next.new_primary_temp.extend(led.map(|pg| (*pg, mon_osdmap::OsdId(-1))));
+    let primary_temps = base.primary_temp.keys().filter(|pg| pg.pool == id);
+    map.next.new_primary_temp.extend(primary_temps.map(|pg| (*pg, mon_osdmap::OsdId(-1))));
     map.next.new_pg_upmap.retain(|pg, _| pg.pool != id);
     map.next.old_pg_upmap.extend(base.pg_upmap.keys().filter(|pg| pg.pool == id));
     map.next.new_pg_upmap_items.retain(|pg, _| pg.pool != id);
@@ -107,7 +107,7 @@ fn delete(round: &mut Round<'_>, id: PoolId) {
     map.next.old_pg_upmap_primary.extend(base.pg_upmap_primaries.keys().filter(|pg| pg.pool == id));
     let mut crush = round.next_crush().clone();
     let mut is_changed = crush.choose_args.remove(&id.0).is_some();
-    // The rule of an erasure-coded pool was made for it alone; 18 and older leave it.
+    // The rule of an erasure-coded pool was created for it alone. Reef (18) and older keep it.
     if is_erasure && !is_shared && release >= Release::Tentacle {
         let rule = rule.and_then(|rule| crush.rule_names.get(&rule.into()).cloned());
         is_changed |= rule.is_some_and(|rule| crush.remove_rule(&rule).is_ok());

@@ -48,7 +48,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         "min_size" => set_min_size(round, &mut pool, val)?,
         "pg_num" => {
             if set_pg_num(round, id, &mut pool, val, confirmed)? {
-                // It is so already: stock writes an epoch without a change.
+                // Already at that value: ceph-mon still commits an empty epoch.
                 return Ok(changed(round, ""));
             }
         }
@@ -187,10 +187,10 @@ fn set_pg_num(
         return Err(invalid(format!("specified pg_num {number} < pg_num_min {least}")));
     }
     if most != 0 && number > most {
-        // The sign is Ceph's.
+        // The wrong comparison sign is Ceph's.
         return Err(invalid(format!("specified pg_num {number} < pg_num_max {most}")));
     }
-    // A pgp_num that was set apart stays under the administrator's control.
+    // A `pgp_num` that was set to a different value stays under the administrator's control.
     if pool.pgp_num_target == pool.pg_num_target {
         pool.pgp_num_target = target;
     }
@@ -298,7 +298,7 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
         "cache_target_dirty_ratio" => pool.cache_target_dirty_ratio = ratio(val)?,
         "cache_target_dirty_high_ratio" => pool.cache_target_dirty_high_ratio = ratio(val)?,
         "cache_target_full_ratio" => pool.cache_target_full_ratio = ratio(val)?,
-        // Negative ones wrap around, as in stock.
+        // Negative values wrap around, as in ceph-mon.
         "cache_min_flush_age" => pool.cache_min_flush_age = int(val)? as u32,
         "cache_min_evict_age" => pool.cache_min_evict_age = int(val)? as u32,
         "min_read_recency_for_promote" => pool.min_read_recency_for_promote = whole(val)? as u32,

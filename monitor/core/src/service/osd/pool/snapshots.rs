@@ -1,4 +1,4 @@
-//! Snapshots of whole pools, which monitors make, and those that clients make for themselves.
+//! Pool snapshots, which the monitors manage, and forced removal of snapshot IDs.
 
 use mon_osdmap::pool::{Pool, PoolFlags, PoolSnap};
 use mon_osdmap::{PoolId, SnapSet};
@@ -23,7 +23,7 @@ fn text<'a>(call: &'a Call, name: &str) -> &'a str {
     call.arguments.text(name).unwrap_or_default()
 }
 
-/// Adds a snapshot of a whole pool.
+/// Adds a pool snapshot.
 pub(super) fn add(pool: &mut Pool, name: &str, stamp: UTime, epoch: MapEpoch) {
     pool.flags = pool.flags.with(PoolFlags::POOL_SNAPS);
     pool.snap_seq += 1;
@@ -31,16 +31,16 @@ pub(super) fn add(pool: &mut Pool, name: &str, stamp: UTime, epoch: MapEpoch) {
     pool.snaps.insert(pool.snap_seq, PoolSnap { id: pool.snap_seq, stamp, name: name.into() });
 }
 
-/// The snapshot of this name.
+/// Returns the ID of the snapshot with this name.
 pub(super) fn find(pool: &Pool, name: &str) -> Option<u64> {
     pool.snaps.iter().find(|(_, snap)| snap.name == *name).map(|(id, _)| *id)
 }
 
-/// Takes a snapshot of a whole pool away; OSDs remove what it held.
+/// Removes a pool snapshot. OSDs then trim its clones.
 pub(super) fn take_out(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap: u64) {
     let epoch = round.next_osdmap().next.epoch;
     pool.snaps.remove(&snap);
-    // Up to 18 a removal takes an id, too.
+    // Up to Reef (18), a removal also consumes a snapshot ID.
     if round.identity.release <= Release::Reef {
         pool.snap_seq += 1;
     }
@@ -48,7 +48,7 @@ pub(super) fn take_out(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap:
     removed(round, id, snap, 1);
 }
 
-/// Has OSDs remove what snapshots held.
+/// Queues a range of snapshot IDs for trimming by the OSDs.
 pub(super) fn removed(round: &mut Round<'_>, id: PoolId, first: u64, count: u64) {
     let snaps: &mut SnapSet = round.next_osdmap().next.new_removed_snaps.entry(id).or_default();
     snaps.insert(first, count);
@@ -104,7 +104,7 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     if low > high {
         return Err(refused(Errno::ENOENT, "error, lower bound can't be higher than higher bound"));
     }
-    // ceph-mon goes ahead, and OSDs delete the data of a snapshot that is still listed, or that is yet to be taken.
+    // ceph-mon accepts this, and OSDs then delete the data of a snapshot that still exists or is yet to be taken.
     if let Some((live, snap)) = pool.snaps.range(low..high).next() {
         let text = format!("snapshot {live} ('{}') still exists: choose bounds that leave it out", snap.name);
         return Err(refused(Errno::EBUSY, text));
@@ -139,5 +139,5 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     stored(round, id, pool, text)
 }
 
-/// Of a range that somebody mistyped not every number is told.
+/// The maximum number of snapshot IDs in a reply, in case of a mistyped range.
 const SHOWN_MAX: usize = 10_000;

@@ -1,4 +1,4 @@
-//! Caches in front of other pools.
+//! Cache tiering commands.
 
 use mon_options::opt;
 use mon_osdmap::pool::{Bloom, CacheMode, HitSet, Pool, PoolFlags, PoolType};
@@ -45,7 +45,7 @@ fn name_of(round: &mut Round<'_>, id: PoolId) -> String {
 
 type Named = (PoolId, Pool);
 
-/// The manager's last statistics of a pool; zero before its first report.
+/// Returns the manager's latest statistics of a pool, or zeros before its first report.
 fn usage(round: &Round<'_>, id: PoolId) -> ObjectSum {
     round.maps.mgrstat.stat.digest.pool(id.0).map(|usage| usage.stats.sum).unwrap_or_default()
 }
@@ -134,7 +134,7 @@ fn check_remove_tier(
     Ok(())
 }
 
-/// The parameters of a new hit set of this type.
+/// Builds the parameters of a new hit set of this type.
 pub(super) fn hit_set(round: &Round<'_>, kind: &str) -> Result<HitSet, Failure> {
     let false_positives_micro = (round.option(opt::OSD_POOL_DEFAULT_HIT_SET_BLOOM_FPP) * 1e6).round() as u32;
     match kind {
@@ -146,7 +146,7 @@ pub(super) fn hit_set(round: &Round<'_>, kind: &str) -> Result<HitSet, Failure> 
     }
 }
 
-/// Puts one pool in front of the other.
+/// Makes one pool a tier of the other.
 fn join(round: &mut Round<'_>, (id, base): &mut Named, (tier_id, tier): &mut Named) {
     let epoch = round.next_osdmap().next.epoch;
     base.tiers.insert(*tier_id);
@@ -207,7 +207,7 @@ fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, format!("pool '{tier_name}' is now (or already was) a cache tier of '{name}'")))
 }
 
-/// Clients send again what is on its way: it goes elsewhere now.
+/// Forces clients to resend their in-flight operations, which now go to another pool.
 fn resend(round: &mut Round<'_>, pool: &mut Pool) {
     let epoch = round.next_osdmap().next.epoch;
     pool.last_force_op_resend = epoch;

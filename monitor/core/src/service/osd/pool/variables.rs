@@ -1,9 +1,9 @@
-//! What can be set for pools, by its names in `osd pool get` and `osd pool set`.
+//! The variables of `osd pool get` and `osd pool set`.
 
 use mon_osdmap::pool::PoolFlags;
 use mon_types::release::Release;
 
-/// In the order in which they are listed.
+/// All variables, in output order.
 pub(super) const ALL: &[&str] = &[
     "size",
     "min_size",
@@ -66,7 +66,7 @@ pub(super) const ALL: &[&str] = &[
     "allow_ec_optimizations",
 ];
 
-/// Only caches have these.
+/// The variables that only cache tiers have.
 pub(super) const OF_CACHES: [&str; 15] = [
     "hit_set_type",
     "hit_set_period",
@@ -85,7 +85,7 @@ pub(super) const OF_CACHES: [&str; 15] = [
     "hit_set_grade_decay_rate",
 ];
 
-/// Switches that are flags of the pool.
+/// The boolean variables that are pool flags.
 pub(super) const FLAGS: [(&str, PoolFlags); 8] = [
     ("nodelete", PoolFlags::NODELETE),
     ("nopgchange", PoolFlags::NOPGCHANGE),
@@ -97,7 +97,7 @@ pub(super) const FLAGS: [(&str, PoolFlags); 8] = [
     ("bulk", PoolFlags::BULK),
 ];
 
-/// Whether monitors of a release know a variable.
+/// Whether ceph-mon of a release supports a variable.
 pub(super) fn is_known(release: Release, name: &str) -> bool {
     match name {
         "eio" => release > Release::Pacific,

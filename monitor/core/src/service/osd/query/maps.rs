@@ -1,4 +1,4 @@
-//! Whole maps and lists out of them.
+//! Commands that dump the OSD map or list parts of it.
 
 use mon_osdmap::OsdId;
 use mon_types::encode::Encode;
@@ -54,7 +54,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(list(call, &ids)))
 }
 
-/// Numbers of OSDs, a line each.
+/// Formats OSD IDs, one per line.
 pub(super) fn list(call: &Call, ids: &[OsdId]) -> bytes::Bytes {
     let text = || ids.iter().map(|id| format!("{id}\n")).collect();
     text_or_json(call.arguments.format(), text, || ids.iter().map(|id| id.0).collect())

@@ -1,4 +1,4 @@
-//! What OSDs told of themselves and their hosts.
+//! Commands that show OSD metadata.
 
 use std::collections::BTreeMap;
 
@@ -27,19 +27,19 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
     if let Some(id) = osd(read, call, Errno::ENOENT)? {
-        let told = of(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
-        return Ok(CommandReply::output(to_json(form, &numbered(id, told))));
+        let fields = of(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+        return Ok(CommandReply::output(to_json(form, &numbered(id, fields))));
     }
     Ok(CommandReply::output(to_json(form, &all_metadata(read)?)))
 }
 
-/// What an OSD told, behind its number.
-fn numbered(id: OsdId, told: Metadata) -> Value {
-    let told = told.into_iter().map(|(key, value)| (key, value.into()));
-    [("id".to_owned(), Value::from(id.0))].into_iter().chain(told).collect::<Map<_, _>>().into()
+/// Converts an OSD's metadata to JSON, with its ID first.
+fn numbered(id: OsdId, fields: Metadata) -> Value {
+    let fields = fields.into_iter().map(|(key, value)| (key, value.into()));
+    [("id".to_owned(), Value::from(id.0))].into_iter().chain(fields).collect::<Map<_, _>>().into()
 }
 
-/// What all OSDs told.
+/// Returns the metadata of all OSDs.
 pub(crate) fn all_metadata(view: &View<'_>) -> Result<Value, Halt> {
     let ids = view.maps.osd.map.existing().map(|(id, _)| id);
     ids.map(|id| Ok(numbered(id, of(view, id)?.unwrap_or_default())))
@@ -47,28 +47,28 @@ pub(crate) fn all_metadata(view: &View<'_>) -> Result<Value, Halt> {
         .map(Value::from)
 }
 
-/// How many OSDs share each value of a property. Those that never ran do not count.
+/// Counts OSDs by the value of a metadata property. OSDs that have never booted do not count.
 pub(crate) fn counts(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
     for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
-        if let Some(told) = of(view, id)? {
-            *counts.entry(told.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() += 1;
+        if let Some(fields) = of(view, id)? {
+            *counts.entry(fields.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() += 1;
         }
     }
     Ok(counts)
 }
 
-/// The backend that an OSD had when it booted last.
+/// Returns the object store backend of an OSD's last boot.
 pub(crate) fn objectstore(view: &View<'_>, id: OsdId) -> Result<Option<String>, Halt> {
-    Ok(of(view, id)?.and_then(|mut told| told.remove("osd_objectstore")))
+    Ok(of(view, id)?.and_then(|mut fields| fields.remove("osd_objectstore")))
 }
 
-/// Which OSDs run on which host.
+/// Returns the OSDs on each host.
 pub(crate) fn hosts(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<i32>> = BTreeMap::new();
     for (id, _) in view.maps.osd.map.existing() {
-        if let Some(host) = of(view, id)?.and_then(|told| told.get("hostname").cloned()) {
+        if let Some(host) = of(view, id)?.and_then(|fields| fields.get("hostname").cloned()) {
             hosts.entry(host).or_default().push(id.0);
         }
     }
@@ -97,7 +97,7 @@ const NUMA: [(&str, Side); 6] = [
 fn numa(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (mut table, mut all) = (Columns::new(&NUMA), Vec::new());
     for (id, _) in read.maps.osd.map.existing() {
-        let Some(told) = of(&read.view, id)? else { continue };
+        let Some(fields) = of(&read.view, id)? else { continue };
         let mut one = Map::from_iter([("osd".to_owned(), Value::from(id.0))]);
         let mut row = vec![id.to_string()];
         for (key, property) in [
@@ -107,7 +107,7 @@ fn numa(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             ("numa_node", "numa_node"),
             ("numa_node_cpus", "numa_node_cpus"),
         ] {
-            let value = told.get(property);
+            let value = fields.get(property);
             if let Some(value) = value {
                 one.insert(
                     key.into(),
@@ -134,7 +134,7 @@ fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     put("osd", id.0.into());
     put("addrs", dumped["public_addrs"].clone());
     put("osd_fsid", osd.fsid.to_string().into());
-    let told = of(&read.view, id)?.unwrap_or_default();
+    let fields = of(&read.view, id)?.unwrap_or_default();
     for (key, property) in [
         ("host", "hostname"),
         ("container_hostname", "container_hostname"),
@@ -143,7 +143,7 @@ fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         ("pod_name", "pod_name"),
         ("pod_namespace", "pod_namespace"),
     ] {
-        if let Some(value) = told.get(property) {
+        if let Some(value) = fields.get(property) {
             put(key, value.as_str().into());
         }
     }
@@ -151,7 +151,7 @@ fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(to_json(call.arguments.format(), &all.into())))
 }
 
-/// The buckets around an OSD: type and name.
+/// Returns an OSD's CRUSH location: the type and name of each ancestor bucket.
 pub(crate) fn location(map: &mon_osdmap::OsdMap, id: OsdId) -> BTreeMap<String, String> {
     let crush = &map.crush;
     std::iter::successors(crush.parent(id.0), |item| crush.parent(*item))

@@ -1,4 +1,4 @@
-//! How many OSDs there are, and how many run.
+//! OSD summaries: counts by state, and PG distribution.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -40,13 +40,14 @@ fn count(map: &OsdMap) -> Counts {
     counts
 }
 
-/// Flags that are not worth a word: every cluster has them.
+/// Flags that the summary omits, because every cluster has them.
 const USUAL: MapFlags = MapFlags::SORTBITWISE
     .with(MapFlags::RECOVERY_DELETES)
     .with(MapFlags::PURGED_SNAPDIRS)
     .with(MapFlags::PGLOG_HARDLIMIT);
 
-/// `3 osds: 2 up (since 5m), 3 in (since 1h)`, with the epoch where asked for, and what is set for the whole cluster.
+/// Formats `3 osds: 2 up (since 5m), 3 in (since 1h)`, optionally with the epoch, followed by the cluster-wide
+/// flags.
 pub(crate) fn summary(map: &OsdMap, now: UTime, epoch: bool, indent: &str) -> String {
     let counts = count(map);
     let since = |time: UTime| match time.is_zero() {
@@ -68,7 +69,7 @@ pub(crate) fn summary(map: &OsdMap, now: UTime, epoch: bool, indent: &str) -> St
     text
 }
 
-/// The same as JSON.
+/// Returns the summary as JSON.
 pub(crate) fn summary_json(map: &OsdMap) -> Value {
     let counts = count(map);
     json!({
@@ -88,25 +89,25 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || summary_json(map))))
 }
 
-/// How many groups OSDs serve, by what they told the manager.
+/// Reports the distribution of PGs over OSDs, from the manager's statistics.
 fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let told: BTreeMap<i32, u32> = read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(of_osd).collect();
+    let reported: BTreeMap<i32, u32> = read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(of_osd).collect();
     let running = read.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in());
     let loads: Vec<(i32, u32)> =
-        running.map(|(id, _)| (id.0, told.get(&id.0).copied().unwrap_or_default())).collect();
-    let least = loads.iter().min_by_key(|(id, groups)| (*groups, *id));
-    let most = loads.iter().min_by_key(|(id, groups)| (Reverse(*groups), *id));
+        running.map(|(id, _)| (id.0, reported.get(&id.0).copied().unwrap_or_default())).collect();
+    let least = loads.iter().min_by_key(|(id, pg_count)| (*pg_count, *id));
+    let most = loads.iter().min_by_key(|(id, pg_count)| (Reverse(*pg_count), *id));
     let Some((least, most)) = least.zip(most) else { return Ok(CommandReply::output("")) };
     let count = loads.len() as f64;
-    let average = loads.iter().map(|(_, groups)| f64::from(*groups)).sum::<f64>() / count;
+    let average = loads.iter().map(|(_, pg_count)| f64::from(*pg_count)).sum::<f64>() / count;
     let variance =
-        loads.iter().map(|(_, groups)| (f64::from(*groups) - average).powi(2)).sum::<f64>() / count;
-    // Where groups are thrown at random.
+        loads.iter().map(|(_, pg_count)| (f64::from(*pg_count) - average).powi(2)).sum::<f64>() / count;
+    // The standard deviation of a random placement.
     let expected = (average * (1.0 - 1.0 / count)).sqrt();
     let text = || {
-        let share = |groups: u32| if average > 0.0 { six_digits(f64::from(groups) / average) } else { 0.0 };
-        let line = |word: &str, (id, groups): &(i32, u32)| {
-            format!("{word} osd.{id} with {groups} pgs ({} * mean)\n", share(*groups))
+        let share = |pg_count: u32| if average > 0.0 { six_digits(f64::from(pg_count) / average) } else { 0.0 };
+        let line = |word: &str, (id, pg_count): &(i32, u32)| {
+            format!("{word} osd.{id} with {pg_count} pgs ({} * mean)\n", share(*pg_count))
         };
         let (average, deviation, expected) =
             (six_digits(average), six_digits(variance.sqrt()), six_digits(expected));
@@ -132,7 +133,8 @@ fn of_osd((id, count): &(i32, PgCount)) -> (i32, u32) {
     (*id, u32::try_from(count.acting).unwrap_or_default())
 }
 
-/// Scripts wait by it until statistics are newer than what they did. Stock gives it as text alone.
+/// Prints the sequence number that scripts poll until statistics are newer than their last action. ceph-mon prints
+/// it only in plain format.
 fn last_report(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let id = osd_argument(call, "id")?;
     let all = &read.maps.mgrstat.stat.digest.osd_last_seq;

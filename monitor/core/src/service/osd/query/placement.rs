@@ -1,4 +1,4 @@
-//! Where objects and placement groups are.
+//! `osd map` and `pg map`: the mappings of objects and PGs.
 
 use mon_osdmap::placement::Placed;
 use mon_osdmap::{PgId, object};
@@ -29,15 +29,15 @@ fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (id, pool) =
         found.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pool {name} does not exist")))?;
     let raw = object::raw_group(id, space, object);
-    let group = object::group(raw, pool);
-    let placed = map.placement().place(group).unwrap_or_default();
+    let pgid = object::group(raw, pool);
+    let placed = map.placement().place(pgid).unwrap_or_default();
     let Placed { up, up_primary, acting, acting_primary } = &placed;
     let (up_primary, acting_primary) = (up_primary.unwrap_or(-1), acting_primary.unwrap_or(-1));
     let shown = if space.is_empty() { object.to_owned() } else { format!("{space}/{object}") };
     let epoch = map.epoch;
     let text = || {
         format!(
-            "osdmap e{epoch} pool '{name}' ({id}) object '{shown}' -> pg {raw} ({group}) -> up ({}, p{up_primary}) acting \
+            "osdmap e{epoch} pool '{name}' ({id}) object '{shown}' -> pg {raw} ({pgid}) -> up ({}, p{up_primary}) acting \
              ({}, p{acting_primary})\n",
             list(up),
             list(acting)
@@ -50,7 +50,7 @@ fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             "pool_id": id.0,
             "objname": shown,
             "raw_pgid": raw.to_string(),
-            "pgid": group.to_string(),
+            "pgid": pgid.to_string(),
             "up": up,
             "up_primary": up_primary,
             "acting": acting,
@@ -65,21 +65,21 @@ fn group_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let text = call.arguments.text("pgid").unwrap_or_default();
     let raw: PgId =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid pgid '{text}'")))?;
-    // 16 and 17 answer for seeds beyond the pool's groups, too.
+    // Pacific (16) and Quincy (17) also accept seeds beyond `pg_num`.
     let folds = read.identity.release < Release::Reef;
     let pool = map.pool(raw.pool).filter(|_| folds || map.has_pg(raw));
     let pool =
         pool.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pgid '{text}' does not exist")))?;
-    let group = object::group(raw, pool);
-    let Placed { up, acting, .. } = map.placement().place(group).unwrap_or_default();
+    let pgid = object::group(raw, pool);
+    let Placed { up, acting, .. } = map.placement().place(pgid).unwrap_or_default();
     let epoch = map.epoch;
     let text =
-        || format!("osdmap e{epoch} pg {raw} ({group}) -> up {} acting {}\n", list(&up), list(&acting));
+        || format!("osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n", list(&up), list(&acting));
     let json = || {
         json!({
             "epoch": epoch,
             "raw_pgid": raw.to_string(),
-            "pgid": group.to_string(),
+            "pgid": pgid.to_string(),
             "up": up,
             "acting": acting,
         })

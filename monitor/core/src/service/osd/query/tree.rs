@@ -1,4 +1,4 @@
-//! OSDs in their hierarchy.
+//! `osd tree`: OSDs in the CRUSH hierarchy.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd ls-tree", "list the OSDs under a bucket", ls_tree),
 ];
 
-/// Which OSDs are shown.
+/// The state filter that selects the OSDs to show.
 #[derive(Default)]
 struct Wanted {
     is_up: Option<bool>,
@@ -60,7 +60,7 @@ impl Wanted {
     }
 }
 
-/// Nodes with something in them that is wanted, and wanted OSDs that have no place.
+/// Returns the nodes that contain a matching OSD, and the matching strays, which are outside the hierarchy.
 fn nodes(map: &OsdMap, from: Option<i32>, wanted: &Wanted) -> (Vec<TreeNode>, Vec<TreeNode>) {
     let mut nodes = map.crush.tree(from, false);
     let placed: BTreeSet<i32> = nodes.iter().map(|node| node.id).collect();
@@ -109,18 +109,18 @@ const TREE: [(&str, Side); 7] = [
     ("PRI-AFF", Side::Right),
 ];
 
-/// Weights with five digits; nothing at all is a plain zero.
+/// Formats a weight with five decimals, or as `0` if it is zero.
 pub(in crate::service::osd) fn weight(number: f64) -> String {
     if number < 0.000_01 { "0".into() } else { format!("{number:.5}") }
 }
 
-/// A node's number, class and weight.
+/// Formats a node's ID, class and weight.
 pub(in crate::service::osd) fn begin_row(crush: &CrushMap, node: &TreeNode) -> [String; 3] {
     let class = crush.class_of(node.id).unwrap_or_default().to_owned();
     [node.id.to_string(), class, weight(f64::from(node.weight) / 65536.0)]
 }
 
-/// Its type and name, as deep as it stands.
+/// Formats a node's type and name, indented by its depth.
 pub(in crate::service::osd) fn label(crush: &CrushMap, node: &TreeNode) -> String {
     let indent = "    ".repeat(node.depth);
     match crush.bucket(node.id) {

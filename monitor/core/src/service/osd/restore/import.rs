@@ -16,7 +16,7 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
 
-/// The input is the next incremental, or with `--full` a whole map of any later epoch: OSDs trim old maps, too.
+/// Imports the next incremental, or with `--full` a full map of any later epoch, because OSDs also trim old maps.
 pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next.osd.restore.imported.is_some() {
         return Ok(Prepared::NextRound);
@@ -70,7 +70,7 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
     Ok(Prepared::changed(CommandReply::done(format!("imported epoch {version}"))))
 }
 
-/// Every stored epoch needs an incremental.
+/// Wraps a full map in an incremental, which every stored epoch needs.
 fn wrap_full_map(bytes: &Bytes) -> Result<Incremental, Failure> {
     let map = OsdMap::from_bytes(bytes).map_err(|error| invalid(format!("not an OSD map: {error}")))?;
     Ok(Incremental {
@@ -84,7 +84,8 @@ fn wrap_full_map(bytes: &Bytes) -> Result<Incremental, Failure> {
     })
 }
 
-/// Importing an epoch again is harmless, but a different map under a known epoch must not pass unnoticed.
+/// Compares an import with the stored epoch. A repeated import is harmless, but a different map for a known epoch
+/// is an error.
 fn compare(round: &Round<'_>, inc: &Incremental) -> Result<Prepared, Failure> {
     let version = Version(inc.epoch.0.into());
     if version < round.maps.osd.versions.first {

@@ -1,4 +1,4 @@
-//! Stretch mode on and off, and its steps by hand.
+//! Commands that enable and disable stretch mode, and force its transitions.
 
 use std::collections::BTreeSet;
 
@@ -69,7 +69,7 @@ fn confirm(call: &Call, text: &str) -> Result<(), Failure> {
     if is_confirmed { Ok(()) } else { Err(refused(Errno::EPERM, text)) }
 }
 
-/// Stock says so whether there is anything to do or not.
+/// Builds the reply. ceph-mon sends the same text whether or not anything changes.
 fn triggered(is_due: bool, text: &str) -> Prepared {
     let reply = CommandReply::done(text);
     if is_due { Prepared::changed(reply) } else { Prepared::unchanged(reply) }
@@ -97,7 +97,7 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, ""))
 }
 
-/// Pools that are set up in a way of their own are the administrator's to look at first.
+/// Rejects pools with non-default settings, which the administrator must review first.
 fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
     let usual = round.option(opt::OSD_POOL_DEFAULT_SIZE);
     let map = round.next_osdmap();
@@ -108,7 +108,7 @@ fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
         }
         if i64::from(pool.size) != usual || pool.min_size != pool.size - pool.size / 2 {
             let text = format!(
-                "pools must have the default size ({usual}) and the min_size that goes with it when stretch mode begins; \
+                "pools must have the default size ({usual}) and the default min_size before stretch mode is enabled; \
                  '{name}' has size {} and min_size {}",
                 pool.size, pool.min_size
             );
@@ -118,7 +118,7 @@ fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Where the monitors with data beside them are: two places, and the tiebreaker in neither.
+/// Returns the sites of the monitors. There must be two, and the tiebreaker must be in neither.
 fn check_monitors(round: &Round<'_>, tiebreaker: &str, kind: &str) -> Result<BTreeSet<String>, Failure> {
     let map = monmap::current(round);
     if map.strategy != ElectionStrategy::Connectivity {
@@ -141,7 +141,7 @@ fn check_monitors(round: &Round<'_>, tiebreaker: &str, kind: &str) -> Result<BTr
     }
     if places.len() != 2 {
         let text = format!(
-            "besides the tiebreaker there must be monitors in two places; there are some in {}: {}",
+            "monitors other than the tiebreaker must be in exactly two sites, but are in {}: {}",
             places.len(),
             places.into_iter().collect::<Vec<_>>().join(", ")
         );
@@ -150,7 +150,7 @@ fn check_monitors(round: &Round<'_>, tiebreaker: &str, kind: &str) -> Result<BTr
     Ok(places)
 }
 
-/// The type of the sites: there must be two of about the same weight, with the names that the monitors give.
+/// Returns the CRUSH type of the sites. There must be two of similar weight, named as in the monitors' locations.
 fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Result<i32, Failure> {
     let crush: &CrushMap = round.next_crush();
     let site_type = crush.type_named(kind).filter(|kind| *kind > 0);
@@ -172,7 +172,7 @@ fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Resu
     if names != *places {
         let list = |names: &BTreeSet<String>| names.iter().cloned().collect::<Vec<_>>().join(" and ");
         let text = format!(
-            "monitors are in {}, OSDs in {}: give both the same names, or the loss of a site cannot be seen",
+            "monitors are in {}, OSDs in {}: the site names must match, or a site failure cannot be detected",
             list(places),
             list(&names)
         );
@@ -181,7 +181,7 @@ fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Resu
     let (light, heavy) = (first.weight.min(second.weight), first.weight.max(second.weight));
     if f64::from(heavy - light) > f64::from(heavy) * WEIGHT_DELTA_MAX {
         let text = format!(
-            "the {kind}s have differing weights {} and {}, but stretch mode needs as much room in both",
+            "the {kind}s have differing weights {} and {}, but stretch mode needs similar capacity in both",
             f64::from(first.weight) / 65536.0,
             f64::from(second.weight) / 65536.0
         );
@@ -190,7 +190,8 @@ fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Resu
     Ok(site_type)
 }
 
-/// What 20 bears (`mon_stretch_max_bucket_weight_delta`); 16 and 18 bear no difference, though a disk may always be out.
+/// The weight difference that Tentacle (20) tolerates (`mon_stretch_max_bucket_weight_delta`). Pacific (16) and
+/// Reef (18) tolerate none, although a disk may be out at any time.
 const WEIGHT_DELTA_MAX: f64 = 0.1;
 
 fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -199,7 +200,7 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     confirm(
         call,
-        "this makes all pools ordinary ones, which moves data: pass --yes-i-really-mean-it if that is what you want",
+        "this converts all stretch pools to regular pools, which moves data: pass --yes-i-really-mean-it to proceed",
     )?;
     let present: BTreeSet<u8> = round
         .next_osdmap()
@@ -216,7 +217,7 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     };
     if present.contains(&crush_rule) {
         return Err(invalid(
-            "pools are under this crush rule already: name the one that they are to have from now on",
+            "stretch pools already use this crush rule: specify the rule to use without stretch mode",
         ));
     }
     let size = u8::try_from(round.option(opt::OSD_POOL_DEFAULT_SIZE)).unwrap_or(3);
@@ -239,20 +240,20 @@ fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     let missing = || refused(Errno::ENOENT, format!("mon.{name} does not exist"));
     let info = map.mons.get(name).ok_or_else(missing)?;
     if map.tiebreaker == name {
-        return Ok(Prepared::unchanged(CommandReply::done(format!("mon.{name} is the tiebreaker already"))));
+        return Ok(Prepared::unchanged(CommandReply::done(format!("mon.{name} is already the tiebreaker"))));
     }
     let osdmap = round.osdmap();
     let kind = osdmap.crush.types.get(&osdmap.stretch.bucket).cloned().unwrap_or_default();
     let place = info.crush_location.get(&kind);
-    // The one that it replaces may be where it is.
+    // The new tiebreaker may share the location of the one that it replaces.
     let others = map.mons.values().filter(|other| other.name != name && other.name != map.tiebreaker);
     let shares = others.into_iter().find(|other| other.crush_location.get(&kind) == place);
     if let Some(other) = shares {
         confirm(
             call,
             &format!(
-                "mon.{name} is in the same {kind} as mon.{}, and would go down with it: pass --yes-i-really-mean-it if it is to \
-                 decide nevertheless",
+                "mon.{name} is in the same {kind} as mon.{}, and would go down with it: pass --yes-i-really-mean-it to \
+                 make it the tiebreaker anyway",
                 other.name
             ),
         )?;

@@ -1,4 +1,4 @@
-//! Single pools that are spread over sites, without the mode.
+//! Individual stretch pools, which span sites without stretch mode.
 
 use mon_osdmap::OsdId;
 use mon_osdmap::pool::{PeeringCrush, Pool, PoolType};
@@ -59,14 +59,14 @@ fn show(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
 }
 
-/// The rule, size and least size that both commands set.
+/// Sets the rule, `size` and `min_size`, which both commands take.
 fn shape(round: &Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure> {
     let name = call.arguments.text("crush_rule").unwrap_or_default();
     let rule = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
     let missing = || Failure::refused(Errno::ENOENT, format!("crush rule {name} does not exist"));
     pool.crush_rule = rule.ok_or_else(missing)?;
     if pool.kind == PoolType::Erasure {
-        return Err(invalid("only pools of whole copies can be spread over buckets"));
+        return Err(invalid("only replicated pools can be stretch pools"));
     }
     let number = |name: &str, most: u8| {
         let number = call.arguments.int(name).and_then(|number| u8::try_from(number).ok());
@@ -92,13 +92,13 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         .count();
     let count = |name: &str| {
         let count = call.arguments.int(name).and_then(|count| u32::try_from(count).ok());
-        count.ok_or_else(|| invalid(format!("{name} must be a number from 0")))
+        count.ok_or_else(|| invalid(format!("{name} must be a non-negative integer")))
     };
     let (needed, target) = (count("peering_crush_bucket_count")?, count("peering_crush_bucket_target")?);
     if target as usize > there && !call.arguments.switch("yes_i_really_mean_it") {
         let text = format!(
-            "there are {there} buckets of type {kind}, and the pool would be spread over {target}: pass --yes-i-really-mean-it if \
-             the others are to come"
+            "there are {there} buckets of type {kind}, and the pool would be spread over {target}: pass --yes-i-really-mean-it to \
+             proceed before the other buckets exist"
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
@@ -119,7 +119,7 @@ fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(Failure::refused(Errno::ENOENT, format!("pool {name} is not a stretch pool")));
     }
     if round.next_osdmap().stretch().enabled {
-        return Err(invalid("in stretch mode all pools are spread over the sites"));
+        return Err(invalid("cannot unset a stretch pool while stretch mode is enabled"));
     }
     // Squid's command takes the pool alone, which keeps its rule and size.
     if round.identity.release > Release::Squid {

@@ -1,5 +1,5 @@
-//! In stretch mode OSDs speak to monitors of their own site alone. When the sites cannot see each other, but both the monitor
-//! that decides, OSDs of the side without a quorum would go on reporting those of the other.
+//! In stretch mode, OSDs connect only to monitors of their own site. Otherwise, in a netsplit where both sites
+//! still reach the tiebreaker, OSDs of the site without a quorum would keep reporting those of the other as failed.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,14 @@ use mon_osdmap::OsdId;
 
 use crate::service::View;
 
-/// The OSDs that are in other sites than this monitor; none unless the cluster is stretched.
+/// Returns the OSDs in other sites than this monitor's. The set is empty outside stretch mode.
 pub(crate) fn osds_elsewhere(view: &View<'_>) -> BTreeSet<OsdId> {
     let (map, monmap) = (&view.maps.osd.map, view.monmap());
     let (true, Some(kind)) = (monmap.stretch_mode, map.crush.types.get(&map.stretch.bucket)) else {
         return BTreeSet::new();
     };
-    let ours = monmap.mons.get(&view.identity.name).and_then(|info| info.crush_location.get(kind));
+    let own_site = monmap.mons.get(&view.identity.name).and_then(|info| info.crush_location.get(kind));
     let sites = map.crush.all_buckets().filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
-    let others = sites.filter(|site| !map.crush.is_shadow(site.id) && map.crush.names.get(&site.id) != ours);
+    let others = sites.filter(|site| !map.crush.is_shadow(site.id) && map.crush.names.get(&site.id) != own_site);
     others.flat_map(|site| map.crush.devices_under(site.id)).map(OsdId).collect()
 }

@@ -1,4 +1,4 @@
-//! What a group's OSDs have to know of the time before them.
+//! The history and past intervals of a creating PG, which its OSDs need for peering.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ impl History {
     }
 }
 
-/// `pg_shard_t`: an OSD, and which shard it has where that matters.
+/// `pg_shard_t`: an OSD and, in an erasure-coded pool, its shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub(super) struct Member {
@@ -56,7 +56,7 @@ pub(super) struct Member {
     shard: i8,
 }
 
-/// A time in which the same OSDs served a group and may have taken writes.
+/// An interval in which a PG had one acting set and may have accepted writes.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 struct Written {
@@ -86,8 +86,8 @@ pub(super) struct PastIntervals {
 }
 
 impl Interval {
-    /// The interval that ended with a map. Its OSDs can have taken writes only if there were enough, and the first among
-    /// them was known to be up since: OSDs wait for that.
+    /// Builds the interval that ended with `map`. It can have accepted writes only if the acting set had `min_size`
+    /// OSDs and the primary's `up_thru` covered the interval, which OSDs wait for.
     pub(super) fn ended(
         map: &OsdMap,
         pool: &Pool,
@@ -120,14 +120,15 @@ impl PastIntervals {
         self.last = written.last;
         self.participants.extend(&written.acting);
         if maybe_went_rw {
-            // Whoever asks all of the later ones learns of writes to more OSDs before.
+            // An earlier interval whose acting set contains this one is redundant: querying all of these OSDs also
+            // reveals its writes.
             self.intervals.retain(|before| !written.acting.is_subset(&before.acting));
             self.intervals.push(written);
         }
     }
 }
 
-/// The only form of intervals that is in use.
+/// The only `PastIntervals` encoding that is in use.
 const COMPACT: u8 = 2;
 
 impl Encode for PastIntervals {
