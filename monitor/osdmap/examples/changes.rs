@@ -1,4 +1,4 @@
-//! What a change costs in a map of 10,000 OSDs: `cargo run --release -p mon-osdmap --example changes`.
+//! Measures the cost of changes to a map of 10,000 OSDs: `cargo run --release -p mon-osdmap --example changes`.
 #![expect(clippy::unwrap_used, reason = "an example may fail")]
 
 use std::hint::black_box;

@@ -1,10 +1,10 @@
-//! How long one mapping takes: three replicas among 2,000 OSDs in 100 hosts and 10 racks.
+//! Measures the time per CRUSH mapping: three replicas among 2,000 OSDs in 100 hosts and 10 racks.
 //!
 //! ```text
 //! cargo run --release -p mon-osdmap --example mapping_speed
 //! cargo run --release -p mon-osdmap --example mapping_speed -- /tmp/map crushtool -i /tmp/map
 //! ```
-//! The second form writes the map to the file and measures the command beside it.
+//! The second form writes the map to the file, and also measures the given command.
 
 use std::error::Error;
 use std::process::{Command, Stdio};
@@ -58,7 +58,7 @@ fn ours(map: &CrushMap) -> Duration {
     begun.elapsed()
 }
 
-/// What the command takes for all mappings, without its start.
+/// Returns the command's time for all mappings, excluding its startup.
 fn theirs(command: &[String]) -> Result<Duration, Box<dyn Error>> {
     let (program, arguments) = command.split_first().ok_or("name a command after the file")?;
     let run = |last: u32| -> Result<Duration, Box<dyn Error>> {

@@ -1,4 +1,4 @@
-//! Addresses for readers of any age.
+//! Address encodings for peers of any release.
 
 use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
@@ -12,7 +12,7 @@ pub(crate) fn encode_addrs(addrs: &AddrVec, has_vectors: bool, features: Feature
     if has_vectors { addrs.encode_for(features, out) } else { addrs.encode_single_for(features, out) }
 }
 
-/// A blocklist, in the order that its entries have.
+/// Encodes a blocklist, in the order of `entries`.
 pub(crate) fn encode_blocklist<'a>(
     len: usize,
     entries: impl Iterator<Item = (&'a Blocked, &'a UTime)>,

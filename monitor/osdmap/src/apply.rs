@@ -1,8 +1,8 @@
-//! The next map out of a map and an incremental.
+//! Applies an incremental to a map.
 //!
-//! Every daemon does this for itself and compares the checksum of what comes out, so the oddities of stock's order are
-//! the rule: a weight makes an OSD exist before states are turned over, a removed one makes the map list affinities,
-//! an entry of a blocklist keeps the time that it had.
+//! Every daemon does this itself and compares the checksum of the result, so the quirks of Ceph's order are
+//! binding: a weight creates an OSD before states are toggled, removing an OSD makes the map encode primary
+//! affinities, and an existing blocklist entry keeps its expiry time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,35 +21,35 @@ use crate::osd::{Osd, OsdState};
 use crate::shared::SharedMap;
 use mon_types::osd::{OsdId, PgId};
 
-/// Why an incremental does not lead on from a map.
+/// The reason why an incremental cannot be applied to a map.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
-    /// It is of another cluster.
-    #[error("the incremental is of cluster {found}, the map of {expected}")]
+    /// The incremental is from another cluster.
+    #[error("the incremental is from cluster {found}, but the map is from cluster {expected}")]
     OtherCluster {
-        /// The map's.
+        /// The fsid of the map.
         expected: Fsid,
-        /// The incremental's.
+        /// The fsid of the incremental.
         found: Fsid,
     },
-    /// It belongs to another map.
+    /// The incremental is not for the map's next epoch.
     #[error("incremental {found} does not follow map {map}: apply those between them first")]
     OtherEpoch {
-        /// The map's.
+        /// The epoch of the map.
         map: MapEpoch,
-        /// The incremental's.
+        /// The epoch of the incremental.
         found: MapEpoch,
     },
-    /// It says something of an OSD beyond `max_osd`.
+    /// The incremental changes an OSD beyond `max_osd`.
     #[error("osd.{0} is beyond max_osd")]
     NoSuchOsd(OsdId),
-    /// It makes room for more OSDs than we hold.
+    /// The incremental raises `max_osd` above the supported limit.
     #[error("max_osd {0} is above {limit}", limit = MAX_OSD_LIMIT)]
     TooManyOsds(u32),
-    /// The full map in it cannot be read.
+    /// The embedded full map cannot be decoded.
     #[error("full map inside the incremental: {0}")]
     FullMap(DecodeError),
-    /// The CRUSH map in it cannot be read.
+    /// The embedded CRUSH map cannot be decoded.
     #[error("CRUSH map inside the incremental: {0}")]
     Crush(DecodeError),
 }
@@ -59,13 +59,13 @@ const NAUTILUS: ReleaseNumber = ReleaseNumber(14);
 const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
 
 impl OsdMap {
-    /// The map that comes after this one. Both share the memory of what stays the same.
+    /// Returns the next map. Both maps share the memory of unchanged parts.
     ///
-    /// Whoever has to know that it is the map that others have compares the checksum of its bytes with
+    /// To verify that the result matches other daemons' maps, compare the checksum of its encoding with
     /// [`Incremental::full_crc`]; see [`OsdMap::to_bytes_for`] and [`Incremental::encode_features`].
     ///
     /// # Errors
-    /// [`ApplyError`] when the incremental does not follow this map, or says what cannot be.
+    /// [`ApplyError`] if the incremental does not follow this map, or is invalid.
     pub fn apply(&self, inc: &Incremental) -> Result<Self, ApplyError> {
         if inc.epoch != self.epoch.next() {
             return Err(ApplyError::OtherEpoch { map: self.epoch, found: inc.epoch });
@@ -171,7 +171,7 @@ impl OsdMap {
         for (pg, osd) in &inc.new_primary_temp {
             set_or_remove(&mut self.primary_temp, pg, Some(*osd).filter(|osd| osd.0 != -1));
         }
-        // What is both new and old is old.
+        // Removal wins for an entry that is both added and removed.
         self.pg_upmap.extend(inc.new_pg_upmap.iter().map(|(pg, osds)| (*pg, osds[..].into())));
         remove_all(&mut self.pg_upmap, &inc.old_pg_upmap);
         self.pg_upmap_items.extend(inc.new_pg_upmap_items.iter().map(|(pg, items)| (*pg, items[..].into())));
@@ -186,7 +186,7 @@ impl OsdMap {
     }
 
     fn apply_requirements(&mut self, inc: &Incremental) {
-        // Half of the numbers are negative to stock, which reads them as "unknown".
+        // Ceph reads values from 128 on as negative, which means "unknown".
         if let Some(release) =
             inc.new_require_min_compat_client.filter(|release| (1..128).contains(&release.0))
         {
@@ -223,7 +223,7 @@ impl OsdMap {
     }
 }
 
-/// Leaves the memory alone that maps share, as nearly all of them say the same.
+/// Replaces a value only if it differs, to keep sharing memory: nearly all maps have the same value.
 fn replace_if_other<T: Clone + PartialEq>(shared: &mut Arc<T>, value: &T) {
     if **shared != *value {
         *shared = Arc::new(value.clone());
@@ -253,7 +253,7 @@ fn set_flags(flags: &mut Arc<BTreeMap<i32, OsdState>>, new: &BTreeMap<i32, OsdSt
     }
 }
 
-/// Whoever is kept out already stays so until the time that was set first.
+/// Applies blocklist changes. An address that is already blocklisted keeps its first expiry time.
 pub(crate) fn change_blocklist(list: &mut Blocklist, new: &BTreeMap<Blocked, UTime>, old: &[EntityAddr]) {
     for (addr, until) in new {
         if !list.contains_key(addr) {

@@ -1,7 +1,7 @@
-//! How evenly the reads of a pool are spread over its OSDs: `OSDMap::calc_read_balance_score`.
+//! The read balance score of a pool: `OSDMap::calc_read_balance_score`.
 //!
-//! Primaries serve reads. 1 means that each OSD leads as many groups as the others, 2 that one leads twice as many as it
-//! should.
+//! Primaries serve reads. A score of 1 means that all OSDs are primary for equally many PGs, and 2 that one OSD is
+//! primary for twice its share.
 
 use std::collections::BTreeMap;
 
@@ -13,28 +13,29 @@ use crate::map::OsdMap;
 use crate::placement::Placement;
 use crate::pool::{Pool, PoolType};
 
-/// The score of a replicated pool, with what it comes from. All are rounded to hundredths but where stock does not.
+/// The scores of a replicated pool, with their inputs. All are rounded to hundredths, except where Ceph does not
+/// round.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct ReadBalance {
-    /// How uneven it is now.
+    /// The score of the acting primaries.
     pub score_acting: f32,
-    /// How uneven it is once all groups are where they belong.
+    /// The score of the up primaries, which applies once no PG is remapped.
     pub score_stable: f32,
-    /// The best that there can be, as not every OSD may lead.
+    /// The best possible score, given that not every OSD may be primary.
     pub optimal_score: f32,
-    /// The first score before it is compared with the best.
+    /// `score_acting` before division by `optimal_score`.
     pub raw_score_acting: f32,
-    /// The second.
+    /// `score_stable` before division by `optimal_score`.
     pub raw_score_stable: f32,
-    /// How readily OSDs lead, by their weight; not rounded.
+    /// The primary affinity averaged by CRUSH weight, not rounded.
     pub primary_affinity_weighted: f32,
-    /// How readily OSDs lead.
+    /// The average primary affinity.
     pub average_primary_affinity: f32,
-    /// The same by their weight, rounded.
+    /// The primary affinity averaged by CRUSH weight, rounded.
     pub average_primary_affinity_weighted: f32,
 }
 
-/// What an OSD has to do with a pool's groups.
+/// The number of a pool's PGs for which an OSD is in the up set, the up primary and the acting primary.
 #[derive(Default)]
 struct Load {
     members: u32,
@@ -43,8 +44,8 @@ struct Load {
 }
 
 impl OsdMap {
-    /// The scores of all pools that have one, as monitors of a release tell them: from 18 on. This places
-    /// every group, and there are none beyond four million groups.
+    /// Returns the scores of all pools that have one, as ceph-mon of `release` reports them, from Reef (18) on.
+    /// This maps every PG, and there are no scores beyond four million PGs.
     #[must_use]
     pub fn read_balances(&self, release: Release) -> BTreeMap<PoolId, ReadBalance> {
         if release < Release::Reef {
@@ -56,7 +57,7 @@ impl OsdMap {
             .filter_map(|(id, pool)| Some((*id, self.read_balance(&placement, *id, pool)?)))
             .collect();
         if release == Release::Reef {
-            // It adds up what a rule takes one after the other, and 20 takes the mean.
+            // Reef sums over a rule's `take` steps, whereas Tentacle (20) averages.
             for (id, balance) in &mut all {
                 let rule = self.pool(*id).and_then(|pool| self.crush.rule(pool.crush_rule.into()));
                 balance.primary_affinity_weighted *= rule.map_or(1, |rule| rule.taken().count()) as f32;
@@ -67,7 +68,7 @@ impl OsdMap {
 
     fn read_balance(&self, placement: &Placement<'_>, id: PoolId, pool: &Pool) -> Option<ReadBalance> {
         let mut loads: BTreeMap<i32, Load> = BTreeMap::new();
-        for placed in placement.each(id, pool.pg_num, |groups, seed| groups.place(seed)) {
+        for placed in placement.each(id, pool.pg_num, |mapper, seed| mapper.place(seed)) {
             for osd in placed.up.iter().filter(|osd| **osd != NONE) {
                 loads.entry(*osd).or_default().members += 1;
             }
@@ -78,11 +79,11 @@ impl OsdMap {
                 loads.entry(osd).or_default().leads_now += 1;
             }
         }
-        // An OSD that stands in for others does not count.
+        // An OSD that is only a temporary replacement does not count.
         loads.retain(|_, load| load.members > 0);
         let (count, affinities) = (loads.len() as f32, self.affinities(pool)?);
         if affinities.weighted < 1.0 / f32::from(pool.size.max(1)) {
-            // Too few OSDs may lead to say anything.
+            // Too few OSDs may be primary for a meaningful score.
             return None;
         }
         let average = pool.pg_num as f32 / count;
@@ -101,9 +102,9 @@ impl OsdMap {
         })
     }
 
-    /// How readily the OSDs under a pool's rule lead. None where there are none that do.
+    /// Returns the primary affinities of the OSDs under a pool's rule, or `None` if none of them may be primary.
     fn affinities(&self, pool: &Pool) -> Option<Affinities> {
-        // Stock works with fewer digits, which shows.
+        // Ceph computes in single precision, which is visible in the result.
         let (mut by_osd, mut weighted, mut takes) = (BTreeMap::new(), 0.0_f32, 0_u8);
         for root in self.crush.rule(pool.crush_rule.into())?.taken() {
             let weights = self.crush.device_weights(root);
@@ -128,7 +129,7 @@ impl OsdMap {
 }
 
 struct Affinities {
-    /// How many OSDs lead at all.
+    /// The number of OSDs that may be primary.
     leaders: usize,
     average: f32,
     weighted: f32,

@@ -1,6 +1,6 @@
-//! Sets of named bits: flags of a map, a pool, an OSD.
+//! Sets of named bits, for the flags of maps, pools and OSDs.
 
-/// Declares such a set: a newtype over an integer whose constants carry Ceph's names.
+/// Declares a flag set: a newtype over an integer whose constants have Ceph's names.
 macro_rules! bits {
     (
         $(#[$doc:meta])* $name:ident($int:ty) { $( $(#[$bit_doc:meta])* $bit:ident = $value:expr, $text:literal; )* }
@@ -17,42 +17,42 @@ macro_rules! bits {
 
             const NAMES: &[(Self, &'static str)] = &[$( (Self::$bit, $text) ),*];
 
-            /// Whether all of `other` is set.
+            /// Whether all bits of `other` are set.
             #[must_use]
             pub fn contains(self, other: Self) -> bool {
                 self.0 & other.0 == other.0
             }
 
-            /// Whether anything of `other` is set.
+            /// Whether any bit of `other` is set.
             #[must_use]
             pub fn intersects(self, other: Self) -> bool {
                 self.0 & other.0 != 0
             }
 
-            /// Whether nothing is set.
+            /// Whether no bit is set.
             #[must_use]
             pub fn is_empty(self) -> bool {
                 self.0 == 0
             }
 
-            /// This set with `other` set as well.
+            /// Returns this set with the bits of `other` set.
             #[must_use]
             pub const fn with(self, other: Self) -> Self {
                 Self(self.0 | other.0)
             }
 
-            /// This set with nothing of `other` in it.
+            /// Returns this set with the bits of `other` cleared.
             #[must_use]
             pub const fn without(self, other: Self) -> Self {
                 Self(self.0 & !other.0)
             }
 
-            /// The names of the bits that are set, lowest first; bits that have none are left out.
+            /// Returns the names of the set bits, lowest first. Unnamed bits are omitted.
             pub fn names(self) -> impl Iterator<Item = &'static str> {
                 Self::NAMES.iter().filter(move |(bit, _)| self.contains(*bit)).map(|(_, name)| *name)
             }
 
-            /// The bit that Ceph calls so.
+            /// Looks up a bit by its name in Ceph.
             #[must_use]
             pub fn from_name(name: &str) -> Option<Self> {
                 Self::NAMES.iter().find(|(_, text)| *text == name).map(|(bit, _)| *bit)
@@ -60,7 +60,7 @@ macro_rules! bits {
         }
 
         impl ::std::fmt::Display for $name {
-            /// The names, separated by commas.
+            /// Formats the names, separated by commas.
             fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
                 f.write_str(&self.names().collect::<Vec<_>>().join(","))
             }

@@ -1,4 +1,4 @@
-//! Clients that OSDs turn away, by address.
+//! The blocklist: client addresses that OSDs reject.
 
 use std::cmp::Ordering;
 use std::net::{IpAddr, SocketAddr};
@@ -9,36 +9,35 @@ use mon_types::time::UTime;
 
 use crate::shared::SharedMap;
 
-/// An address as the key of a blocklist. Ceph sorts these by their memory: type, nonce, family, port, IP, where the
-/// first two count from their lowest byte on.
+/// An address as a blocklist key. Ceph sorts these by their memory layout: type, nonce, family, port, IP, where the
+/// first two compare least significant byte first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct Blocked(pub EntityAddr);
 
-/// Addresses with the time when each is forgotten.
+/// Addresses with their expiry times.
 pub type Blocklist = SharedMap<Blocked, UTime>;
 
 type Memory = (u32, u32, Option<(IpAddr, u16, u32, u32)>);
 
 impl Blocked {
-    /// Every client's address, whatever protocol it spoke: blocklists hold them so.
+    /// Builds the key of a client address. Blocklists store addresses regardless of the messenger protocol.
     #[must_use]
     pub fn client(addr: EntityAddr) -> Self {
         Self(EntityAddr { kind: AddrType::Any, ..addr })
     }
 
-    /// Whether the address is in the range that this one means: a network, its prefix length where others have their
-    /// nonce.
+    /// Whether an address is in this CIDR range, whose prefix length is stored in the nonce field.
     #[must_use]
     pub fn covers(&self, addr: IpAddr) -> bool {
         let length = self.0.nonce;
         match (self.0.socket.map(|socket| socket.ip()), addr) {
             (Some(IpAddr::V4(net)), IpAddr::V4(addr)) => {
-                let kept = u32::MAX.checked_shl(32u32.saturating_sub(length)).unwrap_or(0);
-                (u32::from(net) ^ u32::from(addr)) & kept == 0
+                let mask = u32::MAX.checked_shl(32u32.saturating_sub(length)).unwrap_or(0);
+                (u32::from(net) ^ u32::from(addr)) & mask == 0
             }
             (Some(IpAddr::V6(net)), IpAddr::V6(addr)) => {
-                let kept = u128::MAX.checked_shl(128u32.saturating_sub(length)).unwrap_or(0);
-                (u128::from(net) ^ u128::from(addr)) & kept == 0
+                let mask = u128::MAX.checked_shl(128u32.saturating_sub(length)).unwrap_or(0);
+                (u128::from(net) ^ u128::from(addr)) & mask == 0
             }
             _ => false,
         }
@@ -74,8 +73,8 @@ impl PartialOrd for Blocked {
     }
 }
 
-/// When the entry that keeps this client out is forgotten: its own, that of its whole host (port and nonce 0), or a
-/// range's. Of several, the last.
+/// Returns when a client's blocklisting expires: the latest of its own entry, its host's (port and nonce 0) and
+/// those of ranges that contain it.
 #[must_use]
 pub fn blocked_until(addresses: &Blocklist, ranges: &Blocklist, addr: &EntityAddr) -> Option<UTime> {
     let client = Blocked::client(*addr);
@@ -110,7 +109,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn order_is_that_of_the_bytes(
+        fn order_matches_the_encoded_bytes(
             keys in prop::collection::vec((0..4usize, any::<u32>(), any::<u16>(), any::<Option<(bool, u128)>>()), 2),
         ) {
             let ip = |(is_v4, bits): (bool, u128)| -> IpAddr {
@@ -121,14 +120,14 @@ mod tests {
                 Blocked(EntityAddr { kind, nonce, socket: bits.map(|bits| SocketAddr::new(ip(bits), port)) })
             };
             let keys: Vec<_> = keys.into_iter().map(key).collect();
-            // After the marker and the envelope's header come type, nonce, and the length of the rest.
+            // The marker and the envelope header are followed by type, nonce, and the length of the rest.
             let memory = |key: &Blocked| { let bytes = key.to_bytes(); [&bytes[7..15], &bytes[19..]].concat() };
             prop_assert_eq!(keys[0].cmp(&keys[1]), memory(&keys[0]).cmp(&memory(&keys[1])));
         }
     }
 
     #[test]
-    fn clients_are_kept_out_by_instance_host_and_range() {
+    fn clients_are_blocklisted_by_instance_host_and_range() {
         let client = addr("v2:10.1.2.3:5000/77");
         let blocked = |entries: &[(Blocked, u32)], ranges: &[(Blocked, u32)]| {
             let list =

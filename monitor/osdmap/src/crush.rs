@@ -1,8 +1,8 @@
-//! CRUSH: the map of devices and buckets, and where it places things.
+//! CRUSH: the map of devices and buckets, and the placement algorithm.
 //!
-//! Devices have ids from 0, buckets from -1 downwards; both are *items*. A bucket holds items with their
-//! weights (16.16 fixed point) and sits in the map's slot `-1 - id`. A bucket that no other holds is a root.
-//! For each device class there is a *shadow* of every bucket that counts the devices of that class alone.
+//! Devices have IDs from 0, buckets from -1 downwards; both are *items*. A bucket contains items with their weights
+//! (16.16 fixed point) and occupies the map's slot `-1 - id`. A bucket without a parent is a root. For each device
+//! class, every bucket has a *shadow* that contains only the devices of that class.
 //!
 //! ```
 //! use mon_osdmap::crush::{CrushMap, Location, Mapper};
@@ -47,77 +47,77 @@ pub use rule::{Op, Rule, RuleType, Step};
 pub use spread::Spread;
 pub use tunables::Tunables;
 
-/// The hierarchy of a cluster with the rules that place data in it.
+/// The CRUSH hierarchy of a cluster, with its placement rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CrushMap {
-    /// Slot `i` has bucket `-1 - i`.
+    /// The buckets. Slot `i` has bucket `-1 - i`.
     pub buckets: Vec<Option<Bucket>>,
-    /// By rule id.
+    /// The rules, indexed by ID.
     pub rules: Vec<Option<Rule>>,
-    /// One more than the highest device id.
+    /// One more than the highest device ID.
     pub max_devices: i32,
-    /// Names of the types of buckets; type 0 are devices.
+    /// Names of bucket types. Type 0 is for devices.
     pub types: BTreeMap<i32, String>,
-    /// Names of items, shadows (`default~ssd`) among them.
+    /// Names of items, including shadows (`default~ssd`).
     pub names: BTreeMap<i32, String>,
     /// Names of rules.
     pub rule_names: BTreeMap<i32, String>,
-    /// How hard and in which historic way items are tried.
+    /// Retry limits and legacy behaviours of the algorithm.
     pub tunables: Tunables,
-    /// The class of devices and of shadows.
+    /// The device class of each device and shadow.
     pub item_classes: BTreeMap<i32, i32>,
     /// Names of device classes.
     pub class_names: BTreeMap<i32, String>,
     /// The shadow of a bucket for each class.
     pub shadows: BTreeMap<i32, BTreeMap<i32, i32>>,
-    /// Other weights and ids for single pools, or for all that have none of their own.
+    /// Alternative weights and IDs (weight-sets), per pool or for all pools without their own.
     pub choose_args: BTreeMap<i64, ChooseArgs>,
 }
 
 impl CrushMap {
-    /// The bucket with this id; none for devices and free slots.
+    /// Returns the bucket with this ID, or `None` for devices and free slots.
     #[must_use]
     pub fn bucket(&self, id: i32) -> Option<&Bucket> {
         self.buckets.get(slot(id)?)?.as_ref()
     }
 
-    /// All buckets, from id -1 downwards.
+    /// Returns all buckets, from ID -1 downwards.
     pub fn all_buckets(&self) -> impl Iterator<Item = &Bucket> {
         self.buckets.iter().flatten()
     }
 
-    /// The rule with this id.
+    /// Returns the rule with this ID.
     #[must_use]
     pub fn rule(&self, id: i32) -> Option<&Rule> {
         self.rules.get(usize::try_from(id).ok()?)?.as_ref()
     }
 
-    /// The device or bucket of this name.
+    /// Looks up a device or bucket by name.
     #[must_use]
     pub fn item_named(&self, name: &str) -> Option<i32> {
         key_of(&self.names, name)
     }
 
-    /// The type of this name.
+    /// Looks up a bucket type by name.
     #[must_use]
     pub fn type_named(&self, name: &str) -> Option<i32> {
         key_of(&self.types, name)
     }
 
-    /// The rule of this name.
+    /// Looks up a rule by name.
     #[must_use]
     pub fn rule_named(&self, name: &str) -> Option<i32> {
         key_of(&self.rule_names, name)
     }
 
-    /// The device class of this name.
+    /// Looks up a device class by name.
     #[must_use]
     pub fn class_named(&self, name: &str) -> Option<i32> {
         key_of(&self.class_names, name)
     }
 }
 
-/// The slot of a bucket in the map; none for a device.
+/// Returns the slot of a bucket in the map, or `None` for a device.
 pub(crate) fn slot(id: i32) -> Option<usize> {
     usize::try_from(-1 - i64::from(id)).ok()
 }

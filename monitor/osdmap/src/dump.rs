@@ -1,4 +1,4 @@
-//! A map as `ceph osd dump` prints it: here as JSON, in `text` as lines.
+//! The JSON output of `ceph osd dump`. The plain output is in `text`.
 
 mod osd;
 mod pool;
@@ -17,7 +17,7 @@ use crate::snaps::SnapSet;
 use mon_types::osd::{OsdId, PgId, PoolId};
 
 impl OsdMap {
-    /// What `osd dump` prints as JSON where monitors are of this release.
+    /// Returns the JSON of `osd dump`, as ceph-mon of this release prints it.
     #[must_use]
     pub fn dump(&self, release: Release) -> Value {
         let mut out = Map::new();
@@ -60,7 +60,7 @@ impl OsdMap {
             put("pg_upmap_primaries", by_pg(&self.pg_upmap_primaries, "primary_osd", |osd| osd.0.into()));
         }
         put("pg_temp", by_pg(&self.pg_temp, "osds", |osds| numbers(osds)));
-        // Stock forgot to make objects of these.
+        // Ceph prints these as a flat list, not as objects.
         let flat = |(pg, osd): (&PgId, &OsdId)| [Value::from(pg.to_string()), osd.0.into()];
         put("primary_temp", self.primary_temp.iter().flat_map(flat).collect());
         put("blocklist", blocklist(&self.blocklist));
@@ -96,7 +96,8 @@ impl OsdMap {
     }
 }
 
-/// `2026-11-22T20:41:57.978655+0000`; times of the first ten years are durations or not set.
+/// Formats a time as `2026-11-22T20:41:57.978655+0000`. Values below ten years are durations or unset, and print as
+/// seconds.
 pub(crate) fn stamp(time: UTime) -> String {
     const TEN_YEARS: u32 = 60 * 60 * 24 * 365 * 10;
     if time.sec < TEN_YEARS {
@@ -106,7 +107,7 @@ pub(crate) fn stamp(time: UTime) -> String {
     text.replace('Z', "+0000")
 }
 
-/// Fractions that are whole are written as whole numbers.
+/// Converts a float to JSON, as an integer if it has no fractional part.
 fn number(fraction: f64) -> Value {
     const EXACT: f64 = 9e15;
     if fraction.fract() == 0.0 && fraction.abs() < EXACT { (fraction as i64).into() } else { fraction.into() }

@@ -1,8 +1,8 @@
-//! Which features decide how a map is written.
+//! The feature bits that determine how a map is encoded.
 //!
-//! Daemons compare checksums of maps that each of them wrote for itself, so all must write alike: with the features
-//! that the release required of OSDs implies, whatever their own release could do. Peers with fewer get maps that are
-//! written for them.
+//! Daemons compare the checksums of maps that each encoded itself, so all must encode alike: with the features that
+//! `require_osd_release` implies, whatever their own release supports. Maps are re-encoded for peers with fewer
+//! features.
 
 use mon_types::encode::Encode;
 use mon_types::features::Features;
@@ -11,19 +11,19 @@ use mon_types::release::ReleaseNumber;
 const INCARNATION_2: u64 = 1 << 57;
 const INCARNATION_3: u64 = 1 << 57 | 1 << 28;
 
-/// 13.
+/// The feature of Mimic (13).
 pub const SERVER_MIMIC: Features = Features(INCARNATION_2 | 1 << 28);
-/// 14.
+/// The feature of Nautilus (14).
 pub const SERVER_NAUTILUS: Features = Features(INCARNATION_3 | 1 << 2);
-/// 15.
+/// The feature of Octopus (15).
 pub const SERVER_OCTOPUS: Features = Features(INCARNATION_3 | 1 << 16);
-/// 18.
+/// The feature of Reef (18).
 pub const SERVER_REEF: Features = Features::SERVER_REEF;
 
-/// Every feature that any part of a map is written by.
+/// All features that affect the encoding of any part of a map.
 pub const SIGNIFICANT: Features = Features(0x0f04_0880_9021_2a04);
 
-/// What maps are written with once OSDs have to be of a release.
+/// Returns the encoding features for a value of `require_osd_release`.
 #[must_use]
 pub fn of_release(required: ReleaseNumber) -> Features {
     let later = [(14, 1 << 2), (15, 1 << 16), (18, 1 << 31), (20, 1 << 50)];
@@ -33,7 +33,7 @@ pub fn of_release(required: ReleaseNumber) -> Features {
         .fold(SIGNIFICANT, |features, (_, bit)| features.without(Features(bit)))
 }
 
-/// Writes a map whose values are written by features.
+/// Encodes a key-value map whose values depend on features.
 pub(crate) fn encode_map<'a, K: Encode + 'a, V: 'a>(
     out: &mut Vec<u8>,
     len: usize,
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stock_monitors_write_with_these() {
+    fn encode_features_match_ceph_mon() {
         let masks = [(16, 0x0f00_0880_1021_2a04), (18, 0x0f00_0880_9021_2a04), (20, 0x0f04_0880_9021_2a04)];
         for (release, mask) in masks {
             assert_eq!(of_release(ReleaseNumber(release)), Features(mask), "{release}");

@@ -1,4 +1,4 @@
-//! What makes the next map out of one: `OSDMap::Incremental`.
+//! The changes from one map to the next: `OSDMap::Incremental`.
 
 mod codec;
 
@@ -19,119 +19,119 @@ use crate::snaps::SnapSet;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
 
-/// The difference between a map and the one before it. What is empty or none stays as it is.
+/// The difference between a map and its predecessor. Fields that are empty or `None` change nothing.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Incremental {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// Of the map that comes out.
+    /// The epoch of the resulting map.
     pub epoch: MapEpoch,
-    /// When that map was made.
+    /// The creation time of the resulting map.
     pub modified: UTime,
-    /// The highest number that a pool ever had.
+    /// The highest pool ID ever allocated.
     pub new_pool_max: Option<PoolId>,
-    /// All settings for the cluster, those that stay included.
+    /// The complete set of cluster-wide flags, including unchanged ones.
     pub new_flags: Option<MapFlags>,
-    /// A whole map that replaces the one before, in bytes; nothing else is looked at then.
+    /// An encoded full map that replaces the previous one. If it is set, the other changes are ignored.
     pub fullmap: Bytes,
-    /// A new CRUSH map in bytes.
+    /// A new encoded CRUSH map.
     pub crush: Bytes,
-    /// How many numbers for OSDs there are.
+    /// The new `max_osd`: the number of OSD IDs.
     pub new_max_osd: Option<u32>,
     /// Pools that are new or have changed.
     pub new_pools: BTreeMap<PoolId, Pool>,
-    /// Names of pools that are new or have another one.
+    /// The names of new or renamed pools.
     pub new_pool_names: BTreeMap<PoolId, Text>,
-    /// Pools that are gone.
+    /// Deleted pools.
     pub old_pools: BTreeSet<PoolId>,
-    /// OSDs that are up, with their addresses for clients.
+    /// OSDs that are marked up, with their public addresses.
     pub new_up_client: BTreeMap<OsdId, AddrVec>,
-    /// Bits to turn over; none at all means [`OsdState::UP`]. To turn [`OsdState::EXISTS`] off forgets the OSD.
+    /// State bits to toggle. An empty set means [`OsdState::UP`]. Clearing [`OsdState::EXISTS`] removes the OSD.
     pub new_state: BTreeMap<OsdId, OsdState>,
-    /// Weights. One that is not zero makes the OSD exist, and no longer new or marked out by a monitor.
+    /// Override weights. A nonzero weight sets `EXISTS`, and clears `NEW` and `AUTOOUT`.
     pub new_weight: BTreeMap<OsdId, Share>,
-    /// Temporary OSDs of groups; an empty list removes the entry.
+    /// Temporary acting sets of PGs. An empty list removes the entry.
     pub new_pg_temp: BTreeMap<PgId, Vec<OsdId>>,
-    /// Temporary primaries of groups; -1 removes the entry.
+    /// Temporary primaries of PGs. -1 removes the entry.
     pub new_primary_temp: BTreeMap<PgId, OsdId>,
-    /// How readily OSDs become primaries.
+    /// New primary affinities.
     pub new_primary_affinity: BTreeMap<OsdId, Share>,
-    /// Erasure codes that are new or have changed.
+    /// Erasure-code profiles that are new or have changed.
     pub new_erasure_code_profiles: BTreeMap<Text, ErasureCodeProfile>,
-    /// Erasure codes that are gone.
+    /// Removed erasure-code profiles.
     pub old_erasure_code_profiles: Vec<Text>,
-    /// Groups placed by hand.
+    /// New `pg_upmap` entries: explicit mappings of PGs.
     pub new_pg_upmap: BTreeMap<PgId, Vec<OsdId>>,
-    /// Groups that no longer are.
+    /// Removed `pg_upmap` entries.
     pub old_pg_upmap: BTreeSet<PgId>,
-    /// Groups where single OSDs are replaced.
+    /// New `pg_upmap_items` entries: replacements of single OSDs in a PG's mapping.
     pub new_pg_upmap_items: BTreeMap<PgId, Vec<(OsdId, OsdId)>>,
-    /// Groups where none are any more.
+    /// Removed `pg_upmap_items` entries.
     pub old_pg_upmap_items: BTreeSet<PgId>,
-    /// Snapshots to be removed.
+    /// Removed snapshots, to be trimmed.
     pub new_removed_snaps: BTreeMap<PoolId, SnapSet>,
-    /// Snapshots whose objects are gone.
+    /// Snapshots whose clones have all been trimmed.
     pub new_purged_snaps: BTreeMap<PoolId, SnapSet>,
-    /// When an OSD last went up or down; zero when that is as before.
+    /// The time when an OSD last went up or down, or zero if unchanged.
     pub new_last_up_change: UTime,
-    /// When an OSD last went in or out; zero when that is as before.
+    /// The time when an OSD last went in or out, or zero if unchanged.
     pub new_last_in_change: UTime,
-    /// Groups led by an OSD of choice.
+    /// New `pg_upmap_primary` entries: explicit primaries of PGs.
     pub new_pg_upmap_primary: BTreeMap<PgId, OsdId>,
-    /// Groups that no longer are.
+    /// Removed `pg_upmap_primary` entries.
     pub old_pg_upmap_primary: BTreeSet<PgId>,
-    /// Addresses for heartbeats over the cluster's network, of the OSDs in `new_up_client`.
+    /// Heartbeat addresses on the cluster network, for the OSDs in `new_up_client`.
     pub new_hb_back_up: BTreeMap<OsdId, AddrVec>,
-    /// Until when OSDs are known to have been up.
+    /// The last epoch in which each OSD is known to have been up.
     pub new_up_thru: BTreeMap<OsdId, MapEpoch>,
-    /// First and last epoch of an interval that ended with a clean stop.
+    /// The first and last epoch of an interval that ended with a clean shutdown.
     pub new_last_clean_interval: BTreeMap<OsdId, (MapEpoch, MapEpoch)>,
-    /// OSDs whose data is lost, since when.
+    /// OSDs whose data is lost, with the epoch of the loss.
     pub new_lost: BTreeMap<OsdId, MapEpoch>,
-    /// Clients to turn away. An entry that is there already keeps its time.
+    /// Clients to blocklist, with expiry times. An existing entry keeps its time.
     pub new_blocklist: BTreeMap<Blocked, UTime>,
-    /// Clients to let in again.
+    /// Clients to remove from the blocklist.
     pub old_blocklist: Vec<EntityAddr>,
-    /// Addresses for other OSDs, of those in `new_up_client`.
+    /// Cluster network addresses, for the OSDs in `new_up_client`.
     pub new_up_cluster: BTreeMap<OsdId, AddrVec>,
-    /// The name of a snapshot of the whole cluster; long gone.
+    /// The name of a cluster snapshot (obsolete).
     pub cluster_snapshot: Text,
-    /// Which OSD has a number.
+    /// The UUID for each OSD ID.
     pub new_uuid: BTreeMap<OsdId, Fsid>,
-    /// What monitors remember of OSDs.
+    /// Extended OSD info, which the monitors maintain.
     pub new_xinfo: BTreeMap<OsdId, OsdXinfo>,
-    /// Addresses for heartbeats over the public network, of the OSDs in `new_up_client`.
+    /// Heartbeat addresses on the public network, for the OSDs in `new_up_client`.
     pub new_hb_front_up: BTreeMap<OsdId, AddrVec>,
-    /// What the map that comes out is written with.
+    /// The features that the resulting map is encoded with.
     pub encode_features: Features,
-    /// From how full on a device warns.
+    /// The usage ratio at which an OSD is nearfull.
     pub new_nearfull_ratio: Option<f32>,
-    /// From how full on a device takes no more writes.
+    /// The usage ratio at which an OSD is full and rejects writes.
     pub new_full_ratio: Option<f32>,
-    /// From how full on a device takes no more backfill.
+    /// The usage ratio at which an OSD rejects backfill.
     pub new_backfillfull_ratio: Option<f32>,
-    /// Older clients are turned away from now on.
+    /// The new oldest client release. Older clients are rejected.
     pub new_require_min_compat_client: Option<ReleaseNumber>,
-    /// Older OSDs are turned away from now on.
+    /// The new oldest OSD release. Older OSDs are rejected.
     pub new_require_osd_release: Option<ReleaseNumber>,
-    /// Flags for all OSDs under a CRUSH bucket; none at all removes the entry.
+    /// Flags for all OSDs under a CRUSH bucket. An empty set removes the entry.
     pub new_crush_node_flags: BTreeMap<i32, OsdState>,
-    /// Flags for all OSDs of a device class; none at all removes the entry.
+    /// Flags for all OSDs of a device class. An empty set removes the entry.
     pub new_device_class_flags: BTreeMap<i32, OsdState>,
-    /// What becomes of the stretch mode.
+    /// The new stretch mode state.
     pub new_stretch: Option<StretchMode>,
-    /// Networks whose clients are turned away. An entry that is there already keeps its time.
+    /// Networks to blocklist, with expiry times. An existing entry keeps its time.
     pub new_range_blocklist: BTreeMap<Blocked, UTime>,
-    /// Networks to let in again.
+    /// Networks to remove from the blocklist.
     pub old_range_blocklist: Vec<EntityAddr>,
     /// Whether Crimson OSDs may join.
     pub new_allow_crimson: Option<bool>,
-    /// The checksum of the map that comes out.
+    /// The checksum of the resulting map.
     pub full_crc: u32,
 }
 
 impl Incremental {
-    /// Whether other OSDs may hold, serve or lead a group after this change. Asking is far cheaper than placing it.
+    /// Whether this change may remap a PG or change its primary. This check is far cheaper than mapping the PG.
     #[must_use]
     pub fn may_move(&self, pg: PgId) -> bool {
         let spares_osds = self.new_max_osd.is_none()
@@ -152,7 +152,8 @@ impl Incremental {
             || self.old_pg_upmap_primary.contains(&pg)
     }
 
-    /// A change of nothing that follows a map. It has its time, features and checksum when it is sealed.
+    /// Creates an empty incremental that follows a map. Its time, features and checksum are set when the epoch is
+    /// finalized.
     #[must_use]
     pub fn after(map: &OsdMap) -> Self {
         Self { fsid: map.fsid, epoch: map.epoch.next(), ..Self::default() }

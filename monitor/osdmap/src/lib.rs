@@ -1,5 +1,5 @@
-//! Ceph's OSDMap and CRUSH as values: reading and writing them, the next map out of an incremental, and what a monitor, a
-//! client or a tool asks of them. No IO and no monitor; whoever has the bytes of a map can use it.
+//! Ceph's OSDMap and CRUSH as values: encoding and decoding, applying incrementals, and queries for monitors,
+//! clients and tools. The crate does no I/O and needs no monitor, only the bytes of a map.
 //!
 //! ```
 //! use mon_osdmap::osd::OsdState;
@@ -14,23 +14,23 @@
 //!     println!("osd.{id} is {} at {}", if osd.is_up() { "up" } else { "down" }, osd.addrs.client);
 //! }
 //!
-//! // A change is an incremental. What is prepared shows before it is applied.
+//! // A change is an incremental. `Pending` shows its effect before it is applied.
 //! let mut next = Incremental::after(&map);
 //! next.new_max_osd = Some(1);
 //! let mut pending = Pending::new(&map, &mut next);
 //! pending.change_state(OsdId(0), OsdState::EXISTS.with(OsdState::NEW), OsdState::default());
 //! assert!(pending.exists(OsdId(0)) && !map.exists(OsdId(0)));
 //!
-//! // Both maps live on, and share the memory of what they have in common.
+//! // Both maps stay valid, and share the memory of unchanged parts.
 //! let after = map.apply(&next)?;
 //! assert_eq!(after.existing().count(), map.existing().count() + 1);
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! Every daemon applies incrementals by itself and compares the checksum of the outcome with
-//! [`Incremental::full_crc`]: bytes are those of Ceph 16, 18 and 20 to the last one. How a map is written depends on the
-//! features of who reads it, see [`features`].
+//! Every daemon applies incrementals itself and compares the checksum of the result with [`Incremental::full_crc`],
+//! so the encodings are byte-identical to those of Ceph 16, 18 and 20. A map's encoding depends on the peer's
+//! features, see [`features`].
 
 mod addrs;
 mod apply;

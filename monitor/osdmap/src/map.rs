@@ -23,101 +23,101 @@ use crate::snaps::SnapSet;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
 
-/// More OSDs than this are refused: a number is cheap to write and every daemon has to hold that many.
+/// The upper limit on `max_osd`. A large value is cheap to encode, but every daemon must hold that many entries.
 pub const MAX_OSD_LIMIT: u32 = 1 << 20;
 
-/// Settings of an erasure code by their names.
+/// The settings of an erasure-code profile, by name.
 pub type ErasureCodeProfile = BTreeMap<Text, Text>;
 
 /// Everything that daemons and clients have to agree on to find data.
 ///
-/// A copy is cheap and shares memory with the map it was made of; a change of one OSD copies the 64 around it.
+/// A clone is cheap and shares memory with the original. Changing one OSD copies its chunk of 64.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct OsdMap {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// Counts the maps, from 1.
+    /// The map's epoch, starting at 1.
     pub epoch: MapEpoch,
-    /// When the cluster was made.
+    /// The creation time of the cluster.
     pub created: UTime,
-    /// When this map was.
+    /// The creation time of this epoch.
     pub modified: UTime,
-    /// Pools by number.
+    /// Pools by ID.
     pub pools: SharedMap<PoolId, Arc<Pool>>,
-    /// Their names.
+    /// Pool names by ID.
     pub pool_names: SharedMap<PoolId, Text>,
-    /// The highest number that a pool ever had.
+    /// The highest pool ID ever allocated.
     pub pool_max: PoolId,
-    /// Settings for the whole cluster.
+    /// Cluster-wide flags.
     pub flags: MapFlags,
-    /// One entry for each number below `max_osd`, whether there is such an OSD or not.
+    /// One entry for each ID below `max_osd`, whether or not the OSD exists.
     pub osds: SharedList<Osd>,
-    /// Whether any OSD ever had an affinity of its own: then the map lists them all.
+    /// Whether any OSD ever had its own primary affinity. If so, the map encodes all affinities.
     pub has_primary_affinity: bool,
-    /// The OSDs that serve a group until its own have its data.
+    /// Temporary acting sets, which serve a PG until its up set has the data.
     pub pg_temp: SharedMap<PgId, Arc<[OsdId]>>,
-    /// The primary of a group until then.
+    /// Temporary primaries of PGs.
     pub primary_temp: SharedMap<PgId, OsdId>,
-    /// Where data is placed.
+    /// The CRUSH map.
     pub crush: Arc<CrushMap>,
-    /// Counts changes of the CRUSH map.
+    /// The number of changes to the CRUSH map.
     pub crush_version: u32,
-    /// Erasure codes by name.
+    /// Erasure-code profiles by name.
     pub erasure_code_profiles: Arc<BTreeMap<Text, ErasureCodeProfile>>,
-    /// Groups that are placed by hand.
+    /// Explicit mappings of PGs.
     pub pg_upmap: SharedMap<PgId, Arc<[OsdId]>>,
-    /// Groups where single OSDs are replaced: by whom each.
+    /// Replacements of single OSDs in a PG's mapping, as from-to pairs.
     pub pg_upmap_items: SharedMap<PgId, Arc<[(OsdId, OsdId)]>>,
-    /// Groups that are led by an OSD of choice.
+    /// Explicit primaries of PGs.
     pub pg_upmap_primaries: SharedMap<PgId, OsdId>,
     /// Snapshots that this epoch removed.
     pub new_removed_snaps: Arc<BTreeMap<PoolId, SnapSet>>,
-    /// Snapshots whose objects are known to be gone since this epoch.
+    /// Snapshots that this epoch marked as purged.
     pub new_purged_snaps: Arc<BTreeMap<PoolId, SnapSet>>,
-    /// When an OSD last went up or down.
+    /// The time when an OSD last went up or down.
     pub last_up_change: UTime,
-    /// When an OSD last went in or out.
+    /// The time when an OSD last went in or out.
     pub last_in_change: UTime,
-    /// Clients that OSDs turn away.
+    /// Blocklisted clients, which OSDs reject.
     pub blocklist: Blocklist,
-    /// Networks whose clients OSDs turn away.
+    /// Blocklisted networks, whose clients OSDs reject.
     pub range_blocklist: Blocklist,
-    /// The epoch of a snapshot of the whole cluster; long gone, and written all the same.
+    /// The epoch of a cluster snapshot (obsolete, but still encoded).
     pub cluster_snapshot_epoch: MapEpoch,
-    /// What that snapshot is called.
+    /// The name of the cluster snapshot.
     pub cluster_snapshot: Text,
-    /// From how full on a device warns.
+    /// The usage ratio at which an OSD is nearfull.
     pub nearfull_ratio: f32,
-    /// From how full on a device takes no more writes.
+    /// The usage ratio at which an OSD is full and rejects writes.
     pub full_ratio: f32,
-    /// From how full on a device takes no more backfill.
+    /// The usage ratio at which an OSD rejects backfill.
     pub backfillfull_ratio: f32,
-    /// Older clients are turned away.
+    /// The oldest allowed client release.
     pub require_min_compat_client: ReleaseNumber,
-    /// Older OSDs do not start, and maps are written as this release does.
+    /// The oldest OSD release that may boot. Maps are encoded as by this release.
     pub require_osd_release: ReleaseNumber,
     /// Snapshots that are removed and not purged yet.
     pub removed_snaps_queue: SharedMap<PoolId, SnapSet>,
-    /// `noout` and the like for all OSDs under a CRUSH bucket.
+    /// Flags such as `noout` for all OSDs under a CRUSH bucket.
     pub crush_node_flags: Arc<BTreeMap<i32, OsdState>>,
-    /// The same for all OSDs of a device class.
+    /// Flags such as `noout` for all OSDs of a device class.
     pub device_class_flags: Arc<BTreeMap<i32, OsdState>>,
-    /// Whether the cluster is spread over sites that may be lost.
+    /// The stretch mode state.
     pub stretch: StretchMode,
     /// Whether Crimson OSDs may join.
     pub allow_crimson: bool,
 }
 
-/// A cluster over two sites and an arbiter.
+/// The state of stretch mode: a cluster over two sites with a tiebreaker monitor.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 pub struct StretchMode {
-    /// Whether it is one.
+    /// Whether stretch mode is enabled.
     pub enabled: bool,
-    /// How many sites there are.
+    /// The number of sites.
     pub bucket_count: u32,
-    /// How many are missing.
+    /// The number of failed sites. Nonzero in degraded stretch mode.
     pub degraded: u32,
-    /// Not zero while a site that came back catches up.
+    /// Nonzero while a returned site recovers.
     pub recovering: u32,
     /// The CRUSH type of the sites.
     pub bucket: i32,

@@ -1,14 +1,14 @@
-//! From an object's name to the placement group that holds it.
+//! Maps an object name to its PG.
 
 use mon_types::osd::{PgId, PoolId};
 
 use crate::placement::PoolShape;
 use crate::pool::Pool;
 
-/// What stands between a namespace and a name where both are hashed.
+/// The separator between namespace and name in the hashed text.
 const SEPARATOR: u8 = 0o37;
 
-/// The group of a name before it is folded into those that the pool has.
+/// Returns the raw PG of an object, before it is folded to the pool's `pg_num`.
 #[must_use]
 pub fn raw_group(id: PoolId, namespace: &str, name: &str) -> PgId {
     let mut text = Vec::new();
@@ -20,7 +20,7 @@ pub fn raw_group(id: PoolId, namespace: &str, name: &str) -> PgId {
     PgId::new(id, rjenkins(&text))
 }
 
-/// The group of a pool that a raw one belongs to.
+/// Returns the actual PG that a raw PG belongs to.
 #[must_use]
 pub fn group(raw: PgId, pool: &Pool) -> PgId {
     PgId::new(raw.pool, PoolShape::fold(raw.seed, pool.pg_num))
@@ -70,9 +70,9 @@ fn mix(mut a: u32, mut b: u32, mut c: u32) -> (u32, u32, u32) {
 mod tests {
     use super::*;
 
-    /// What `ceph osd map` of stock monitors says.
+    /// The expected values are from `ceph osd map` on ceph-mon.
     #[test]
-    fn names_are_hashed_as_by_stock() {
+    fn object_names_hash_as_in_ceph() {
         let seed = |namespace: &str, name: &str| raw_group(PoolId(1), namespace, name).seed;
         assert_eq!(seed("", "obj1"), 0x6cf8_deff);
         assert_eq!(seed("ns", "obj1"), 0x8369_d108);

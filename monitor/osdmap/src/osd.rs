@@ -1,4 +1,4 @@
-//! What a map says of one OSD.
+//! The map entry of one OSD.
 
 mod change;
 
@@ -14,55 +14,55 @@ use crate::bits::bits;
 use crate::features::SERVER_OCTOPUS;
 
 bits! {
-    /// What an OSD is at the moment: `CEPH_OSD_*`.
+    /// The state flags of an OSD: `CEPH_OSD_*`.
     OsdState(u32) {
-        /// There is such an OSD.
+        /// The OSD exists.
         EXISTS = 1, "exists";
-        /// It runs and answers.
+        /// The OSD is running and responsive.
         UP = 1 << 1, "up";
-        /// A monitor marked it out, not a person.
+        /// The OSD was marked out automatically, not by an administrator.
         AUTOOUT = 1 << 2, "autoout";
-        /// It was made and has never been in.
+        /// The OSD was created and has never been in.
         NEW = 1 << 3, "new";
-        /// Its device takes no more writes.
+        /// The OSD is full and rejects writes.
         FULL = 1 << 4, "full";
-        /// Its device fills up.
+        /// The OSD is nearly full.
         NEARFULL = 1 << 5, "nearfull";
-        /// Its device takes no more backfill.
+        /// The OSD is too full for backfill.
         BACKFILLFULL = 1 << 6, "backfillfull";
-        /// Its data is gone; the number waits for a new device.
+        /// The OSD's data is destroyed, and its ID is reserved for a replacement.
         DESTROYED = 1 << 7, "destroyed";
-        /// It may not be marked up.
+        /// The OSD may not be marked up.
         NOUP = 1 << 8, "noup";
-        /// It may not be marked down.
+        /// The OSD may not be marked down.
         NODOWN = 1 << 9, "nodown";
-        /// It may not be marked in.
+        /// The OSD may not be marked in.
         NOIN = 1 << 10, "noin";
-        /// It may not be marked out.
+        /// The OSD may not be marked out.
         NOOUT = 1 << 11, "noout";
-        /// It has to stop and stays down until it boots again.
+        /// The OSD must stop, and stays down until it boots again.
         STOP = 1 << 12, "stop";
     }
 }
 
-/// A share as 16.16 fixed point: how much of its CRUSH weight an OSD takes, or how readily it is a primary.
+/// A fraction in 16.16 fixed point: an OSD's override weight or its primary affinity.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Share(pub u32);
 
 impl Share {
-    /// Nothing: out.
+    /// Zero. As a weight, it means out.
     pub const NONE: Self = Self(0);
-    /// All of it: in.
+    /// One. As a weight, it means fully in.
     pub const WHOLE: Self = Self(0x10000);
 
-    /// As a fraction.
+    /// Converts to a float.
     #[must_use]
     pub fn to_f64(self) -> f64 {
         f64::from(self.0) / f64::from(Self::WHOLE.0)
     }
 }
 
-/// `osd_info_t`: the epochs that peering asks for.
+/// `osd_info_t`: the epochs that peering needs.
 ///
 /// ```text
 /// u8 1 | u32 last_clean_begin, last_clean_end, up_from, up_thru, down_at, lost_at
@@ -70,55 +70,55 @@ impl Share {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct OsdInfo {
-    /// First epoch of the last interval that ended with a clean stop.
+    /// The first epoch of the last interval that ended with a clean shutdown.
     pub last_clean_begin: MapEpoch,
-    /// Last epoch of that interval.
+    /// The last epoch of that clean interval.
     pub last_clean_end: MapEpoch,
-    /// When it came up last.
+    /// The epoch in which the OSD was last marked up.
     pub up_from: MapEpoch,
-    /// Until when it is known to have been up.
+    /// The last epoch in which the OSD is known to have been up.
     pub up_thru: MapEpoch,
-    /// When it went down last.
+    /// The epoch in which the OSD was last marked down.
     pub down_at: MapEpoch,
-    /// When a person declared its data lost.
+    /// The epoch at which an administrator declared the OSD's data lost.
     pub lost_at: MapEpoch,
 }
 
-/// `osd_xinfo_t`: what monitors remember of an OSD's behaviour.
+/// `osd_xinfo_t`: the monitors' record of an OSD's behaviour.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OsdXinfo {
-    /// When it was marked down last.
+    /// The time when the OSD was last marked down.
     pub down_stamp: UTime,
-    /// How often it was marked down while it lived.
+    /// The estimated probability that the OSD is marked down while still running.
     pub laggy_probability: LaggyProbability,
-    /// For how many seconds it was away then.
+    /// The estimated duration of such a laggy period, in seconds.
     pub laggy_interval: u32,
-    /// What its last boot showed.
+    /// The OSD's features at its last boot.
     pub features: Features,
-    /// Its weight before a monitor marked it out.
+    /// The OSD's weight before it was marked out.
     pub old_weight: Share,
-    /// When it last looked for remains of purged snapshots.
+    /// The time of the OSD's last scrub for remains of purged snapshots.
     pub last_purged_snaps_scrub: UTime,
-    /// Up to when it is known to be dead.
+    /// The last epoch in which the OSD is known to have been dead.
     pub dead_epoch: MapEpoch,
 }
 
-/// A probability as Ceph stores it: a 32-bit fraction, computed with in single precision.
+/// A probability as Ceph stores it: a 32-bit fraction, computed in single precision.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct LaggyProbability(pub u32);
 
 impl LaggyProbability {
-    /// Single precision has no 2^32 - 1: Ceph's factor is this.
+    /// Ceph's scale factor: 2^32 - 1, which rounds to this in single precision.
     const SCALE: f32 = 4_294_967_296.0;
 
-    /// As a fraction of one.
+    /// Converts to a fraction of one.
     #[must_use]
     pub fn to_f32(self) -> f32 {
         self.0 as f32 / Self::SCALE
     }
 
-    /// The stored form. One itself does not fit and would be read as zero by stock daemons, so the greatest
-    /// fraction below it stands for it.
+    /// Converts to the stored form. 1.0 does not fit and Ceph daemons would read it as zero, so it is clamped to
+    /// the greatest fraction below.
     #[must_use]
     pub fn from_f32(fraction: f32) -> Self {
         const GREATEST: u32 = 0xffff_ff00;
@@ -126,40 +126,40 @@ impl LaggyProbability {
     }
 }
 
-/// Where an OSD listens.
+/// The addresses of an OSD.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OsdAddrs {
-    /// For clients.
+    /// The public addresses, for clients.
     pub client: AddrVec,
-    /// For other OSDs.
+    /// The cluster network addresses, for other OSDs.
     pub cluster: AddrVec,
-    /// For heartbeats over the cluster's network.
+    /// The heartbeat addresses on the cluster network.
     pub heartbeat_back: AddrVec,
-    /// For heartbeats over the public network.
+    /// The heartbeat addresses on the public network.
     pub heartbeat_front: AddrVec,
 }
 
-/// Everything that a map says of one OSD.
+/// The map entry of one OSD.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Osd {
-    /// Up, full, new and so on.
+    /// The state flags: up, full, new and so on.
     pub state: OsdState,
-    /// How much of its CRUSH weight counts; zero is out.
+    /// The override weight, which scales the CRUSH weight. Zero means out.
     pub weight: Share,
-    /// How readily it becomes a primary.
+    /// The primary affinity.
     pub primary_affinity: Share,
-    /// Which OSD this is: a number can pass to another one. Zero when there is none.
+    /// The OSD's UUID, or zero if there is no OSD. An ID can be reused by another OSD.
     pub fsid: Fsid,
     /// Epochs for peering.
     pub info: OsdInfo,
-    /// What monitors remember of it.
+    /// Extended info, which the monitors maintain.
     pub xinfo: OsdXinfo,
-    /// Where it listens.
+    /// The OSD's addresses.
     pub addrs: Arc<OsdAddrs>,
 }
 
 impl Default for Osd {
-    /// What a number holds before there is such an OSD.
+    /// Returns the entry of an unused ID.
     fn default() -> Self {
         Self {
             state: OsdState::default(),
@@ -174,19 +174,19 @@ impl Default for Osd {
 }
 
 impl Osd {
-    /// Whether there is such an OSD.
+    /// Whether the OSD exists.
     #[must_use]
     pub fn exists(&self) -> bool {
         self.state.contains(OsdState::EXISTS)
     }
 
-    /// Whether it runs.
+    /// Whether the OSD is up.
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.state.contains(OsdState::EXISTS.with(OsdState::UP))
     }
 
-    /// Whether data is placed on it.
+    /// Whether the OSD is in, so that data is placed on it.
     #[must_use]
     pub fn is_in(&self) -> bool {
         self.exists() && self.weight != Share::NONE
@@ -194,7 +194,7 @@ impl Osd {
 }
 
 impl OsdXinfo {
-    /// Appends the byte form for readers with these features.
+    /// Appends the encoding for a peer with these features.
     ///
     /// ```text
     /// ENCODE(4 | 3 before Octopus, 1){ utime down_stamp | u32 laggy_probability, laggy_interval
@@ -242,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn probabilities_survive_being_read_and_written() {
+    fn laggy_probability_round_trips() {
         for fraction in [0.0f32, 0.3, 0.51, 0.657, 0.999_999, 1.0, 7.0, -1.0, f32::NAN] {
             let stored = LaggyProbability::from_f32(fraction);
             assert_eq!(LaggyProbability::from_f32(stored.to_f32()), stored, "{fraction}");

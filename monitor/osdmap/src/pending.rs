@@ -1,4 +1,4 @@
-//! A map as it will be once an incremental that is still growing is applied.
+//! A view of a map with a pending incremental applied.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -19,23 +19,23 @@ use crate::pool::Pool;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
 
-/// A map and the changes that are prepared for the next one. Many requests add to the same incremental, and each has to
-/// see what those before it have done; the answers here are those of the map that will come out.
+/// A map with the pending changes for its next epoch. Many requests add to the same incremental, and each must see
+/// the changes of the earlier ones, so all queries here refer to the resulting map.
 #[derive(Debug)]
 pub struct Pending<'a> {
-    /// The map as it is.
+    /// The committed map.
     pub base: &'a OsdMap,
-    /// What makes the next one.
+    /// The pending incremental.
     pub next: &'a mut Incremental,
 }
 
 impl<'a> Pending<'a> {
-    /// Looks at a map through the changes to it.
+    /// Creates a view of a map through its pending changes.
     pub fn new(base: &'a OsdMap, next: &'a mut Incremental) -> Self {
         Self { base, next }
     }
 
-    /// The whole next map as far as it is known. It shares the memory of the present one.
+    /// Builds the full next map from the changes so far. It shares memory with the committed map.
     ///
     /// # Errors
     /// As [`OsdMap::apply`].
@@ -43,13 +43,13 @@ impl<'a> Pending<'a> {
         self.base.apply(self.next)
     }
 
-    /// One more than the highest number that an OSD may have.
+    /// Returns one more than the highest possible OSD ID.
     #[must_use]
     pub fn max_osd(&self) -> u32 {
         self.next.new_max_osd.unwrap_or(self.base.osds.len() as u32)
     }
 
-    /// What will belong to a number, whether there is such an OSD or not; none from `max_osd` on.
+    /// Returns the pending entry for an ID, whether or not the OSD exists, or `None` from `max_osd` on.
     #[must_use]
     pub fn osd(&self, id: OsdId) -> Option<Osd> {
         id.index().filter(|index| *index < self.max_osd() as usize)?;
@@ -58,38 +58,38 @@ impl<'a> Pending<'a> {
         Some(osd)
     }
 
-    /// Whether there will be such an OSD.
+    /// Whether the OSD will exist.
     #[must_use]
     pub fn exists(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(|osd| osd.exists())
     }
 
-    /// Whether it will be up.
+    /// Whether the OSD will be up.
     #[must_use]
     pub fn is_up(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(|osd| osd.is_up())
     }
 
-    /// Whether data will be placed on it.
+    /// Whether the OSD will be in.
     #[must_use]
     pub fn is_in(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(|osd| osd.is_in())
     }
 
-    /// How much of its CRUSH weight will count.
+    /// Returns the OSD's pending override weight.
     #[must_use]
     pub fn weight(&self, id: OsdId) -> Share {
         self.osd(id).map_or(Share::NONE, |osd| osd.weight)
     }
 
-    /// Sets how much of an OSD's CRUSH weight counts. One that is new in this map exists by its weight, and has to go on
-    /// existing without.
+    /// Sets an OSD's override weight. An OSD that is new in this epoch exists through its weight, and must still
+    /// exist if that becomes zero.
     pub fn set_weight(&mut self, id: OsdId, weight: Share) {
         if weight == Share::NONE && self.exists(id) && !self.base.exists(id) {
             let change = self.next.turned_bits(id).unwrap_or_default();
             self.next.new_state.insert(id, change.with(OsdState::EXISTS));
         } else if weight != Share::NONE && !self.base.exists(id) {
-            // The weight says so again; said twice it would be removed.
+            // The weight sets `EXISTS` again. Toggling it as well would remove the OSD.
             let change = self.next.turned_bits(id).map(|change| change.without(OsdState::EXISTS));
             match change {
                 Some(change) if change.is_empty() => _ = self.next.new_state.remove(&id),
@@ -100,10 +100,11 @@ impl<'a> Pending<'a> {
         self.next.new_weight.insert(id, weight);
     }
 
-    /// Sets bits of an OSD's state and clears others. Says whether that changes anything: it does not for an OSD that the
-    /// same incremental removes, whose number is free again with the map after the next.
+    /// Sets and clears bits of an OSD's state. Returns whether anything changes. Nothing does for an OSD that the
+    /// same incremental removes: its ID is free again only in the epoch after the next.
     ///
-    /// An incremental tells which bits turn over, after a new weight has done its part; this keeps the account.
+    /// An incremental stores the bits to toggle, which apply after a new weight has taken effect. This method
+    /// computes them.
     pub fn change_state(&mut self, id: OsdId, set: OsdState, clear: OsdState) -> bool {
         let Some(osd) = self.osd(id) else { return false };
         let change = osd.state.0 ^ osd.state.with(set).without(clear).0;
@@ -118,7 +119,7 @@ impl<'a> Pending<'a> {
         true
     }
 
-    /// A pool as it will be.
+    /// Returns a pool with its pending changes.
     #[must_use]
     pub fn pool(&self, id: PoolId) -> Option<&Pool> {
         if self.next.old_pools.contains(&id) {
@@ -127,7 +128,7 @@ impl<'a> Pending<'a> {
         self.next.new_pools.get(&id).or_else(|| self.base.pool(id).map(|pool| &**pool))
     }
 
-    /// A pool to be changed: it is part of the incremental from then on.
+    /// Returns a pool for modification, copying it into the incremental.
     pub fn pool_mut(&mut self, id: PoolId) -> Option<&mut Pool> {
         if self.next.old_pools.contains(&id) {
             return None;
@@ -138,7 +139,7 @@ impl<'a> Pending<'a> {
         }
     }
 
-    /// What a pool will be called.
+    /// Returns a pool's pending name.
     #[must_use]
     pub fn pool_name(&self, id: PoolId) -> Option<&Text> {
         if self.next.old_pools.contains(&id) {
@@ -147,20 +148,20 @@ impl<'a> Pending<'a> {
         self.next.new_pool_names.get(&id).or_else(|| self.base.pool_name(id))
     }
 
-    /// The same for people and scripts: nothing at all for one that is gone.
+    /// Returns a pool's pending name for output, or an empty string if the pool does not exist.
     #[must_use]
     pub fn name_of_pool(&self, id: PoolId) -> String {
         self.pool_name(id).map(Text::to_string).unwrap_or_default()
     }
 
-    /// The pool that will be called so.
+    /// Looks up a pool's ID by its pending name.
     #[must_use]
     pub fn pool_named(&self, name: &str) -> Option<PoolId> {
         let is_named = |id: &PoolId| self.pool_name(*id).is_some_and(|known| *known == *name);
         self.next.new_pool_names.keys().chain(self.base.pool_names.keys()).copied().find(is_named)
     }
 
-    /// All pools that there will be.
+    /// Returns all pools of the next map.
     pub fn pools(&self) -> impl Iterator<Item = (PoolId, &Pool)> {
         let stay = self.base.pools.iter().map(|(id, pool)| (*id, &**pool));
         let stay = stay.filter(|(id, _)| !self.next.new_pools.contains_key(id));
@@ -168,7 +169,7 @@ impl<'a> Pending<'a> {
         stay.chain(new).filter(|(id, _)| !self.next.old_pools.contains(id))
     }
 
-    /// The erasure code of this name.
+    /// Looks up an erasure-code profile by name.
     #[must_use]
     pub fn erasure_code_profile(&self, name: &str) -> Option<&ErasureCodeProfile> {
         let kept = || {
@@ -178,28 +179,28 @@ impl<'a> Pending<'a> {
         self.next.new_erasure_code_profiles.get(name.as_bytes()).or_else(kept)
     }
 
-    /// Settings for the whole cluster.
+    /// Returns the pending cluster-wide flags.
     #[must_use]
     pub fn flags(&self) -> MapFlags {
         self.next.new_flags.unwrap_or(self.base.flags)
     }
 
-    /// Which OSDs will be let in.
+    /// Returns the pending oldest OSD release.
     #[must_use]
     pub fn require_osd_release(&self) -> ReleaseNumber {
         self.next.new_require_osd_release.unwrap_or(self.base.require_osd_release)
     }
 
-    /// Which clients will be let in.
+    /// Returns the pending oldest client release.
     #[must_use]
     pub fn require_min_compat_client(&self) -> ReleaseNumber {
         self.next.new_require_min_compat_client.unwrap_or(self.base.require_min_compat_client)
     }
 
-    /// Where data will be placed.
+    /// Returns the pending CRUSH map.
     ///
     /// # Errors
-    /// When the incremental has a CRUSH map that cannot be read.
+    /// [`DecodeError`] if the incremental's CRUSH map cannot be decoded.
     pub fn crush(&self) -> Result<Arc<CrushMap>, DecodeError> {
         if self.next.crush.is_empty() {
             return Ok(self.base.crush.clone());
@@ -207,14 +208,14 @@ impl<'a> Pending<'a> {
         CrushMap::from_bytes(&self.next.crush).map(Arc::new)
     }
 
-    /// The OSDs that will serve a group for the time being.
+    /// Returns the pending temporary acting set of a PG.
     #[must_use]
     pub fn pg_temp(&self, pg: PgId) -> &[OsdId] {
         let now = || self.base.pg_temp.get(&pg).map_or(&[][..], |osds| &osds[..]);
         self.next.new_pg_temp.get(&pg).map_or_else(now, |osds| &osds[..])
     }
 
-    /// Until when the client at this address will be kept out.
+    /// Returns when the blocklisting of a client will expire.
     #[must_use]
     pub fn blocklisted_until(&self, addr: &EntityAddr) -> Option<UTime> {
         let with = |list: &Blocklist, new: &BTreeMap<Blocked, UTime>, old: &[EntityAddr]| {

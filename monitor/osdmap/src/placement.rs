@@ -1,12 +1,12 @@
-//! From a placement group to its OSDs: those that CRUSH gives (*up*) and those that serve now (*acting*).
+//! Maps a PG to its OSDs: those that CRUSH selects (*up*) and those that currently serve it (*acting*).
 //!
 //! ```text
 //! seed -> CRUSH -> without OSDs that do not exist -> upmaps -> without OSDs that are down -> primary affinity = up
 //! pg_temp without OSDs that are down, or else up = acting
 //! ```
 //!
-//! In replicated pools what is missing leaves no hole. In erasure-coded ones every shard has its place, and
-//! [`NONE`] stands for a missing one.
+//! In replicated pools a missing OSD leaves no hole. In erasure-coded pools every shard has a fixed position, and
+//! [`NONE`] marks a missing one.
 
 mod of_map;
 mod whole;
@@ -16,14 +16,14 @@ use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 pub use self::of_map::{Compiled, Placement, PoolGroups};
 pub use self::whole::GroupsByOsd;
 
-/// An OSD's state: it exists.
+/// The state bit of an OSD that exists.
 pub(crate) const EXISTS: u32 = 1;
-/// An OSD's state: it is up.
+/// The state bit of an OSD that is up.
 pub(crate) const UP: u32 = 2;
-/// An OSD that takes every primary role that falls to it.
+/// The primary affinity of an OSD that accepts every primary role.
 pub const PRIMARY_AFFINITY_MAX: u32 = 0x1_0000;
 
-/// What placement needs of all OSDs, by their ids.
+/// The per-OSD inputs of placement, indexed by ID.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Osds {
     /// `osd_state`.
@@ -34,26 +34,26 @@ pub struct Osds {
     pub primary_affinities: Vec<u32>,
 }
 
-/// What placement needs of a pool.
+/// The pool settings that placement needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PoolShape {
-    /// Its id.
+    /// The pool ID.
     pub id: i64,
-    /// Replicas or shards.
+    /// The number of replicas or shards.
     pub size: usize,
-    /// Its rule.
+    /// The pool's CRUSH rule.
     pub crush_rule: i32,
-    /// How many of its groups are placed apart.
+    /// The number of PGs that are placed independently.
     pub pgp_num: u32,
-    /// Whether pools place groups of one seed differently (`hashpspool`).
+    /// Whether the pool ID is hashed with the seed, so that pools place equal seeds differently (`hashpspool`).
     pub hashes_pool: bool,
-    /// Whether every member has its own place.
+    /// Whether the pool is erasure-coded, so that every OSD has a fixed position.
     pub is_erasure: bool,
-    /// Shards that are never primary, a bit for each, where the pool has erasure-code optimisations.
+    /// A bit for each shard that is never primary, in a pool with erasure-code optimisations.
     pub nonprimary_shards: u128,
 }
 
-/// What the OSDMap says of one placement group in particular.
+/// The OSDMap's explicit overrides for one PG.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Exceptions<'a> {
     /// `pg_temp`.
@@ -62,26 +62,26 @@ pub struct Exceptions<'a> {
     pub primary_temp: Option<i32>,
     /// `pg_upmap`.
     pub upmap: Option<&'a [i32]>,
-    /// `pg_upmap_items`: this OSD, that one instead.
+    /// `pg_upmap_items`, as from-to pairs.
     pub upmap_items: &'a [(i32, i32)],
     /// `pg_upmap_primaries`.
     pub upmap_primary: Option<i32>,
 }
 
-/// Where a placement group is.
+/// The mapping of a PG.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Placed {
-    /// Where it belongs.
+    /// The up set: the OSDs that the PG belongs on.
     pub up: Vec<i32>,
-    /// The primary among those.
+    /// The primary of the up set.
     pub up_primary: Option<i32>,
-    /// The OSDs that serve it now.
+    /// The acting set: the OSDs that currently serve the PG.
     pub acting: Vec<i32>,
-    /// The primary among those.
+    /// The primary of the acting set.
     pub acting_primary: Option<i32>,
 }
 
-/// Places the groups of one pool.
+/// Maps the PGs of one pool.
 #[derive(Debug)]
 pub struct PoolPlacement<'a> {
     osds: &'a Osds,
@@ -90,14 +90,14 @@ pub struct PoolPlacement<'a> {
 }
 
 impl PoolShape {
-    /// The group that a seed belongs to: the lower half of the seeds that a split has not reached yet.
+    /// Folds a seed onto `count` PGs. A seed whose PG has not been split off yet maps to the lower half.
     #[must_use]
     pub fn fold(seed: u32, count: u32) -> u32 {
         let mask = count.max(1).checked_next_power_of_two().map_or(u32::MAX, |power| power - 1);
         if seed & mask < count { seed & mask } else { seed & mask >> 1 }
     }
 
-    /// What CRUSH gets for a seed.
+    /// Returns the CRUSH input for a seed.
     fn input(&self, seed: u32) -> u32 {
         let seed = Self::fold(seed, self.pgp_num);
         let pool = self.id as u32;
@@ -118,7 +118,7 @@ impl Osds {
         at(&self.states, osd).is_some_and(|state| state & bits == bits)
     }
 
-    /// Whether an OSD is out; those that cannot be are not.
+    /// Whether an OSD is out. IDs outside the map are not.
     fn is_out(&self, osd: i32) -> bool {
         at(&self.weights, osd) == Some(0)
     }
@@ -133,14 +133,14 @@ fn at(column: &[u32], osd: i32) -> Option<u32> {
 }
 
 impl<'a> PoolPlacement<'a> {
-    /// Prepares a pool. Without its rule, its groups have no OSDs.
+    /// Prepares mapping for a pool. If its rule is missing, its PGs have no OSDs.
     #[must_use]
     pub fn new(mapper: &'a Mapper, osds: &'a Osds, pool: PoolShape) -> Self {
         let rule = mapper.rule(pool.crush_rule, pool.size, pool.id, &osds.weights);
         Self { osds, pool, rule }
     }
 
-    /// Places one group.
+    /// Maps one PG.
     pub fn place(&mut self, seed: u32, exceptions: &Exceptions<'_>) -> Placed {
         let osds = self.osds;
         let input = self.pool.input(seed);
@@ -166,7 +166,7 @@ impl<'a> PoolPlacement<'a> {
         Placed { up, up_primary, acting: temp, acting_primary }
     }
 
-    /// The OSDs that the rule gives a group, whether they are up or not.
+    /// Returns the OSDs that the rule selects for a PG, whether they are up or not.
     pub(crate) fn by_rule(&mut self, seed: u32) -> Vec<i32> {
         let (osds, input) = (self.osds, self.pool.input(seed));
         let mut members = self.rule.as_mut().map_or(Vec::new(), |rule| rule.map(input).to_vec());
@@ -174,7 +174,7 @@ impl<'a> PoolPlacement<'a> {
         members
     }
 
-    /// Leaves the OSDs that pass, and holes for the others where places matter.
+    /// Keeps the OSDs that pass, leaving holes for the others in an erasure-coded pool.
     fn keep(&self, members: &mut Vec<i32>, passes: impl Fn(i32) -> bool) {
         if self.pool.is_erasure {
             members.iter_mut().filter(|osd| !passes(**osd)).for_each(|osd| *osd = NONE);
@@ -183,30 +183,30 @@ impl<'a> PoolPlacement<'a> {
         }
     }
 
-    /// Puts in what was placed by hand.
+    /// Applies the upmap entries.
     pub(crate) fn apply_upmaps(&self, members: &mut Vec<i32>, exceptions: &Exceptions<'_>) {
         if let Some(upmap) = exceptions.upmap {
-            // One target that is out ends it, for the items too.
+            // A target that is out disables the entry, and the upmap items too.
             if upmap.iter().any(|osd| self.osds.is_out(*osd)) {
                 return;
             }
             *members = upmap.to_vec();
         }
         for (from, to) in exceptions.upmap_items {
-            let place = members.iter().position(|osd| osd == from);
-            if let Some(place) = place.filter(|_| !members.contains(to) && !self.osds.is_out(*to)) {
-                members[place] = *to;
+            let position = members.iter().position(|osd| osd == from);
+            if let Some(position) = position.filter(|_| !members.contains(to) && !self.osds.is_out(*to)) {
+                members[position] = *to;
             }
         }
         if let Some(primary) = exceptions.upmap_primary
             && at(&self.osds.weights, primary).is_some_and(|weight| weight != 0)
-            && let Some(place) = members.iter().position(|osd| *osd == primary)
+            && let Some(position) = members.iter().position(|osd| *osd == primary)
         {
-            members.swap(0, place);
+            members.swap(0, position);
         }
     }
 
-    /// The first OSD that takes the role, by its affinity; if none does, the first that did not.
+    /// Chooses the first OSD that accepts the primary role by its affinity, or else the first OSD.
     fn choose_primary(&self, input: u32, up: &mut [i32]) -> Option<i32> {
         let affinity = |osd: i32| self.osds.primary_affinity(osd);
         if up.iter().all(|osd| *osd == NONE || affinity(*osd) == PRIMARY_AFFINITY_MAX) {
@@ -216,16 +216,17 @@ impl<'a> PoolPlacement<'a> {
             let affinity = affinity(osd);
             affinity >= PRIMARY_AFFINITY_MAX || hash2(input, osd as u32) >> 16 < affinity
         };
-        let place = up.iter().position(|osd| *osd != NONE && takes(*osd));
-        let place = place.or_else(|| up.iter().position(|osd| *osd != NONE))?;
-        let primary = up[place];
+        let position = up.iter().position(|osd| *osd != NONE && takes(*osd));
+        let position = position.or_else(|| up.iter().position(|osd| *osd != NONE))?;
+        let primary = up[position];
         if !self.pool.is_erasure {
-            up[..=place].rotate_right(1);
+            up[..=position].rotate_right(1);
         }
         Some(primary)
     }
 
-    /// Pools with erasure-code optimisations store `pg_temp` with the shards first that can be primary.
+    /// Restores shard order. Pools with erasure-code optimisations store `pg_temp` with the primary-capable shards
+    /// first.
     fn in_order_of_shards(&self, temp: &[i32]) -> Vec<i32> {
         let is_nonprimary = |shard: &usize| self.pool.nonprimary_shards >> (shard % 128) & 1 == 1;
         let (last, first): (Vec<usize>, Vec<usize>) = (0..self.pool.size).partition(is_nonprimary);

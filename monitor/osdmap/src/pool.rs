@@ -18,163 +18,163 @@ use crate::text::Text;
 use mon_types::osd::{PgId, PoolId};
 
 bits! {
-    /// What is special about a pool: `pg_pool_t::FLAG_*`.
+    /// The flags of a pool: `pg_pool_t::FLAG_*`.
     PoolFlags(u64) {
-        /// Groups of different pools are placed independently.
+        /// PGs of different pools are placed independently.
         HASHPSPOOL = 1, "hashpspool";
-        /// Takes no more writes.
+        /// The pool is full and rejects writes.
         FULL = 1 << 1, "full";
         /// Erasure-coded objects can be overwritten.
         EC_OVERWRITES = 1 << 2, "ec_overwrites";
-        /// May lack objects that are in its base pool.
+        /// The tier may lack clones that are in its base pool.
         INCOMPLETE_CLONES = 1 << 3, "incomplete_clones";
-        /// Cannot be removed.
+        /// The pool cannot be deleted.
         NODELETE = 1 << 4, "nodelete";
-        /// Its number of groups cannot be changed.
+        /// The pool's number of PGs cannot be changed.
         NOPGCHANGE = 1 << 5, "nopgchange";
-        /// Its number of copies cannot be changed.
+        /// The pool's size cannot be changed.
         NOSIZECHANGE = 1 << 6, "nosizechange";
         /// Writes are not kept in caches.
         WRITE_FADVISE_DONTNEED = 1 << 7, "write_fadvise_dontneed";
-        /// Is not scrubbed.
+        /// The pool is not scrubbed.
         NOSCRUB = 1 << 8, "noscrub";
-        /// Is not scrubbed deeply.
+        /// The pool is not deep-scrubbed.
         NODEEP_SCRUB = 1 << 9, "nodeep-scrub";
-        /// Full because of a quota.
+        /// The pool is full because of a quota.
         FULL_QUOTA = 1 << 10, "full_quota";
-        /// An OSD that it uses fills up.
+        /// One of the pool's OSDs is nearfull.
         NEARFULL = 1 << 11, "nearfull";
-        /// An OSD that it uses takes no more backfill.
+        /// One of the pool's OSDs is too full for backfill.
         BACKFILLFULL = 1 << 12, "backfillfull";
-        /// Clients make its snapshots.
+        /// The pool has self-managed snapshots, created by clients.
         SELFMANAGED_SNAPS = 1 << 13, "selfmanaged_snaps";
-        /// Monitors make its snapshots.
+        /// The pool has pool snapshots, created by the monitors.
         POOL_SNAPS = 1 << 14, "pool_snaps";
-        /// Not all of its groups have been made.
+        /// Not all of the pool's PGs have been created.
         CREATING = 1 << 15, "creating";
         /// Clients get errors instead of waiting.
         EIO = 1 << 16, "eio";
-        /// Will hold much: starts with many groups.
+        /// The pool is expected to be large, and starts with many PGs.
         BULK = 1 << 17, "bulk";
-        /// Its groups live in Crimson OSDs.
+        /// The pool's PGs are on Crimson OSDs.
         CRIMSON = 1 << 18, "crimson";
-        /// Erasure-coded with partial writes.
+        /// The pool is erasure-coded with partial writes.
         EC_OPTIMIZATIONS = 1 << 19, "ec_optimizations";
     }
 }
 
-/// How a pool keeps its objects.
+/// The redundancy scheme of a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum PoolType {
-    /// Whole copies.
+    /// Replicated.
     #[default]
     Replicated = 1,
-    /// Data and coding chunks.
+    /// Erasure-coded, with data and coding chunks.
     Erasure = 3,
 }
 
-/// What the autoscaler may do with a pool's number of groups.
+/// The PG autoscaler's mode for a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum AutoscaleMode {
-    /// Nothing.
+    /// The autoscaler does nothing.
     #[default]
     Off = 0,
-    /// Say what it would do.
+    /// The autoscaler only warns.
     Warn = 1,
-    /// Change it.
+    /// The autoscaler changes `pg_num`.
     On = 2,
 }
 
-/// How a cache tier treats its base pool.
+/// The mode of a cache tier.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum CacheMode {
-    /// It is no cache.
+    /// The pool is not a cache.
     #[default]
     None = 0,
-    /// Takes writes and flushes them later.
+    /// Caches writes and flushes them later.
     Writeback = 1,
-    /// Sends clients to the base pool; no longer to be had.
+    /// Redirects clients to the base pool. No longer supported.
     Forward = 2,
-    /// Serves reads, sends writes on.
+    /// Caches reads, and forwards writes.
     Readonly = 3,
-    /// Sends reads on for clients; no longer to be had.
+    /// Redirects reads to the base pool. No longer supported.
     Readforward = 4,
-    /// Passes reads on.
+    /// Proxies reads to the base pool.
     Readproxy = 5,
-    /// Passes everything on.
+    /// Proxies all operations to the base pool.
     Proxy = 6,
 }
 
-/// A snapshot that monitors made of a whole pool.
+/// A pool snapshot, created by the monitors.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 2, compat = 2)]
 pub struct PoolSnap {
-    /// Its id, also its key.
+    /// The snapshot ID, which is also its key.
     pub id: u64,
-    /// When it was made.
+    /// The creation time.
     pub stamp: UTime,
-    /// What it is called.
+    /// The snapshot name.
     pub name: Text,
 }
 
-/// `eversion_t`: a place in a group's log.
+/// `eversion_t`: a position in a PG log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 pub struct EVersion {
-    /// The entry.
+    /// The version of the log entry.
     pub version: u64,
-    /// The map's epoch when it was written.
+    /// The map epoch in which the entry was written.
     pub epoch: MapEpoch,
 }
 
-/// The last time that two groups became one.
+/// The record of a pool's last PG merge.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct PgMergeMeta {
-    /// The group that is no more.
+    /// The source PG, which was merged away.
     pub source: PgId,
-    /// Since when both were ready.
+    /// The epoch in which both PGs were ready.
     pub ready_epoch: MapEpoch,
-    /// When the last interval had started.
+    /// The epoch in which the last interval started.
     pub last_epoch_started: MapEpoch,
-    /// When both were clean.
+    /// The last epoch in which both PGs were clean.
     pub last_epoch_clean: MapEpoch,
-    /// Where the source's log ended.
+    /// The last version in the source's log.
     pub source_version: EVersion,
-    /// Where the target's log ended.
+    /// The last version in the target's log.
     pub target_version: EVersion,
 }
 
-/// What a stretched pool's groups need before they serve clients.
+/// The requirements for a stretch pool's PGs to peer and serve clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct PeeringCrush {
-    /// In how many buckets copies have to be.
+    /// The minimum number of buckets that must have a replica.
     pub bucket_count: u32,
-    /// Over how many buckets they are spread when all is well.
+    /// The number of buckets that replicas span in a healthy cluster.
     pub bucket_target: u32,
-    /// The type of these buckets.
+    /// The CRUSH type of the buckets.
     pub bucket_barrier: u32,
-    /// A bucket that has to have one; [`OsdId::NONE`](crate::OsdId::NONE)'s number when any does.
+    /// A bucket that must have a replica, or the value of [`OsdId::NONE`](crate::OsdId::NONE) if any will do.
     pub mandatory_member: i32,
 }
 
-/// A pool with everything that is set for it.
+/// A pool with all its settings.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "the names are those of Ceph's commands and dumps")]
 pub struct Pool {
     pub kind: PoolType,
-    /// How many copies or chunks.
+    /// The number of replicas or chunks.
     pub size: u8,
-    /// How few serve clients.
+    /// The minimum number of replicas or chunks needed to serve I/O.
     pub min_size: u8,
     pub crush_rule: u8,
-    /// How object names become seeds: 2, rjenkins, and nothing else in use.
+    /// The hash of object names. Only 2, rjenkins, is in use.
     pub object_hash: u8,
     pub pg_num: u32,
-    /// How many groups are placed apart; others follow the one that they were split from.
+    /// The number of PGs that are placed independently. The others follow the PG that they were split from.
     pub pgp_num: u32,
     pub pg_num_target: u32,
     pub pgp_num_target: u32,
-    /// What `pg_num` is about to become while groups are merged.
+    /// The next value of `pg_num` during a merge.
     pub pg_num_pending: u32,
     pub last_change: MapEpoch,
     pub snap_seq: u64,
@@ -193,17 +193,17 @@ pub struct Pool {
     pub write_tier: PoolId,
     pub properties: BTreeMap<Text, Text>,
     pub hit_set: HitSet,
-    /// Seconds.
+    /// The period of one hit set, in seconds.
     pub hit_set_period: u32,
     pub hit_set_count: u32,
     pub stripe_width: u32,
     pub target_max_bytes: u64,
     pub target_max_objects: u64,
-    /// Millionths, as the two that follow.
+    /// The dirty ratio, in millionths, like the two ratios below.
     pub cache_target_dirty_ratio: u32,
     pub cache_target_dirty_high_ratio: u32,
     pub cache_target_full_ratio: u32,
-    /// Seconds, as the next.
+    /// The minimum age for a flush, in seconds, like the eviction age below.
     pub cache_min_flush_age: u32,
     pub cache_min_evict_age: u32,
     pub erasure_code_profile: Text,
@@ -222,14 +222,14 @@ pub struct Pool {
     pub create_time: UTime,
     pub pg_autoscale_mode: AutoscaleMode,
     pub last_pg_merge_meta: PgMergeMeta,
-    /// None in a pool that never was stretched.
+    /// `None` in a pool that never was stretched.
     pub peering_crush: Option<PeeringCrush>,
-    /// Chunks that never serve clients, as a bit for each.
+    /// A bit for each shard that is never primary.
     pub nonprimary_shards: u128,
 }
 
 impl Default for Pool {
-    /// A pool before anything is set; what stock's defaults are for options that the monitor leaves alone.
+    /// Returns an unconfigured pool, with Ceph's defaults for the fields that the monitor does not set.
     fn default() -> Self {
         Self {
             kind: PoolType::default(),
@@ -291,13 +291,13 @@ impl Default for Pool {
 }
 
 impl Pool {
-    /// Whether its copies are spread over sites that may be lost one by one.
+    /// Whether this is a stretch pool, whose replicas span sites that may fail independently.
     #[must_use]
     pub fn is_stretched(&self) -> bool {
         self.peering_crush.is_some_and(|peering| peering.bucket_count != 0)
     }
 
-    /// Whether it is a cache, or has been made ready to be one.
+    /// Whether the pool is a tier of another, whatever its cache mode.
     #[must_use]
     pub fn is_tier(&self) -> bool {
         self.tier_of != PoolId::NONE

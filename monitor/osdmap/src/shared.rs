@@ -1,8 +1,8 @@
-//! Lists and maps whose copies share memory.
+//! Copy-on-write lists and maps.
 //!
-//! A cluster makes a new OSDMap for every change, and a monitor holds several at a time. Both collections are cut into
-//! chunks that copies have in common: a copy costs one reference count, a change the copy of one chunk and of the list
-//! of chunks.
+//! A cluster creates a new OSDMap for every change, and a monitor holds several at a time. Both collections are
+//! split into chunks that clones share: a clone costs one reference count, and a change copies one chunk and the
+//! list of chunks.
 
 mod list;
 mod map;

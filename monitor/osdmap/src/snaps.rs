@@ -1,4 +1,4 @@
-//! Sets of snapshot ids: `interval_set<snapid_t>`.
+//! Sets of snapshot IDs: `interval_set<snapid_t>`.
 
 use std::fmt;
 
@@ -6,42 +6,43 @@ use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 
 use crate::shared::SharedMap;
 
-/// Snapshot ids as runs: a pool that has seen a million snapshots has few runs. Copies share memory.
+/// Snapshot IDs stored as runs, so that a million snapshots need only a few entries. Clones share memory.
 ///
 /// ```text
 /// u32 n | n * { u64 first | u64 count }
 /// ```
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SnapSet {
-    /// First id to one past the last; runs neither overlap nor touch, unless they were read so.
+    /// Maps each run's first ID to one past its last. Runs never overlap, and touch only if they were decoded that
+    /// way.
     runs: SharedMap<u64, u64>,
 }
 
 impl SnapSet {
-    /// Whether no id is in it.
+    /// Whether the set is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
 
-    /// Whether an id is in it.
+    /// Whether the set contains an ID.
     #[must_use]
     pub fn contains(&self, id: u64) -> bool {
         self.runs.floor(&id).is_some_and(|(_, end)| id < *end)
     }
 
-    /// The runs in order: first id and how many.
+    /// Returns the runs in order, as first ID and count.
     pub fn iter(&self) -> impl Iterator<Item = (u64, u64)> + Clone {
         self.runs.iter().map(|(start, end)| (*start, end - start))
     }
 
-    /// How many ids are in it.
+    /// Returns the number of IDs.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.iter().fold(0, |sum, (_, count)| sum.saturating_add(count))
     }
 
-    /// Puts `count` ids from `first` on in.
+    /// Inserts `count` IDs starting at `first`.
     pub fn insert(&mut self, first: u64, count: u64) {
         let (mut start, mut end) = (first, first.saturating_add(count));
         if start == end {
@@ -59,7 +60,7 @@ impl SnapSet {
         self.runs.insert(start, end);
     }
 
-    /// Takes `count` ids from `first` on out, as far as they are in.
+    /// Removes `count` IDs starting at `first`, ignoring absent ones.
     pub fn remove(&mut self, first: u64, count: u64) {
         let end = first.saturating_add(count);
         if first == end {
@@ -77,12 +78,12 @@ impl SnapSet {
         }
     }
 
-    /// Puts all ids of another set in.
+    /// Inserts all IDs of another set.
     pub fn insert_all(&mut self, other: &Self) {
         other.iter().for_each(|(first, count)| self.insert(first, count));
     }
 
-    /// Takes all ids of another set out.
+    /// Removes all IDs of another set.
     pub fn remove_all(&mut self, other: &Self) {
         other.iter().for_each(|(first, count)| self.remove(first, count));
     }
@@ -99,7 +100,7 @@ impl SnapSet {
 }
 
 impl FromIterator<(u64, u64)> for SnapSet {
-    /// Takes runs: first id and how many.
+    /// Builds a set from runs of first ID and count.
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(runs: I) -> Self {
         let mut set = Self::default();
         runs.into_iter().for_each(|(first, count)| set.insert(first, count));
@@ -108,7 +109,7 @@ impl FromIterator<(u64, u64)> for SnapSet {
 }
 
 impl fmt::Display for SnapSet {
-    /// `[1~2,5~1]` in hexadecimal, as Ceph writes them.
+    /// Formats as `[1~2,5~1]` in hexadecimal, as Ceph does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let runs: Vec<_> = self.iter().map(|(first, count)| format!("{first:x}~{count:x}")).collect();
         write!(f, "[{}]", runs.join(","))
@@ -150,33 +151,33 @@ mod tests {
     proptest! {
         #[test]
         fn behaves_as_a_set_of_ids(steps in prop::collection::vec((any::<bool>(), 0u64..60, 0u64..9), 0..60)) {
-            let (mut ours, mut model) = (SnapSet::default(), BTreeSet::new());
+            let (mut set, mut model) = (SnapSet::default(), BTreeSet::new());
             for (inserts, first, count) in steps {
                 if inserts {
-                    ours.insert(first, count);
+                    set.insert(first, count);
                     model.extend(first..first + count);
                 } else {
-                    ours.remove(first, count);
+                    set.remove(first, count);
                     model.retain(|id| !(first..first + count).contains(id));
                 }
-                prop_assert!((0..70).all(|id| ours.contains(id) == model.contains(&id)));
-                let runs: Vec<_> = ours.iter().collect();
-                prop_assert!(runs.windows(2).all(|pair| pair[0].0 + pair[0].1 < pair[1].0), "{}", ours);
-                prop_assert_eq!(ours.count(), model.len() as u64);
-                prop_assert_eq!(SnapSet::from_bytes(&ours.to_bytes()), Ok(ours.clone()));
+                prop_assert!((0..70).all(|id| set.contains(id) == model.contains(&id)));
+                let runs: Vec<_> = set.iter().collect();
+                prop_assert!(runs.windows(2).all(|pair| pair[0].0 + pair[0].1 < pair[1].0), "{}", set);
+                prop_assert_eq!(set.count(), model.len() as u64);
+                prop_assert_eq!(SnapSet::from_bytes(&set.to_bytes()), Ok(set.clone()));
             }
         }
     }
 
     #[test]
-    fn runs_that_overlap_or_overflow_are_refused() {
+    fn runs_that_overlap_or_overflow_are_rejected() {
         for runs in [&[(5u64, 2u64), (6, 1)][..], &[(5, 0)], &[(u64::MAX, 2)], &[(5, 1), (1, 1)]] {
             assert!(SnapSet::from_bytes(&runs.to_vec().to_bytes()).is_err(), "{runs:?}");
         }
     }
 
     #[test]
-    fn text_is_ceph_s() {
+    fn display_matches_ceph() {
         assert_eq!(SnapSet::from_iter([(1, 2), (0x1f, 1)]).to_string(), "[1~2,1f~1]");
     }
 }

@@ -1,15 +1,15 @@
-//! Stretch mode: data lies in two sites, and a monitor in a third decides between them.
+//! Stretch mode: data in two sites, and a tiebreaker monitor in a third.
 //!
 //! ```text
-//! healthy     groups need OSDs of both sites
+//! healthy     PGs need OSDs of both sites
 //!    | a site is lost: `lose_site`
-//! degraded    the other one alone is enough, and has to be among them
+//! degraded    the surviving site is sufficient, and mandatory
 //!    | OSDs of the lost site are back: `begin_recovery`
-//! recovering  still so, until all groups are clean
+//! recovering  as degraded, until all PGs are clean
 //!    | `end_recovery`
 //! healthy
 //! ```
-//! Each step goes into a growing incremental, with what it means for pools.
+//! Each transition is added to a pending incremental, together with its pool changes.
 
 use mon_types::osd::{OsdId, PoolId};
 
@@ -17,19 +17,19 @@ use crate::map::StretchMode;
 use crate::pending::Pending;
 use crate::pool::{PeeringCrush, Pool};
 
-/// What all pools of a stretched cluster have in common.
+/// The settings that all pools share in stretch mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StretchedPools {
-    /// The rule that spreads copies over both sites.
+    /// The rule that spreads replicas over both sites.
     pub crush_rule: u8,
-    /// How many copies there are.
+    /// The number of replicas.
     pub size: u8,
-    /// How few serve clients while both sites are there.
+    /// The minimum number of replicas needed to serve I/O while both sites are up.
     pub min_size: u8,
 }
 
 impl StretchMode {
-    /// What the groups of a pool need while both sites are there.
+    /// Returns the peering requirements of a pool while both sites are up.
     #[must_use]
     pub fn peering(&self) -> PeeringCrush {
         PeeringCrush {
@@ -42,13 +42,13 @@ impl StretchMode {
 }
 
 impl Pending<'_> {
-    /// Whether the cluster will be stretched, and how it will be with its sites.
+    /// Returns the pending stretch mode state.
     #[must_use]
     pub fn stretch(&self) -> StretchMode {
         self.next.new_stretch.unwrap_or(self.base.stretch)
     }
 
-    /// Spreads all pools over sites, which are CRUSH buckets of a type.
+    /// Enables stretch mode for all pools. The sites are the CRUSH buckets of type `site_type`.
     pub fn enable_stretch_mode(&mut self, site_type: i32, sites: u32, pools: StretchedPools) {
         let mode =
             StretchMode { enabled: true, bucket_count: sites, degraded: 0, recovering: 0, bucket: site_type };
@@ -59,7 +59,7 @@ impl Pending<'_> {
         });
     }
 
-    /// Makes the pools of a stretched cluster ordinary ones again.
+    /// Disables stretch mode, and converts the stretch pools to regular ones.
     pub fn disable_stretch_mode(&mut self, pools: StretchedPools) {
         self.next.new_stretch = Some(StretchMode::default());
         self.each_stretched_pool(|pool| {
@@ -68,7 +68,7 @@ impl Pending<'_> {
         });
     }
 
-    /// One of two sites is gone: its pools are served by the other, whose bucket is given.
+    /// Enters degraded mode after one of two sites has failed. `remaining` is the bucket of the surviving site.
     pub fn lose_site(&mut self, remaining: i32) {
         let mode = StretchMode { degraded: 1, recovering: 0, ..self.stretch() };
         self.next.new_stretch = Some(mode);
@@ -80,13 +80,13 @@ impl Pending<'_> {
         });
     }
 
-    /// The lost site is back, and catches up.
+    /// Enters recovery mode after the failed site has returned.
     pub fn begin_recovery(&mut self) {
         self.next.new_stretch = Some(StretchMode { recovering: 1, ..self.stretch() });
         self.each_stretched_pool(|_| {});
     }
 
-    /// Both sites have everything: groups need them both again.
+    /// Enters healthy mode after recovery: PGs need both sites again.
     pub fn end_recovery(&mut self, min_size: u8) {
         let mode = StretchMode { degraded: 0, recovering: 0, ..self.stretch() };
         self.next.new_stretch = Some(mode);
@@ -96,7 +96,8 @@ impl Pending<'_> {
         });
     }
 
-    /// Clients send again what they wait for: other OSDs may have to answer.
+    /// Changes each stretch pool, and forces clients to resend in-flight operations, which other OSDs may now
+    /// serve.
     fn each_stretched_pool(&mut self, change: impl Fn(&mut Pool)) {
         self.each_pool(|pool, epoch| {
             if pool.is_stretched() {

@@ -1,29 +1,29 @@
-//! Text as Ceph keeps it: any bytes.
+//! Strings as Ceph stores them: arbitrary bytes.
 
 use std::borrow::{Borrow, Cow};
 use std::fmt;
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 
-/// A name or value that somebody chose. Ceph takes every byte, and a map with such a name in it has to be read and
-/// written again all the same; whoever shows it gets the valid part.
+/// A user-chosen name or value. Ceph accepts any bytes, and a map that contains them must still round-trip. Display
+/// shows only the valid UTF-8.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Text(Vec<u8>);
 
 impl Text {
-    /// The bytes.
+    /// Returns the bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// As text; what is not UTF-8 is replaced.
+    /// Converts to a string, replacing invalid UTF-8.
     #[must_use]
     pub fn to_str(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.0)
     }
 
-    /// Whether there is none.
+    /// Whether the text is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -60,7 +60,7 @@ impl PartialEq<&str> for Text {
     }
 }
 
-/// Lets maps with such keys be asked with `"name".as_bytes()`.
+/// Allows lookups with `"name".as_bytes()` in maps keyed by `Text`.
 impl Borrow<[u8]> for Text {
     fn borrow(&self) -> &[u8] {
         &self.0

@@ -1,7 +1,8 @@
-//! Groups placed by hand, and by the balancer: where that makes no sense any more, it is taken back.
+//! Removes upmap entries, set by an administrator or the balancer, that have become invalid or redundant.
 //!
-//! A change of the CRUSH map, of a pool or of an OSD may leave such a group with two copies on one host, or on an OSD that is
-//! out. Daemons would obey, so monitors clean up with the change itself, as `OSDMap::clean_pg_upmaps` does.
+//! A change of the CRUSH map, a pool or an OSD may leave an upmapped PG with two replicas on one host, or on an OSD
+//! that is out. Daemons would obey the entry, so monitors remove it in the same epoch, as `OSDMap::clean_pg_upmaps`
+//! does.
 
 use std::collections::BTreeMap;
 
@@ -14,34 +15,35 @@ use crate::osd::{OsdState, Share};
 use crate::placement::{Placement, PoolShape};
 use crate::pool::Pool;
 
-/// What is to become of a group's exceptions.
+/// The cleanup decision for a PG's upmap entries.
 #[derive(Default)]
 struct Verdict {
-    /// Neither list holds.
+    /// Whether to remove both the `pg_upmap` and the `pg_upmap_items` entry.
     is_over: bool,
-    /// What is left of the pairs, if some are over.
+    /// The remaining pairs, if only some are removed.
     items: Option<Vec<(OsdId, OsdId)>>,
 }
 
 impl OsdMap {
-    /// Takes back, in the incremental that leads from `before` to this map, what it makes pointless or wrong.
+    /// Removes the upmaps that `inc` makes redundant or invalid. `inc` leads from `before` to this map, and
+    /// receives the removals.
     pub fn clean_upmaps(&self, before: &Self, inc: &mut Incremental) {
         if self.pg_upmap.is_empty() && self.pg_upmap_items.is_empty() && self.pg_upmap_primaries.is_empty() {
             return;
         }
         let touched = Touched::by(inc);
-        let groups = self.pg_upmap.keys().chain(self.pg_upmap_items.keys());
-        let mut groups: Vec<PgId> = groups.filter(|pg| touched.is(**pg, inc)).copied().collect();
-        groups.sort_unstable();
-        groups.dedup();
+        let pgs = self.pg_upmap.keys().chain(self.pg_upmap_items.keys());
+        let mut pgs: Vec<PgId> = pgs.filter(|pg| touched.is(**pg, inc)).copied().collect();
+        pgs.sort_unstable();
+        pgs.dedup();
         let primaries: Vec<PgId> =
             self.pg_upmap_primaries.keys().filter(|pg| touched.is(**pg, inc)).copied().collect();
-        if groups.is_empty() && primaries.is_empty() {
+        if pgs.is_empty() && primaries.is_empty() {
             return;
         }
-        let (placement, mut spreads) = (self.placement(), BTreeMap::new());
-        for pg in groups {
-            let verdict = self.judge(&placement, &mut spreads, before, pg);
+        let (placement, mut constraints_by_pool) = (self.placement(), BTreeMap::new());
+        for pg in pgs {
+            let verdict = self.judge(&placement, &mut constraints_by_pool, before, pg);
             if verdict.is_over {
                 if self.pg_upmap.get(&pg).is_some() {
                     inc.new_pg_upmap.remove(&pg);
@@ -66,67 +68,67 @@ impl OsdMap {
     fn judge(
         &self,
         placement: &Placement<'_>,
-        spreads: &mut BTreeMap<PoolId, Option<Spread>>,
+        constraints_by_pool: &mut BTreeMap<PoolId, Option<Spread>>,
         before: &Self,
         pg: PgId,
     ) -> Verdict {
-        let over = Verdict { is_over: true, items: None };
-        let (Some(pool), Some(mut groups)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
-            return over;
+        let remove = Verdict { is_over: true, items: None };
+        let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
+            return remove;
         };
         if !self.has_pg(pg) || merges(pool, pg.seed) {
-            return over;
+            return remove;
         }
-        let (by_rule, by_hand) = groups.by_rule_and_hand(pg.seed);
-        let spread = spreads
+        let (raw, upmapped) = pgs.by_rule_and_hand(pg.seed);
+        let constraints = constraints_by_pool
             .entry(pg.pool)
             .or_insert_with(|| self.crush.spread(pool.crush_rule.into(), pool.size.into()));
         let is_out = |osd: i32| self.weight(OsdId(osd)) == Share::NONE;
-        let there = by_hand.iter().filter(|osd| **osd != OsdId::NONE.0);
-        if !spread.as_ref().is_some_and(|spread| spread.allows(&by_hand))
-            || there.into_iter().any(|osd| is_out(*osd))
+        let present = upmapped.iter().filter(|osd| **osd != OsdId::NONE.0);
+        if !constraints.as_ref().is_some_and(|constraints| constraints.allows(&upmapped))
+            || present.into_iter().any(|osd| is_out(*osd))
         {
-            return over;
+            return remove;
         }
         if let Some(osds) = self.pg_upmap.get(&pg) {
             let had_other_size = before.pool(pg.pool).is_some_and(|before| before.size != pool.size);
             let is_short = osds.len() < pool.size.into();
-            let says_nothing = osds.iter().map(|osd| osd.0).eq(by_rule.iter().copied());
-            if says_nothing || osds.len() > pool.size.into() || is_short || had_other_size {
-                return over;
+            let is_redundant = osds.iter().map(|osd| osd.0).eq(raw.iter().copied());
+            if is_redundant || osds.len() > pool.size.into() || is_short || had_other_size {
+                return remove;
             }
         }
         let Some(items) = self.pg_upmap_items.get(&pg) else { return Verdict::default() };
-        let holds = |(from, to): &&(OsdId, OsdId)| by_rule.contains(&from.0) && !is_out(to.0);
-        let left: Vec<_> = items.iter().filter(holds).copied().collect();
+        let is_valid = |(from, to): &&(OsdId, OsdId)| raw.contains(&from.0) && !is_out(to.0);
+        let left: Vec<_> = items.iter().filter(is_valid).copied().collect();
         match left.len() {
-            0 => over,
+            0 => remove,
             count if count == items.len() => Verdict::default(),
             _ => Verdict { is_over: false, items: Some(left) },
         }
     }
 
-    /// Whether it makes a difference who was chosen to lead a group.
+    /// Whether a PG's `pg_upmap_primary` entry is still valid and has an effect.
     fn is_led_by_choice(&self, placement: &Placement<'_>, before: &Self, pg: PgId) -> bool {
-        let (Some(pool), Some(mut groups)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
+        let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
             return false;
         };
         let is_as_before = |before: &Pool| before.size == pool.size && before.pg_num == pool.pg_num;
         let has_changed = before.pool(pg.pool).is_some_and(|before| !is_as_before(before));
         let chosen = self.pg_upmap_primaries.get(&pg).map(|osd| osd.0);
-        let (_, members) = groups.by_rule_and_hand(pg.seed);
-        let place = members.iter().position(|osd| Some(*osd) == chosen);
-        self.has_pg(pg) && !merges(pool, pg.seed) && !has_changed && place.is_some_and(|place| place > 0)
+        let (_, members) = pgs.by_rule_and_hand(pg.seed);
+        let position = members.iter().position(|osd| Some(*osd) == chosen);
+        self.has_pg(pg) && !merges(pool, pg.seed) && !has_changed && position.is_some_and(|position| position > 0)
     }
 }
 
-/// Whether a group is about to become part of another, or another part of it.
+/// Whether a PG is the source or the target of a pending merge.
 fn merges(pool: &Pool, seed: u32) -> bool {
     (pool.pg_num_pending..pool.pg_num)
         .any(|source| source == seed || PoolShape::fold(source, pool.pg_num_pending) == seed)
 }
 
-/// Groups whose placement a change may alter. To look at each group costs microseconds, and there may be a great many.
+/// A filter for the PGs that a change may remap. Checking a PG costs microseconds, and there may be very many.
 struct Touched {
     all: bool,
 }

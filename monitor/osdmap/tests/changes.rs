@@ -1,4 +1,4 @@
-//! Oddities of applying an incremental that every daemon shares, and a look at the outcome before it is there.
+//! Tests of the quirks of applying an incremental that all daemons share, and of the pending view of the next map.
 #![expect(clippy::unwrap_used, reason = "a test's helper may fail the test")]
 
 use std::sync::Arc;
@@ -22,7 +22,7 @@ fn next(map: &OsdMap, edit: impl FnOnce(&mut Incremental)) -> OsdMap {
     map.apply(&inc).unwrap()
 }
 
-/// Three OSDs that are up and in.
+/// Builds a map with three OSDs that are up and in.
 fn cluster() -> OsdMap {
     next(&OsdMap::default(), |inc| {
         inc.new_max_osd = Some(3);
@@ -38,9 +38,9 @@ fn cluster() -> OsdMap {
 }
 
 #[test]
-fn a_weight_counts_before_states_turn_over() {
+fn weight_is_applied_before_state_bits_toggle() {
     let empty = next(&OsdMap::default(), |inc| inc.new_max_osd = Some(1));
-    // What `osd new` writes: the weight makes it exist and clears NEW, which then turns on.
+    // As `osd new` writes it: the weight creates the OSD and clears NEW, which is then toggled on.
     let new = next(&empty, |inc| {
         inc.new_weight.insert(OsdId(0), Share::WHOLE);
         inc.new_state.insert(OsdId(0), OsdState::NEW);
@@ -49,7 +49,7 @@ fn a_weight_counts_before_states_turn_over() {
 }
 
 #[test]
-fn no_bits_at_all_mean_up() {
+fn empty_state_change_toggles_up() {
     let down = next(&cluster(), |inc| {
         inc.new_state.insert(OsdId(1), OsdState::default());
     });
@@ -71,7 +71,7 @@ fn a_removed_osd_leaves_its_weight_and_a_list_of_affinities() {
 }
 
 #[test]
-fn who_is_blocked_already_keeps_the_time() {
+fn existing_blocklist_entry_keeps_its_expiry() {
     let addr = Blocked("any:10.0.0.9:0/7".parse().unwrap());
     let at = |sec| UTime { sec, nsec: 0 };
     let block = |map: &OsdMap, sec| {
@@ -98,31 +98,31 @@ fn removed_snapshots_wait_until_they_are_purged() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_incrementals_are_rejected() {
     let map = cluster();
-    let refused = |edit: fn(&mut Incremental)| {
+    let rejected = |edit: fn(&mut Incremental)| {
         let mut inc = Incremental::after(&map);
         edit(&mut inc);
         map.apply(&inc).unwrap_err()
     };
     assert_eq!(
-        refused(|inc| {
+        rejected(|inc| {
             inc.new_up_thru.insert(OsdId(3), MapEpoch(1));
         }),
         ApplyError::NoSuchOsd(OsdId(3))
     );
     assert_eq!(
-        refused(|inc| {
+        rejected(|inc| {
             inc.new_weight.insert(OsdId(-1), Share::NONE);
         }),
         ApplyError::NoSuchOsd(OsdId(-1))
     );
     assert_eq!(
-        refused(|inc| inc.new_max_osd = Some(i32::MAX as u32)),
+        rejected(|inc| inc.new_max_osd = Some(i32::MAX as u32)),
         ApplyError::TooManyOsds(i32::MAX as u32)
     );
-    assert!(matches!(refused(|inc| inc.crush = b"junk"[..].into()), ApplyError::Crush(_)));
-    assert!(matches!(refused(|inc| inc.fullmap = b"junk"[..].into()), ApplyError::FullMap(_)));
+    assert!(matches!(rejected(|inc| inc.crush = b"junk"[..].into()), ApplyError::Crush(_)));
+    assert!(matches!(rejected(|inc| inc.fullmap = b"junk"[..].into()), ApplyError::FullMap(_)));
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_change_of_one_osd_leaves_the_rest_in_place() {
 }
 
 #[test]
-fn pools_are_found_by_their_next_names() {
+fn pools_are_found_by_their_pending_names() {
     let map = next(&cluster(), |inc| {
         for (id, name) in [(1, "a"), (2, "b")] {
             inc.new_pools.insert(PoolId(id), Pool::default());
@@ -163,9 +163,9 @@ fn pools_are_found_by_their_next_names() {
     assert_eq!(names, ["a", "b", "c"].map(|name| outcome.pool_named(name)));
 }
 
-/// It is made by its weight alone, and taken out in the same round.
+/// The OSD is created by its weight alone, and marked out in the same round.
 #[test]
-fn a_new_osd_stays_whatever_weight_it_is_given() {
+fn new_osd_exists_whatever_weight_it_is_given() {
     let map = next(&cluster(), |inc| inc.new_max_osd = Some(8));
     let id = OsdId(7);
     for weights in
@@ -185,7 +185,7 @@ fn a_new_osd_stays_whatever_weight_it_is_given() {
 }
 
 #[test]
-fn an_osd_that_goes_down_by_an_empty_entry_does_so_after_another_change() {
+fn empty_state_entry_still_marks_down_after_another_change() {
     let (map, id) = (cluster(), OsdId(0));
     let mut inc = Incremental::after(&map);
     inc.new_state.insert(id, OsdState::default());
@@ -194,7 +194,7 @@ fn an_osd_that_goes_down_by_an_empty_entry_does_so_after_another_change() {
     assert_eq!(pending.osd(id).unwrap().state, EXISTS.with(OsdState::NEW));
 }
 
-/// Anything that a round may write about an OSD.
+/// Generates arbitrary changes that a round may make to an OSD.
 fn steps() -> impl Strategy<Value = Vec<(i32, u8, u32)>> {
     prop::collection::vec((0i32..4, 0u8..9, any::<u32>()), 0..12)
 }
@@ -231,19 +231,19 @@ fn write(inc: &mut Incremental, id: OsdId, kind: u8, value: u32) {
 
 proptest! {
     #[test]
-    fn what_is_pending_is_what_comes_out(rounds in prop::collection::vec(steps(), 1..4), set in 0u32..0x2000, clear in 0u32..0x2000) {
+    fn pending_view_matches_the_applied_map(rounds in prop::collection::vec(steps(), 1..4), set in 0u32..0x2000, clear in 0u32..0x2000) {
         let mut map = next(&cluster(), |inc| inc.new_max_osd = Some(4));
         for steps in rounds {
             let mut inc = Incremental::after(&map);
             steps.into_iter().for_each(|(id, kind, value)| write(&mut inc, OsdId(id), kind, value));
             let mut pending = Pending::new(&map, &mut inc);
-            // A state that is asked for is the state that comes out, unless the OSD is being removed or booting, or is given
-            // a weight, which also says whether it is out or new.
+            // The requested state is the resulting state, unless the OSD is being removed, is booting, or gets a
+            // weight, which also affects `AUTOOUT` and `NEW`.
             let (set, clear) = (OsdState(set).without(EXISTS), OsdState(clear).without(EXISTS));
             let id = OsdId(0);
             let wanted = pending.osd(id).unwrap().state.with(set).without(clear);
-            let says_more = pending.next.new_up_client.contains_key(&id) || pending.next.new_weight.contains_key(&id);
-            if pending.change_state(id, set, clear) && !says_more {
+            let has_other_change = pending.next.new_up_client.contains_key(&id) || pending.next.new_weight.contains_key(&id);
+            if pending.change_state(id, set, clear) && !has_other_change {
                 prop_assert_eq!(pending.osd(id).unwrap().state, wanted);
             }
             let outcome = pending.outcome().unwrap();

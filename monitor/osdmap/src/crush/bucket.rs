@@ -1,4 +1,4 @@
-//! One bucket, in any of the five forms that CRUSH has had.
+//! CRUSH buckets, with all five algorithms.
 //!
 //! ```text
 //! i32 id | u16 type | u8 alg | u8 hash | u32 weight | u32 n | i32 items[n] | content by alg:
@@ -11,58 +11,58 @@ mod straws;
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 
-/// A node of the hierarchy, with the items in it.
+/// A node of the hierarchy, with its items.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bucket {
-    /// Below zero.
+    /// The bucket ID, which is negative.
     pub id: i32,
-    /// What it stands for (host, rack ...): a key of the map's types.
+    /// The bucket type (host, rack ...): a key of the map's `types`.
     pub type_id: u16,
-    /// Which hash spreads things over it; 0 is the only one that there is.
+    /// The hash function. Only 0 (`rjenkins1`) exists.
     pub hash: u8,
     /// The sum of its items' weights.
     pub weight: u32,
-    /// What is in it.
+    /// The IDs of the items.
     pub items: Vec<i32>,
-    /// The items' weights, as the bucket's algorithm wants them.
+    /// The items' weights, in the form that the bucket's algorithm needs.
     pub content: Content,
 }
 
-/// The algorithm of a bucket with the values that it computes with.
+/// The algorithm of a bucket, with its data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// All items weigh the same.
+    /// All items have the same weight.
     Uniform {
-        /// What each of them weighs.
+        /// The weight of each item.
         item_weight: u32,
     },
-    /// Each item against all before it.
+    /// Each item is drawn against all items before it.
     List {
-        /// By item.
+        /// The weight of each item.
         weights: Vec<u32>,
-        /// What the items up to here weigh together.
+        /// The cumulative weight up to each item.
         sums: Vec<u32>,
     },
     /// A binary tree, whose odd nodes are the items.
     Tree {
-        /// By node; each weighs what is under it.
+        /// The total weight under each node.
         nodes: Vec<u32>,
     },
-    /// The longest straw wins. Its lengths depend on all weights, so a change moves more than it should.
+    /// The longest straw wins. Straw lengths depend on all weights, so a change moves more data than necessary.
     Straw {
-        /// By item.
+        /// The weight of each item.
         weights: Vec<u32>,
-        /// How long the straws may be.
+        /// The maximum straw length of each item.
         straws: Vec<u32>,
     },
-    /// The longest straw wins, each drawn by its own weight alone.
+    /// The longest straw wins, and each depends only on its own item's weight.
     Straw2 {
-        /// By item.
+        /// The weight of each item.
         weights: Vec<u32>,
     },
 }
 
-/// The algorithms by their numbers in the map.
+/// The bucket algorithms, with their encoded values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Alg {
@@ -81,13 +81,13 @@ pub enum Alg {
 impl Alg {
     const ALL: [Self; 5] = [Self::Uniform, Self::List, Self::Tree, Self::Straw, Self::Straw2];
 
-    /// The algorithm with this number.
+    /// Returns the algorithm with this encoded value.
     #[must_use]
     pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|alg| *alg as u32 == number)
     }
 
-    /// Its name, as dumps show it.
+    /// Returns the name that dumps show.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -101,7 +101,7 @@ impl Alg {
 }
 
 impl Content {
-    /// That of a bucket without items.
+    /// Creates the content of an empty bucket.
     #[must_use]
     pub fn empty(alg: Alg) -> Self {
         let none = Vec::new;
@@ -116,13 +116,13 @@ impl Content {
 }
 
 impl Bucket {
-    /// An empty bucket.
+    /// Creates an empty bucket.
     #[must_use]
     pub fn new(id: i32, type_id: u16, alg: Alg) -> Self {
         Self { id, type_id, hash: 0, weight: 0, items: Vec::new(), content: Content::empty(alg) }
     }
 
-    /// Its algorithm.
+    /// Returns the bucket's algorithm.
     #[must_use]
     pub fn alg(&self) -> Alg {
         match self.content {
@@ -134,7 +134,7 @@ impl Bucket {
         }
     }
 
-    /// What the item at this place weighs; 0 past the end.
+    /// Returns the weight of the item at `index`, or 0 past the end.
     #[must_use]
     pub fn item_weight(&self, index: usize) -> u32 {
         let weight = match &self.content {
@@ -147,12 +147,12 @@ impl Bucket {
         weight.copied().unwrap_or_default()
     }
 
-    /// The items with their weights.
+    /// Returns the items with their weights.
     pub fn weighted_items(&self) -> impl Iterator<Item = (i32, u32)> {
         self.items.iter().enumerate().map(|(index, item)| (*item, self.item_weight(index)))
     }
 
-    /// The place of an item.
+    /// Returns the index of an item.
     #[must_use]
     pub fn index_of(&self, item: i32) -> Option<usize> {
         self.items.iter().position(|have| *have == item)
@@ -176,7 +176,7 @@ impl Encode for Bucket {
                 }
             }
             Content::Tree { nodes } => {
-                // Decoding and building keep them within a byte's range.
+                // Decoding and edits keep the node count within a byte.
                 (nodes.len() as u8).encode(out);
                 nodes.iter().for_each(|weight| weight.encode(out));
             }
@@ -217,7 +217,7 @@ impl Decode for Bucket {
     const SIZE_MIN: usize = 16;
 }
 
-/// The items sit at the odd nodes of a complete tree; descending in any other would not end.
+/// Checks that the items are the odd nodes of a complete tree. A descent in any other tree would not terminate.
 fn check_tree(nodes: u8, items: usize) -> Result<(), DecodeError> {
     if items == 0 || (nodes.is_power_of_two() && 2 * items <= nodes.into()) {
         return Ok(());

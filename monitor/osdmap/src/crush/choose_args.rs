@@ -1,5 +1,5 @@
-//! Weights and ids that take the place of a bucket's own while CRUSH chooses: how the balancer evens out
-//! what a good hash leaves uneven.
+//! `choose_args`: weights and IDs that replace a bucket's own during mapping. The balancer uses them to even out
+//! the statistical imbalance of the hash.
 //!
 //! ```text
 //! u32 n | n * { u32 slot | u32 positions, positions * { u32 weights[] } | i32 ids[] }
@@ -12,24 +12,24 @@ use mon_types::encode::{Decode, DecodeError, Encode};
 use super::CrushMap;
 use super::bucket::{Alg, Bucket};
 
-/// The choose_args that hold for every pool without some of its own ("compat" weight-set).
+/// The key of the "compat" weight-set, which applies to every pool without its own `choose_args`.
 pub const DEFAULT_CHOOSE_ARGS: i64 = -1;
 
-/// By the slot of the bucket that they are for.
+/// The overrides of one pool, by bucket slot.
 pub type ChooseArgs = BTreeMap<u32, ChooseArg>;
 
-/// What one bucket chooses with instead of its own weights and ids.
+/// The weights and IDs that one bucket uses instead of its own.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ChooseArg {
-    /// The items' weights for each place in the result; the last holds for all further ones.
+    /// The items' weights for each position in the result. The last entry applies to all further positions.
     pub weight_set: Vec<Vec<u32>>,
-    /// What is hashed in place of the items' ids; empty means the ids.
+    /// The values hashed instead of the item IDs. If empty, the item IDs are used.
     pub ids: Vec<i32>,
 }
 
 impl CrushMap {
-    /// Drops what belongs to buckets that are gone or choose without such weights, and makes the others as
-    /// long as their buckets: some releases left them out of step.
+    /// Drops the entries of buckets that are gone or not straw2, and resizes the others to match their buckets:
+    /// some Ceph releases left them inconsistent.
     pub(super) fn fit_choose_args(&mut self) -> Result<(), DecodeError> {
         let buckets = &self.buckets;
         let bucket_in = |slot: u32| buckets.get(slot as usize).and_then(Option::as_ref);

@@ -1,5 +1,5 @@
-//! The byte form of a CRUSH map. Parts were appended over the years: an old map simply ends earlier.
-//! Readers from before Squid get none of the last part.
+//! The encoding of a CRUSH map. Fields were appended over the years, so an old map simply ends earlier. Peers older
+//! than Squid do not get the last part.
 //!
 //! ```text
 //! u32 magic | i32 slots | u32 rules | i32 max_devices | slots * {u32 alg, 0 for none | bucket}
@@ -20,11 +20,11 @@ use super::tunables::Tunables;
 use super::{CrushMap, slot};
 
 const MAGIC: u32 = 0x0001_0000;
-/// `CRUSH_MSR`: bit 38 in its second meaning, which bit 57 says.
+/// The `CRUSH_MSR` feature: bit 38 in its second incarnation, which bit 57 marks.
 const MSR: Features = Features(1 << 57 | 1 << 38);
 
 impl CrushMap {
-    /// Appends the byte form for readers with these features.
+    /// Appends the encoding for a peer with these features.
     pub fn encode(&self, features: Features, out: &mut Vec<u8>) {
         MAGIC.encode(out);
         (self.buckets.len() as u32).encode(out);
@@ -62,7 +62,7 @@ impl CrushMap {
         }
     }
 
-    /// The byte form for readers with these features.
+    /// Returns the encoding for a peer with these features.
     #[must_use]
     pub fn to_bytes(&self, features: Features) -> Vec<u8> {
         let mut out = Vec::new();
@@ -72,7 +72,7 @@ impl CrushMap {
 }
 
 impl Decode for CrushMap {
-    /// Reads a map up to the end of the input, and refuses one that could not be walked.
+    /// Decodes a map up to the end of the input, and rejects one whose hierarchy cannot be traversed.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let magic = u32::decode(input)?;
         if magic != MAGIC {
@@ -103,7 +103,7 @@ impl Decode for CrushMap {
     }
 }
 
-/// Reads what releases after the first have appended; the map may end before any of the parts.
+/// Decodes the fields that later releases appended. The map may end before any of them.
 fn decode_later_parts(map: &mut CrushMap, input: &mut Reader<'_>) -> Result<(), DecodeError> {
     let tunables = &mut map.tunables;
     if input.remaining() > 0 {
@@ -141,7 +141,7 @@ fn decode_later_parts(map: &mut CrushMap, input: &mut Reader<'_>) -> Result<(), 
     Ok(())
 }
 
-/// A slot says the algorithm twice: before the bucket, where zero means that there is none, and inside.
+/// Decodes a slot. The algorithm is encoded twice: before the bucket, where 0 means an empty slot, and inside it.
 fn decode_bucket(at: usize, input: &mut Reader<'_>) -> Result<Option<Bucket>, DecodeError> {
     let alg = u32::decode(input)?;
     if alg == 0 {

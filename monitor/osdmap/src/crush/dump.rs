@@ -1,4 +1,4 @@
-//! A CRUSH map as JSON, with the keys of `ceph osd crush dump` and its smaller relatives.
+//! JSON output of a CRUSH map, with the keys of `ceph osd crush dump` and related commands.
 
 mod rules;
 mod tree;
@@ -12,7 +12,7 @@ use super::choose_args::{ChooseArg, ChooseArgs};
 use super::{Bucket, CrushMap};
 
 impl CrushMap {
-    /// `osd crush dump`, as monitors of this release print it.
+    /// Returns the output of `osd crush dump`, as ceph-mon of this release prints it.
     #[must_use]
     pub fn dump(&self, release: Release) -> Value {
         json!({
@@ -25,7 +25,7 @@ impl CrushMap {
         })
     }
 
-    /// `osd crush weight-set dump`.
+    /// Returns the output of `osd crush weight-set dump`.
     #[must_use]
     pub fn dump_choose_args(&self) -> Value {
         self.choose_args
@@ -90,7 +90,7 @@ fn dump_arg(slot: u32, arg: &ChooseArg) -> Value {
     out.into()
 }
 
-/// A 16.16 weight as stock prints it: in single precision, whole numbers without a point.
+/// Converts a 16.16 weight as Ceph prints it: in single precision, and integers without a decimal point.
 pub(crate) fn number(weight: u32) -> Value {
     let number = weight as f32 / 65536.0;
     if number.fract() == 0.0 { (number as u32).into() } else { f64::from(number).into() }

@@ -1,6 +1,6 @@
-//! Changes of a map, as the commands `ceph osd crush ...` make them: to the same bytes.
+//! CRUSH map edits for the `ceph osd crush ...` commands. The results are byte-identical to Ceph's.
 //!
-//! A change that fails may have been made in part: give it a copy of the map, and drop that on an error.
+//! A failed edit may be partly applied: edit a copy of the map, and drop it on error.
 
 mod classes;
 mod insert;
@@ -17,29 +17,28 @@ pub use location::{BadLocation, Location};
 pub use rules::{ChooseStep, NewRule};
 pub use weights::{WeightSets, fixed_weight};
 
-/// Why a map cannot be changed in that way. The texts are those of stock monitors, which for some say no more
-/// than the error's number.
+/// The reason why an edit failed. The messages are ceph-mon's, some of which contain only the errno.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EditError {
-    /// A name may have letters, digits and `-_.` (EINVAL).
+    /// A name has characters other than letters, digits and `-_.` (EINVAL).
     #[error("(22) Invalid argument")]
     BadName(String),
     /// The location has no bucket that could take the item (EINVAL).
     #[error("(22) Invalid argument")]
     BadLocation(Location),
-    /// The item is there already (EINVAL).
+    /// The item is already at that location (EINVAL).
     #[error("(22) Invalid argument")]
     AlreadyThere(i32),
-    /// Not an item of the kind that can be changed so (EINVAL).
+    /// The edit does not apply to this kind of item (EINVAL).
     #[error("(22) Invalid argument")]
     WrongKind(i32),
     /// The tunables allow no algorithm for a new bucket (EINVAL).
     #[error("(22) Invalid argument")]
     NoAlgorithm,
-    /// All items of a uniform bucket must weigh the same (EINVAL).
+    /// All items of a uniform bucket must have the same weight (EINVAL).
     #[error("(22) Invalid argument")]
     Uniform(i32),
-    /// A tree bucket can take no more items (ENOSPC).
+    /// A tree bucket is at its item limit (ENOSPC).
     #[error("(28) No space left on device")]
     Full(i32),
     /// There is no such item (ENOENT).
@@ -51,7 +50,7 @@ pub enum EditError {
     /// A bucket cannot be put under itself (ELOOP).
     #[error("(40) Too many levels of symbolic links")]
     Loop(i32),
-    /// Nested too deeply, or linked too often (ELOOP).
+    /// The hierarchy is nested too deeply, or has too many links (ELOOP).
     #[error("(40) Too many levels of symbolic links")]
     TooDeep(i32),
     /// A bucket with items cannot be removed (ENOTEMPTY).
@@ -60,27 +59,27 @@ pub enum EditError {
     /// A rule or a device class needs the bucket (EBUSY).
     #[error("(16) Device or resource busy")]
     InUse(i32),
-    /// Weights are from 0 to 32767 (EOVERFLOW).
+    /// A weight is outside the range 0 to 32767 (EOVERFLOW).
     #[error("(75) Value too large for defined data type")]
     WeightTooLarge,
 
-    /// A new bucket cannot have such a name (EINVAL).
+    /// The name of a new bucket is invalid (EINVAL).
     #[error("error setting bucket name to '{0}'")]
     BadBucketName(String),
-    /// There is no such type for a new bucket (EINVAL).
+    /// The type of a new bucket does not exist (EINVAL).
     #[error("type '{0}' does not exist")]
     NoBucketType(String),
-    /// Buckets cannot have the devices' type (EINVAL).
+    /// A bucket cannot have the device type (EINVAL).
     #[error("type '{0}' is for devices, not buckets")]
     DeviceType(String),
 
     /// Renaming: the new name is taken (EEXIST).
     #[error("dstname = '{0}' already exists")]
     RenameTaken(String),
-    /// Renaming: the new name is none (EINVAL).
+    /// Renaming: the new name is invalid (EINVAL).
     #[error("dstname = '{0}' does not match [-_.0-9a-zA-Z]+")]
     RenameBad(String),
-    /// Renaming: it has been done already (EALREADY, which commands take for success).
+    /// Renaming: already done (EALREADY, which commands treat as success).
     #[error("srcname = '{from}' does not exist and dstname = '{to}' already exists")]
     RenameDone {
         /// The old name.
@@ -91,19 +90,19 @@ pub enum EditError {
     /// Renaming: there is no such item (ENOENT).
     #[error("srcname = '{0}' does not exist")]
     RenameMissing(String),
-    /// Renaming: devices keep their names (ENOTDIR).
+    /// Renaming: devices cannot be renamed (ENOTDIR).
     #[error("srcname = '{name}' is not a bucket because its id = {id} is >= 0")]
     RenameDevice {
         /// The device's name.
         name: String,
-        /// The device.
+        /// The device ID.
         id: i32,
     },
 
     /// Another rule has the name (EEXIST).
     #[error("rule {0} exists")]
     RuleExists(String),
-    /// There is no room for another rule (ENOSPC).
+    /// The rule limit is reached (ENOSPC).
     #[error("failed to add rule {0} because (28) No space left on device")]
     TooManyRules(usize),
     /// There is no such rule (ENOENT).
@@ -112,7 +111,7 @@ pub enum EditError {
     /// Renaming a rule: the new name is taken (EEXIST).
     #[error("destination rule name '{0}' already exists")]
     RuleNameTaken(String),
-    /// There is no item of this name to start a rule from (ENOENT).
+    /// The root of a new rule does not exist (ENOENT).
     #[error("root item {0} does not exist")]
     NoRoot(String),
     /// There is no such type (EINVAL).
@@ -130,34 +129,34 @@ pub enum EditError {
         /// The class.
         class: String,
     },
-    /// A device has another class (EBUSY).
+    /// A device already has another class (EBUSY).
     #[error(
         "osd.{device} has already bound to class '{has}', can not reset class to '{wanted}'; \
          use 'ceph osd crush rm-device-class <id>' to remove old class first"
     )]
     HasClass {
-        /// The device.
+        /// The device ID.
         device: i32,
-        /// Its class.
+        /// The device's current class.
         has: String,
-        /// The class that it should get.
+        /// The requested class.
         wanted: String,
     },
-    /// Rules take devices of this class (EBUSY).
+    /// Rules still use this class (EBUSY).
     #[error("class '{class}' still referenced by crush_rule(s): {rules}")]
     ClassInUse {
         /// The class.
         class: String,
-        /// The rules in quotes, with commas between them.
+        /// The rule names, quoted and separated by commas.
         rules: String,
     },
 
-    /// An item has one weight for each place of the weight-set (ENOENT).
+    /// The number of weights differs from the weight-set's positions, or the item is not found (ENOENT).
     #[error("{0}")]
     WeightSetPositions(String),
 }
 
-/// What names of items, types and locations may be.
+/// Whether a name is valid for an item, a type or a location.
 #[must_use]
 pub fn is_valid_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))

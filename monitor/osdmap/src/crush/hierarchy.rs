@@ -1,5 +1,5 @@
-//! What a hierarchy must be so that walking it ends: no bucket under itself, not too deep, not too often
-//! linked. A map that comes in is checked once; edits keep it so.
+//! Hierarchy validation, so that traversals terminate: no loops, and limits on depth and links. A decoded map is
+//! checked once, and edits keep it valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +7,27 @@ use mon_types::encode::DecodeError;
 
 use super::{CrushMap, slot};
 
-/// The deepest nesting. Ceph's own types give twelve levels.
+/// The maximum depth. Ceph's default types have twelve levels.
 const DEPTH_MAX: u32 = 64;
-/// How many nodes the hierarchy may have when every link to a bucket is written out, as `osd tree` does.
+/// The maximum number of nodes when every link to a bucket is expanded, as in `osd tree`.
 const NODES_MAX: u64 = 16 << 20;
-/// Dumps list all devices up to the highest.
+/// The maximum device ID. Dumps list all devices up to the highest.
 const DEVICES_MAX: i32 = 1 << 20;
 
-/// Why a hierarchy cannot be walked, with the bucket where that shows.
+/// The reason why a hierarchy cannot be traversed, with the offending bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unwalkable {
-    /// A bucket is inside itself.
+    /// A bucket contains itself.
     Loop(i32),
-    /// Nested too deeply, or linked too often.
+    /// The hierarchy is nested too deeply, or has too many links.
     TooLarge(i32),
 }
 
-/// What is known of a bucket while its hierarchy is measured.
+/// The state of a bucket during the traversal.
 #[derive(Clone, Copy)]
 enum Measure {
     Unknown,
-    /// Its items are being measured: to meet it again is a loop.
+    /// The bucket's items are being measured. Reaching it again means a loop.
     Begun,
     Done {
         depth: u32,
@@ -36,8 +36,8 @@ enum Measure {
 }
 
 impl CrushMap {
-    /// Refuses what cannot be walked, and brings in order what is computed from the rest, as stock does
-    /// with every map that it reads.
+    /// Rejects a hierarchy that cannot be traversed, and recomputes derived fields, as Ceph does for every map that
+    /// it decodes.
     pub(super) fn settle(&mut self) -> Result<(), DecodeError> {
         self.check_hierarchy().map_err(|error| match error {
             Unwalkable::Loop(id) => {
@@ -57,7 +57,7 @@ impl CrushMap {
         self.fit_choose_args()
     }
 
-    /// The devices that an item is or holds, at any depth.
+    /// Returns the devices under an item at any depth, or the item itself if it is a device.
     #[must_use]
     pub fn devices_under(&self, item: i32) -> BTreeSet<i32> {
         let Some(bucket) = self.bucket(item) else {
@@ -66,7 +66,7 @@ impl CrushMap {
         bucket.items.iter().flat_map(|item| self.devices_under(*item)).collect()
     }
 
-    /// The same with their weights, as the buckets that hold them have it.
+    /// Returns the devices under an item, with their weights in their parent buckets.
     #[must_use]
     pub fn device_weights(&self, item: i32) -> BTreeMap<i32, f64> {
         let mut weights = BTreeMap::new();
@@ -84,14 +84,14 @@ impl CrushMap {
         }
     }
 
-    /// One more than the highest device id that a bucket or a name has.
+    /// Returns one more than the highest device ID in any bucket or name.
     fn devices_end(&self) -> i32 {
         let items = self.all_buckets().flat_map(|bucket| bucket.items.iter().copied());
         let highest = items.chain(self.names.keys().next_back().copied()).max();
         highest.unwrap_or(-1).saturating_add(1).max(0)
     }
 
-    /// Measures all buckets.
+    /// Checks all buckets for loops, depth and node count.
     pub(super) fn check_hierarchy(&self) -> Result<(), Unwalkable> {
         let mut measures = vec![Measure::Unknown; self.buckets.len()];
         for bucket in self.all_buckets() {
@@ -100,7 +100,7 @@ impl CrushMap {
         Ok(())
     }
 
-    /// Depth and nodes of what hangs under an item. `level` bounds our own stack.
+    /// Returns the depth and node count of an item's subtree. `level` bounds the recursion.
     fn measure(&self, item: i32, level: u32, measures: &mut [Measure]) -> Result<(u32, u64), Unwalkable> {
         let (Some(slot), Some(bucket)) = (slot(item), self.bucket(item)) else {
             return Ok((0, 1));

@@ -1,4 +1,4 @@
-//! The map that a new cluster starts with.
+//! The initial CRUSH map of a new cluster.
 
 use super::edit::{EditError, NewRule};
 use super::rule::RuleType;
@@ -10,8 +10,8 @@ const ROOT: u16 = 11;
 const SLOTS: usize = 8;
 
 impl CrushMap {
-    /// Ceph's types, an empty root `default`, and `replicated_rule` with this failure domain (stock:
-    /// `osd_crush_chooseleaf_type`, a host). `sizes` as in [`NewRule::sizes`].
+    /// Builds a map with Ceph's types, an empty root `default`, and `replicated_rule` with this failure domain (in
+    /// Ceph `osd_crush_chooseleaf_type`, by default a host). For `sizes` see [`NewRule::sizes`].
     ///
     /// # Errors
     /// [`EditError::NoType`] if there is no such type.

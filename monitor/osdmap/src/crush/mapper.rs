@@ -1,7 +1,7 @@
-//! The mapping itself: which items a rule gives for an input.
+//! The CRUSH algorithm: maps an input to items by a rule.
 //!
-//! A [`Mapper`] is made once for a map and shared; a [`RuleMapper`] is made from it for one pool, and maps
-//! one input after the other. Ranges of inputs are independent, so several threads can share the work.
+//! A [`Mapper`] is built once per map and shared. A [`RuleMapper`] is built from it for one pool, and maps one
+//! input at a time. Inputs are independent, so several threads can each map a range.
 
 mod bucket;
 mod firstn;
@@ -22,23 +22,23 @@ use super::rule::{Op, Rule, RuleType};
 use super::tunables::Tunables;
 use super::{CrushMap, slot};
 
-/// What a result has where no device was found.
+/// The result entry for a position where no device was found.
 pub const NONE: i32 = 0x7fff_ffff;
-/// A place that is still to be filled.
+/// A position that is not filled yet.
 const UNDEFINED: i32 = 0x7fff_fffe;
 
-/// A CRUSH map made ready for mapping.
+/// A CRUSH map compiled for mapping.
 #[derive(Debug, Clone)]
 pub struct Mapper {
     nodes: Vec<Option<Node>>,
     rules: Vec<Option<Rule>>,
     max_devices: i32,
     tunables: Tunables,
-    /// By pool, then by slot, then by place in the result.
+    /// The straw2 tables of `choose_args`: by pool, then by slot, then by position in the result.
     straws: BTreeMap<i64, Vec<Vec<Straws>>>,
 }
 
-/// Maps by one rule, with one pool's choose_args.
+/// A mapper for one rule, with one pool's `choose_args`.
 #[derive(Debug)]
 pub struct RuleMapper<'a> {
     mapper: &'a Mapper,
@@ -50,11 +50,11 @@ pub struct RuleMapper<'a> {
     result: Vec<i32>,
 }
 
-/// How hard is tried: the tunables, as the steps of a rule change them.
+/// The retry limits: the tunables, as overridden by the steps of a rule.
 #[derive(Debug, Clone, Copy)]
 struct Tries {
     total: u32,
-    /// Under a chosen bucket; none leaves it to the kind of step.
+    /// The tries for a leaf under a chosen bucket. With `None`, the kind of step decides.
     leaf: Option<u32>,
     local: u32,
     local_fallback: u32,
@@ -63,7 +63,7 @@ struct Tries {
 }
 
 impl Mapper {
-    /// Makes a map ready.
+    /// Compiles a map.
     #[must_use]
     pub fn new(map: &CrushMap) -> Self {
         let straws = map.choose_args.iter().map(|(pool, args)| (*pool, straws_of(map, args))).collect();
@@ -76,8 +76,8 @@ impl Mapper {
         }
     }
 
-    /// Prepares mapping by a rule to `size` devices. `device_weights` say by id how much of what falls on a
-    /// device stays there (0x10000: all, 0: the device is out). None if there is no such rule.
+    /// Prepares mapping by a rule to `size` devices. `device_weights` has each device's override weight, by ID
+    /// (0x10000: fully in, 0: out). Returns `None` if there is no such rule.
     #[must_use]
     pub fn rule<'a>(
         &'a self,
@@ -97,13 +97,13 @@ impl Mapper {
         self.nodes.get(slot(id)?)?.as_ref()
     }
 
-    /// 0 for devices; none for buckets that are not there.
+    /// Returns an item's type: 0 for devices, and `None` for buckets that do not exist.
     fn type_of(&self, item: i32) -> Option<i32> {
         if item >= 0 { Some(0) } else { Some(self.node(item)?.type_id) }
     }
 }
 
-/// The weights and ids of choose_args, for each bucket that has some.
+/// Builds the straw2 tables for each bucket that has `choose_args`.
 fn straws_of(map: &CrushMap, args: &ChooseArgs) -> Vec<Vec<Straws>> {
     let straws_in = |slot: usize| {
         let (Some(bucket), Some(arg)) = (map.buckets[slot].as_ref(), args.get(&(slot as u32))) else {
@@ -119,7 +119,7 @@ fn straws_of(map: &CrushMap, args: &ChooseArgs) -> Vec<Vec<Straws>> {
 }
 
 impl RuleMapper<'_> {
-    /// The devices for an input, [`NONE`] for those that were not found where places matter.
+    /// Returns the devices for an input. Positional results have [`NONE`] where no device was found.
     pub fn map(&mut self, x: u32) -> &[i32] {
         self.result.clear();
         if matches!(self.rule.rule_type, RuleType::MSR_FIRSTN | RuleType::MSR_INDEP) {
@@ -133,7 +133,7 @@ impl RuleMapper<'_> {
     fn map_by_steps(&mut self, x: u32) {
         let tunables = &self.mapper.tunables;
         let mut tries = Tries {
-            // The tunable counts what comes after the first try.
+            // The tunable counts retries, not the first try.
             total: tunables.choose_total_tries.saturating_add(1),
             leaf: None,
             local: tunables.choose_local_tries,
@@ -173,19 +173,19 @@ impl RuleMapper<'_> {
         if item >= 0 { item < self.mapper.max_devices } else { self.mapper.node(item).is_some() }
     }
 
-    /// How many items a step wants: zero and less count from the size of the result.
+    /// Returns the number of items that a step selects. Arguments of zero or less are relative to the result size.
     fn wanted(&self, argument: i32) -> usize {
         let wanted = if argument > 0 { i64::from(argument) } else { i64::from(argument) + self.size as i64 };
         usize::try_from(wanted).unwrap_or(0)
     }
 
-    fn choose_in(&mut self, node: &Node, x: u32, r: u32, place: usize) -> Option<i32> {
-        let places = slot(node.id).and_then(|slot| self.straws.get(slot)).map_or(&[][..], Vec::as_slice);
-        let straws = places.get(place).or_else(|| places.last());
+    fn choose_in(&mut self, node: &Node, x: u32, r: u32, position: usize) -> Option<i32> {
+        let positions = slot(node.id).and_then(|slot| self.straws.get(slot)).map_or(&[][..], Vec::as_slice);
+        let straws = positions.get(position).or_else(|| positions.last());
         node.choose(x, r, straws, &mut self.draws)
     }
 
-    /// Whether a device sends away what falls on it: always, never, or by its share.
+    /// Whether a device rejects an input: always, never, or in proportion to its override weight.
     fn is_out(&self, device: i32, x: u32) -> bool {
         match usize::try_from(device).ok().and_then(|device| self.device_weights.get(device)) {
             None | Some(0) => true,

@@ -1,4 +1,4 @@
-//! A rule: the steps from a root to the devices that hold a placement group.
+//! CRUSH rules: the steps from a root to the devices of a PG.
 //!
 //! ```text
 //! u32 steps | u8 id | u8 type | u8 min_size | u8 max_size | steps * {u32 op, i32 arg1, i32 arg2}
@@ -7,20 +7,20 @@
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 use mon_types::features::Features;
 
-/// A recipe for placing things.
+/// A placement rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
-    /// For which kind of pool it is.
+    /// The type of pool that the rule is for.
     pub rule_type: RuleType,
-    /// The least number of replicas that it was meant for; no release obeys it any more.
+    /// The minimum pool size that the rule was meant for. Mapping ignores it.
     pub min_size: u8,
-    /// The greatest.
+    /// The maximum pool size that the rule was meant for.
     pub max_size: u8,
-    /// What is done, in order.
+    /// The steps, in order.
     pub steps: Vec<Step>,
 }
 
-/// Kinds of rules by their numbers in the map.
+/// The rule types, with their encoded values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct RuleType(pub u8);
 
@@ -29,16 +29,16 @@ impl RuleType {
     pub const REPLICATED: Self = Self(1);
     /// Erasure-coded pools.
     pub const ERASURE: Self = Self(3);
-    /// Several devices in each failure domain, holes closed up.
+    /// MSR: several devices per failure domain, without holes in the result.
     pub const MSR_FIRSTN: Self = Self(4);
-    /// Several devices in each failure domain, every device in its place.
+    /// MSR: several devices per failure domain, each at a fixed position.
     pub const MSR_INDEP: Self = Self(5);
 }
 
-/// One step of a rule. Its arguments mean what [`Op`] says; others are kept as they came.
+/// One step of a rule. [`Op`] defines the arguments; unused ones are preserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct Step {
-    /// What to do.
+    /// The operation.
     pub op: Op,
     /// The first argument.
     pub arg1: i32,
@@ -46,24 +46,24 @@ pub struct Step {
     pub arg2: i32,
 }
 
-/// What a step does, by its number in the map. Unknown ones do nothing.
+/// The opcode of a step. Unknown opcodes do nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct Op(pub u32);
 
 impl Op {
-    /// Nothing.
+    /// Does nothing.
     pub const NOOP: Self = Self(0);
     /// Starts from item `arg1`.
     pub const TAKE: Self = Self(1);
-    /// Chooses `arg1` items of type `arg2`; what is missing leaves no hole.
+    /// Chooses `arg1` items of type `arg2`. A missing item leaves no hole.
     pub const CHOOSE_FIRSTN: Self = Self(2);
-    /// Chooses `arg1` items of type `arg2`, each in its own place.
+    /// Chooses `arg1` items of type `arg2`, each at a fixed position.
     pub const CHOOSE_INDEP: Self = Self(3);
-    /// Appends what was chosen to the result.
+    /// Appends the chosen items to the result.
     pub const EMIT: Self = Self(4);
-    /// As [`Self::CHOOSE_FIRSTN`], then goes down to one device in each.
+    /// Like [`Self::CHOOSE_FIRSTN`], then descends to one device in each.
     pub const CHOOSELEAF_FIRSTN: Self = Self(6);
-    /// As [`Self::CHOOSE_INDEP`], then goes down to one device in each.
+    /// Like [`Self::CHOOSE_INDEP`], then descends to one device in each.
     pub const CHOOSELEAF_INDEP: Self = Self(7);
     /// Tries `arg1` times.
     pub const SET_CHOOSE_TRIES: Self = Self(8);
@@ -81,12 +81,12 @@ impl Op {
     pub const SET_MSR_DESCENTS: Self = Self(14);
     /// `msr_collision_tries` for this rule.
     pub const SET_MSR_COLLISION_TRIES: Self = Self(15);
-    /// Chooses `arg1` items of type `arg2` in a rule that starts anew from its root when a device is out.
+    /// Chooses `arg1` items of type `arg2` in an MSR rule, which restarts from its root when a device is out.
     pub const CHOOSE_MSR: Self = Self(16);
 }
 
 impl Step {
-    /// A step with its arguments.
+    /// Creates a step.
     #[must_use]
     pub fn new(op: Op, arg1: i32, arg2: i32) -> Self {
         Self { op, arg1, arg2 }
@@ -94,25 +94,25 @@ impl Step {
 }
 
 impl Rule {
-    /// The items that it starts from.
+    /// Returns the items of the rule's `take` steps.
     pub fn taken(&self) -> impl Iterator<Item = i32> {
         self.steps.iter().filter(|step| step.op == Op::TAKE).map(|step| step.arg1)
     }
 
-    /// Since Quincy the sizes are constants in what its peers exchange.
+    /// Encodes the rule. For peers from Quincy on, the sizes are constants.
     pub(super) fn encode(&self, id: usize, features: Features, out: &mut Vec<u8>) {
         let sizes = match features.contains(Features::SERVER_QUINCY) {
             true => [1, 100],
             false => [self.min_size, self.max_size],
         };
         (self.steps.len() as u32).encode(out);
-        // Decoding and adding rules keep ids within a byte.
+        // Decoding and edits keep rule IDs within a byte.
         out.extend([id as u8, self.rule_type.0]);
         out.extend(sizes);
         self.steps.iter().for_each(|step| step.encode(out));
     }
 
-    /// Reads the rule of this id.
+    /// Decodes the rule with this ID.
     pub(super) fn decode(id: usize, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let count = input.count(Step::SIZE_MIN)?;
         let [ruleset, rule_type, min_size, max_size] = input.array()?;

@@ -1,30 +1,30 @@
-//! How far apart a rule wants the devices of one group: what is placed by hand has to keep to it, too.
+//! The failure domain constraints of a rule, which upmap entries must also satisfy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CrushMap, NONE, Op};
 
-/// What a rule asks of the devices of one group.
+/// The constraints that a rule puts on the devices of one PG.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Spread {
-    /// The devices that it may choose from.
+    /// The devices that the rule may choose from.
     devices: BTreeSet<i32>,
     limits: Vec<Limit>,
 }
 
-/// Of one step.
+/// The constraint of one step.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Limit {
-    /// The bucket around each device.
+    /// Each device's ancestor bucket of the step's type.
     around: BTreeMap<i32, i32>,
-    /// In how many buckets devices may be.
+    /// The maximum number of distinct buckets.
     buckets_max: usize,
-    /// Whether each bucket has one at most.
+    /// Whether each bucket may have at most one device.
     is_one_each: bool,
 }
 
 impl CrushMap {
-    /// What a rule asks for `size` devices; none when there is no such rule.
+    /// Returns a rule's constraints for `size` devices, or `None` if there is no such rule.
     #[must_use]
     pub fn spread(&self, rule: i32, size: usize) -> Option<Spread> {
         let rule = self.rule(rule)?;
@@ -41,7 +41,7 @@ impl CrushMap {
             }
             let mut around = BTreeMap::new();
             rule.taken().for_each(|root| self.add_around(root, step.arg2, None, &mut around));
-            // Nothing, or less than that, is counted from the size.
+            // Counts of zero or less are relative to the size.
             let count = i64::from(step.arg1) + if step.arg1 <= 0 { size as i64 } else { 0 };
             let buckets_max =
                 if is_one_each { usize::MAX } else { usize::try_from(count).unwrap_or_default() };
@@ -50,7 +50,7 @@ impl CrushMap {
         Some(spread)
     }
 
-    /// Notes for each device under an item the bucket of a type that it is in.
+    /// Records, for each device under an item, its ancestor bucket of a type.
     fn add_around(&self, item: i32, kind: i32, inside: Option<i32>, around: &mut BTreeMap<i32, i32>) {
         let Some(bucket) = self.bucket(item) else {
             around.extend(inside.map(|bucket| (item, bucket)));
@@ -62,13 +62,13 @@ impl CrushMap {
 }
 
 impl Spread {
-    /// Whether these devices, with holes or without, are far enough apart, and all among those that the rule chooses from.
+    /// Whether these devices, ignoring holes, satisfy the failure domains and are all eligible under the rule.
     #[must_use]
     pub fn allows(&self, devices: &[i32]) -> bool {
-        let there = || devices.iter().filter(|id| **id != NONE);
-        there().all(|id| self.devices.contains(id))
+        let present = || devices.iter().filter(|id| **id != NONE);
+        present().all(|id| self.devices.contains(id))
             && self.limits.iter().all(|limit| {
-                let buckets: Vec<i32> = there().filter_map(|id| limit.around.get(id).copied()).collect();
+                let buckets: Vec<i32> = present().filter_map(|id| limit.around.get(id).copied()).collect();
                 let different: BTreeSet<i32> = buckets.iter().copied().collect();
                 different.len() <= limit.buckets_max
                     && (!limit.is_one_each || different.len() == buckets.len())
@@ -82,7 +82,7 @@ mod tests {
     use crate::crush::{Location, Rule, RuleType, Step};
 
     #[test]
-    fn devices_are_as_far_apart_as_the_rule_says() {
+    fn devices_must_satisfy_the_failure_domains_of_the_rule() {
         let mut map = CrushMap::of_new_cluster(1, [1, 100]).unwrap();
         for osd in 0..8 {
             let place = [format!("host=h{}", osd / 2), format!("rack=r{}", osd / 4), "root=default".into()];

@@ -1,34 +1,34 @@
-//! Tunables: how hard items are tried, and which historic flaws of the mapping stay because data lies by it.
+//! CRUSH tunables: retry limits, and legacy flaws of the mapping that stay because existing data is placed by them.
 
 use super::{CrushMap, Op, Rule};
 
-/// The values that CRUSH maps with; old clusters keep old ones, as every change of them moves data.
+/// The parameters of the CRUSH algorithm. Old clusters keep old values, because every change moves data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tunables {
-    /// Tries in the same bucket after a collision.
+    /// Retries in the same bucket after a collision.
     pub choose_local_tries: u32,
-    /// Tries in the same bucket by a permutation of its items.
+    /// Retries in the same bucket by a permutation of its items.
     pub choose_local_fallback_tries: u32,
-    /// Tries anew from the root, after the first.
+    /// Retries from the root, after the first try.
     pub choose_total_tries: u32,
-    /// Whether a failure under a chosen bucket makes that bucket be chosen anew at once.
+    /// Whether a failure under a chosen bucket immediately retries the choice of that bucket.
     pub chooseleaf_descend_once: u32,
     /// How much a retry changes the choice under a chosen bucket.
     pub chooseleaf_vary_r: u8,
-    /// How the straws of old straw buckets are computed.
+    /// The version of the straw length calculation for legacy straw buckets.
     pub straw_calc_version: u8,
-    /// Which algorithms new buckets may have, a bit for each number.
+    /// The algorithms allowed for new buckets, one bit per algorithm.
     pub allowed_bucket_algs: u32,
     /// Whether the devices under chosen buckets stay when one of the buckets changes.
     pub chooseleaf_stable: u8,
-    /// Descents from the root that MSR rules try.
+    /// The maximum descents from the root in MSR rules.
     pub msr_descents: u32,
-    /// Tries that MSR rules make in one bucket after collisions.
+    /// The maximum tries in one bucket after collisions in MSR rules.
     pub msr_collision_tries: u32,
 }
 
 impl CrushMap {
-    /// How often the most patient of its rules looks for one device before it gives up.
+    /// Returns the largest number of tries that any rule makes for one device.
     #[must_use]
     pub fn tries_max(&self) -> u64 {
         let tunables = &self.tunables;
@@ -52,13 +52,13 @@ impl CrushMap {
     }
 }
 
-/// Algorithms that clients before Hammer know: uniform, list and straw.
+/// The algorithms that clients before Hammer support: uniform, list and straw.
 const ALGS_BEFORE_HAMMER: u32 = 1 << 1 | 1 << 2 | 1 << 4;
-/// The same with straw2.
+/// The algorithms that clients support since Hammer, which added straw2.
 const ALGS_SINCE_HAMMER: u32 = ALGS_BEFORE_HAMMER | 1 << 5;
 
 impl Tunables {
-    /// What the first release did: parts that a map does not have mean this.
+    /// The `argonaut` profile of the first release. It is the default for fields that a map lacks.
     pub const ARGONAUT: Self = Self {
         choose_local_tries: 2,
         choose_local_fallback_tries: 5,
@@ -71,7 +71,7 @@ impl Tunables {
         msr_descents: 100,
         msr_collision_tries: 100,
     };
-    /// The profile of that name; `straw_calc_version` is no part of the profiles.
+    /// The `bobtail` profile. `straw_calc_version` is not part of any profile.
     pub const BOBTAIL: Self = Self {
         choose_local_tries: 0,
         choose_local_fallback_tries: 0,
@@ -79,16 +79,16 @@ impl Tunables {
         chooseleaf_descend_once: 1,
         ..Self::ARGONAUT
     };
-    /// The profile of that name.
+    /// The `firefly` profile.
     pub const FIREFLY: Self = Self { chooseleaf_vary_r: 1, ..Self::BOBTAIL };
-    /// The profile of that name.
+    /// The `hammer` profile.
     pub const HAMMER: Self = Self { allowed_bucket_algs: ALGS_SINCE_HAMMER, ..Self::FIREFLY };
-    /// The profile of that name.
+    /// The `jewel` profile.
     pub const JEWEL: Self = Self { chooseleaf_stable: 1, ..Self::HAMMER };
 }
 
 impl Default for Tunables {
-    /// What new clusters have.
+    /// Returns the tunables of a new cluster.
     fn default() -> Self {
         Self { straw_calc_version: 1, ..Self::JEWEL }
     }

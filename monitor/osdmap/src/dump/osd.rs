@@ -8,7 +8,7 @@ use crate::osd::Osd;
 use mon_types::osd::OsdId;
 
 impl Osd {
-    /// As `osd dump` lists it.
+    /// Returns the OSD's entry in `osd dump`.
     #[must_use]
     pub fn dump(&self, id: OsdId) -> Value {
         let addrs = &self.addrs;
@@ -37,14 +37,14 @@ impl Osd {
         })
     }
 
-    /// What it is, sorted by name as stock shows it.
+    /// Returns the state names, sorted as Ceph shows them.
     pub(super) fn state_names(&self) -> Vec<&'static str> {
         let mut names: Vec<_> = self.state.names().collect();
         names.sort_unstable();
         names
     }
 
-    /// What monitors remember of it, as `osd dump` lists that.
+    /// Returns the OSD's `osd_xinfo` entry in `osd dump`.
     #[must_use]
     pub fn dump_xinfo(&self, id: OsdId) -> Value {
         json!({
@@ -60,7 +60,7 @@ impl Osd {
     }
 }
 
-/// What stands for the socket of a blank address.
+/// The text for the socket of a blank address.
 const BLANK: &str = "(unrecognized address family 0)";
 
 fn socket(addr: &EntityAddr) -> String {
@@ -81,7 +81,7 @@ fn addrvec(addrs: &AddrVec) -> Value {
     json!({ "addrvec": addrs.0.iter().map(addr).collect::<Value>() })
 }
 
-/// One address without its type, the legacy one if there is any.
+/// Formats one address without its type, preferring the legacy one.
 fn legacy(addrs: &AddrVec) -> String {
     let legacy = addrs.0.iter().find(|addr| addr.kind == AddrType::Legacy);
     let addr = legacy.or_else(|| addrs.0.first()).copied().unwrap_or_default();

@@ -14,11 +14,11 @@ use crate::pool::{
 };
 use mon_types::osd::OsdId;
 
-/// A pool may claim any number of hit sets; no cache has so many.
+/// The limit on the grade table. `hit_set_count` is unbounded, but no real cache has this many hit sets.
 const GRADES_MAX: u32 = 4096;
 
 impl OsdMap {
-    /// All pools with their names. Their numbers come first, under `id_key`: `pool` in `osd dump`, `pool_id` in
+    /// Returns all pools with their names. The ID comes first, under `id_key`: `pool` in `osd dump`, `pool_id` in
     /// `osd pool ls detail`.
     #[must_use]
     pub fn dump_pools(&self, id_key: &str, release: Release) -> Value {
@@ -60,7 +60,7 @@ impl ReadBalance {
 }
 
 impl Pool {
-    /// What is set for a pool, without its number and name.
+    /// Returns the pool's settings, without its ID and name.
     #[must_use]
     pub fn dump(&self, release: Release) -> Map<String, Value> {
         let mut out = Map::new();
@@ -169,7 +169,8 @@ impl Pool {
         put("grade_table", self.grades().collect());
     }
 
-    /// How much a use counts that is one, two .. hit sets old: each time less by the decay rate, in percent.
+    /// Returns the grade table: the weight of an access that is one, two, .. hit sets old. Each is lower by the
+    /// decay rate, in percent.
     fn grades(&self) -> impl Iterator<Item = u32> {
         let kept = 1.0 - f64::from(self.hit_set_grade_decay_rate) / 100.0;
         let next = move |grade: &u32| Some((f64::from(*grade) * kept) as u32);
@@ -182,7 +183,7 @@ fn version(version: EVersion) -> String {
 }
 
 impl AutoscaleMode {
-    /// Its word in commands.
+    /// Returns the name used in commands.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -194,7 +195,7 @@ impl AutoscaleMode {
 }
 
 impl CacheMode {
-    /// Its word in commands.
+    /// Returns the name used in commands.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -226,7 +227,7 @@ impl HitSet {
 }
 
 impl PoolOptions {
-    /// Those that have a name, in its order.
+    /// Returns the options that have a known name, sorted by name.
     pub(super) fn named(&self) -> BTreeMap<&'static str, &OptionValue> {
         self.0.iter().filter_map(|(key, value)| Some((key.name()?, value))).collect()
     }

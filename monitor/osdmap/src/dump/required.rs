@@ -1,4 +1,4 @@
-//! The oldest clients that can follow a map.
+//! The client release and features that a map requires.
 
 use mon_types::features::Features;
 use mon_types::release::ReleaseNumber;
@@ -19,7 +19,7 @@ const REEF: ReleaseNumber = ReleaseNumber(18);
 const SQUID: ReleaseNumber = ReleaseNumber(19);
 
 impl OsdMap {
-    /// The oldest release whose clients know everything that this map makes use of.
+    /// Returns the oldest release whose clients support everything that this map uses.
     #[must_use]
     pub fn min_compat_client(&self) -> ReleaseNumber {
         let pools = || self.pools.values();
@@ -37,8 +37,8 @@ impl OsdMap {
         .max(of_crush(&self.crush))
     }
 
-    /// The features that a client needs for this map, beyond those of Jewel. One without them would send I/O to the
-    /// wrong OSDs.
+    /// Returns the features that a client needs for this map, beyond those of Jewel. A client without them would
+    /// send I/O to the wrong OSDs.
     #[must_use]
     pub fn required_features(&self) -> Features {
         let has_weight_sets = self.crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args));

@@ -1,4 +1,4 @@
-//! A map as the lines that `ceph osd dump` prints.
+//! The plain output of `ceph osd dump`.
 
 use std::fmt::Display;
 
@@ -14,7 +14,7 @@ use crate::pool::{CacheMode, HitSet, OptionValue, Pool, PoolFlags, PoolType};
 use crate::shared::SharedMap;
 use mon_types::osd::{OsdId, PoolId};
 
-/// Words that are only there when they say something.
+/// A builder for a line of space-separated words, some of them optional.
 #[derive(Default)]
 struct Words(String);
 
@@ -36,7 +36,7 @@ impl Words {
 }
 
 impl OsdMap {
-    /// What `osd dump` prints without a format where monitors are of this release.
+    /// Returns the plain output of `osd dump`, as ceph-mon of this release prints it.
     #[must_use]
     pub fn to_text(&self, release: Release) -> String {
         let mut lines = vec![
@@ -79,7 +79,7 @@ impl OsdMap {
         lines.join("\n") + "\n"
     }
 
-    /// What `osd pool ls detail` prints: the lines of pools alone.
+    /// Returns the output of `osd pool ls detail`: only the pool lines.
     #[must_use]
     pub fn pools_to_text(&self, release: Release) -> String {
         let mut lines = Vec::new();
@@ -107,7 +107,7 @@ impl OsdMap {
     }
 }
 
-/// Fractions are shown with no more digits than these.
+/// Rounds to the six significant digits that are printed.
 fn six_digits(fraction: f64) -> f64 {
     format!("{fraction:.5e}").parse().unwrap_or(fraction)
 }
@@ -126,7 +126,7 @@ fn blocklist_lines(what: &str, entries: &Blocklist, lines: &mut Vec<String>) {
 }
 
 impl Osd {
-    /// Its line in `osd dump`.
+    /// Returns the OSD's line in `osd dump`.
     #[must_use]
     pub fn to_text(&self, id: OsdId) -> String {
         let info = &self.info;
@@ -156,7 +156,7 @@ impl Osd {
 }
 
 impl Pool {
-    /// What follows its name in `osd dump`.
+    /// Returns the pool's line in `osd dump`, after its name.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut out = Words::default();

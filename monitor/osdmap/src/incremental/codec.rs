@@ -1,9 +1,9 @@
-//! The byte form of an incremental: a part for everybody, a part for OSDs, and two checksums.
+//! The encoding of an incremental: a client part, an OSD part, and two checksums.
 //!
 //! ```text
 //! ENCODE(8,7){ ENCODE(5 Luminous | 6 Mimic | 8 Nautilus | 9 Reef, 1){ .. }
 //!              ENCODE(6 Luminous | 9 Nautilus | 10 stretch mode | 11 ranges | 12 Crimson, 1){ .. }
-//!              u32 crc32c of everything but itself | u32 crc32c of the map that comes out }
+//!              u32 crc32c of everything but itself | u32 crc32c of the resulting map }
 //! ```
 
 use std::collections::BTreeMap;
@@ -20,15 +20,15 @@ use crate::features::{SERVER_MIMIC, SERVER_NAUTILUS, SERVER_REEF, encode_map};
 use crate::map::{MapFlags, OsdMap, StretchMode, checksum_of};
 use mon_types::osd::OsdId;
 
-/// No release, where "as before" is meant.
+/// The release value that means "unchanged".
 const SAME_RELEASE: u8 = 0xff;
 
 impl Incremental {
-    /// The byte form for readers with these features: maps inside are written anew as well. The checksum of the map that
-    /// comes out stays that of the form which daemons write.
+    /// Returns the encoding for a peer with these features. Embedded maps are re-encoded too. The checksum of the
+    /// resulting map remains that of the canonical encoding.
     ///
     /// # Errors
-    /// When there is a map inside that cannot be read.
+    /// [`DecodeError`] if an embedded map cannot be decoded.
     pub fn to_bytes_for(&self, reader: Features) -> Result<Vec<u8>, DecodeError> {
         let features = self.encode_features & reader;
         if features == self.encode_features {
@@ -54,14 +54,14 @@ impl Incremental {
             0u32.encode(out);
             self.full_crc.encode(out);
         });
-        let place = out.len() - 8;
-        let crc = checksum_of(&[&out[start..place], &out[place + 4..]]);
-        out[place..place + 4].copy_from_slice(&crc.to_le_bytes());
+        let crc_offset = out.len() - 8;
+        let crc = checksum_of(&[&out[start..crc_offset], &out[crc_offset + 4..]]);
+        out[crc_offset..crc_offset + 4].copy_from_slice(&crc.to_le_bytes());
     }
 
     fn encode_client_part(&self, features: Features, out: &mut Vec<u8>) {
         let version = match () {
-            // Mimic shows the bit of Reef in its earlier meaning.
+            // Mimic also sets Reef's bit, in its earlier meaning.
             () if features.contains(SERVER_REEF | SERVER_NAUTILUS) => 9,
             () if features.contains(SERVER_NAUTILUS) => 8,
             () if features.contains(SERVER_MIMIC) => 6,
@@ -179,7 +179,7 @@ fn addrs(by_osd: &BTreeMap<OsdId, AddrVec>, has_vectors: bool, features: Feature
 }
 
 impl Encode for Incremental {
-    /// The form that monitors store, written with the incremental's own features. Only clients get addresses without
+    /// Encodes with the incremental's own features, as monitors store it. Only clients get addresses without
     /// `MSG_ADDR2`, which the decoder does not accept.
     fn encode(&self, out: &mut Vec<u8>) {
         self.encode_with(self.encode_features | Features::MSG_ADDR2, out);
@@ -318,7 +318,7 @@ impl Incremental {
     }
 }
 
-/// A number where a negative one says "as before".
+/// Decodes a number for which a negative value means "unchanged".
 fn positive(input: &mut Reader<'_>) -> Result<Option<u32>, DecodeError> {
     Ok(u32::try_from(i32::decode(input)?).ok())
 }

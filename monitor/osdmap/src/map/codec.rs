@@ -1,4 +1,4 @@
-//! The byte form of a map: a part for everybody, a part for OSDs, and a checksum over both.
+//! The encoding of a map: a client part, an OSD part, and a checksum over both.
 //!
 //! ```text
 //! ENCODE(8,7){ ENCODE(6 Luminous | 7 Mimic | 9 Nautilus | 10 Reef, 1){ .. }
@@ -20,19 +20,20 @@ use crate::osd::{Osd, OsdAddrs, OsdXinfo, Share};
 use crate::shared::{SharedList, SharedMap};
 use mon_types::osd::PoolId;
 
-/// The fewest bytes that the part for everybody has for an OSD: state, weight, no addresses.
+/// The minimum bytes per OSD in the client part: state, weight and no addresses.
 const OSD_SIZE_MIN: u64 = 13;
-/// With four pairs of IPv4 addresses, and its part of the CRUSH map.
+/// The typical bytes per OSD, with four pairs of IPv4 addresses and its part of the CRUSH map.
 const OSD_SIZE_USUAL: usize = 448;
 
 impl OsdMap {
-    /// What daemons write this map with; every checksum of it means this form.
+    /// Returns the features of the canonical encoding, which daemons use and every checksum refers to.
     #[must_use]
     pub fn encode_features(&self) -> Features {
         features::of_release(self.require_osd_release)
     }
 
-    /// The byte form for readers with these features: as daemons write the map, without what such a reader does not know.
+    /// Returns the encoding for a peer with these features: the canonical one, without what the peer does not
+    /// support.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Vec<u8> {
         let features = self.encode_features() & reader;
@@ -48,7 +49,7 @@ impl OsdMap {
         out
     }
 
-    /// The map's checksum, as the last bytes of its form say it.
+    /// Returns the checksum stored in the last bytes of an encoded map.
     #[must_use]
     pub fn full_crc(bytes: &[u8]) -> Option<u32> {
         bytes.last_chunk().map(|crc| u32::from_le_bytes(*crc))
@@ -56,7 +57,7 @@ impl OsdMap {
 
     fn encode_client_part(&self, features: Features, out: &mut Vec<u8>) {
         let version = match () {
-            // Mimic shows the bit of Reef in its earlier meaning.
+            // Mimic also sets Reef's bit, in its earlier meaning.
             () if features.contains(SERVER_REEF | SERVER_NAUTILUS) => 10,
             () if features.contains(SERVER_NAUTILUS) => 9,
             () if features.contains(SERVER_MIMIC) => 7,
@@ -149,7 +150,7 @@ impl OsdMap {
     }
 }
 
-/// The checksum over all parts. Ceph starts with all bits set and does not invert the result.
+/// Computes the checksum over all parts. Ceph starts with all bits set and does not invert the result.
 pub(crate) fn checksum_of(parts: &[&[u8]]) -> u32 {
     !parts.iter().fold(0, |crc, part| crc32c::crc32c_append(crc, part))
 }
@@ -164,7 +165,7 @@ fn each(osds: &SharedList<Osd>, out: &mut Vec<u8>, mut part: impl FnMut(&Osd, &m
 }
 
 impl Encode for OsdMap {
-    /// The form that every daemon writes, see [`OsdMap::encode_features`].
+    /// Appends the canonical encoding, see [`OsdMap::encode_features`].
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.to_bytes_for(self.encode_features()));
     }
@@ -194,7 +195,7 @@ impl Decode for OsdMap {
 }
 
 impl OsdMap {
-    /// Gives the OSDs with what is known of them so far.
+    /// Decodes the client part, and returns the partly filled OSD entries.
     fn decode_client_part(&mut self, version: u8, input: &mut Reader<'_>) -> Result<Vec<Osd>, DecodeError> {
         if version < 6 {
             return Err(DecodeError::Invalid { what: "OSDMap version for clients", value: version.into() });
@@ -312,7 +313,7 @@ fn decode_list<T: Decode>(input: &mut Reader<'_>) -> Result<Arc<[T]>, DecodeErro
     Vec::<T>::decode(input).map(Into::into)
 }
 
-/// Reads a list that has a value for each OSD.
+/// Decodes a list that has one value per OSD.
 fn fill<T: Decode>(
     osds: &mut [Osd],
     input: &mut Reader<'_>,
@@ -328,7 +329,7 @@ fn fill<T: Decode>(
     Ok(())
 }
 
-/// Numbers without an OSD go on sharing their empty addresses.
+/// Sets an OSD's addresses unless they are empty, so that unused IDs keep sharing one empty value.
 fn set_addrs(osd: &mut Osd, value: AddrVec, which: impl FnOnce(&mut OsdAddrs) -> &mut AddrVec) {
     if !value.0.is_empty() {
         *which(Arc::make_mut(&mut osd.addrs)) = value;

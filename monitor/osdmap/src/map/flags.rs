@@ -1,57 +1,57 @@
-//! Settings for a whole cluster.
+//! Cluster-wide OSD map flags.
 
 use crate::bits::bits;
 
 bits! {
-    /// Settings for the whole cluster: `CEPH_OSDMAP_*`, in the order in which they are listed.
+    /// Cluster-wide flags: `CEPH_OSDMAP_*`, in output order.
     MapFlags(u32) {
-        /// No space is left.
+        /// The cluster is nearly full.
         NEARFULL = 1, "nearfull";
-        /// No writes, because no space is left.
+        /// The cluster is full, and writes are blocked.
         FULL = 1 << 1, "full";
-        /// Clients do not read.
+        /// Client reads are paused.
         PAUSERD = 1 << 2, "pauserd";
-        /// Clients do not write.
+        /// Client writes are paused.
         PAUSEWR = 1 << 3, "pausewr";
-        /// OSDs do not recover; from before there were two words for it.
+        /// Recovery is paused. It predates `nobackfill` and `norecover`.
         PAUSEREC = 1 << 4, "pauserec";
-        /// OSDs stay down.
+        /// OSDs are not marked up.
         NOUP = 1 << 5, "noup";
-        /// OSDs stay up.
+        /// OSDs are not marked down.
         NODOWN = 1 << 6, "nodown";
-        /// OSDs stay in.
+        /// OSDs are not marked out.
         NOOUT = 1 << 7, "noout";
-        /// OSDs stay out.
+        /// OSDs are not marked in.
         NOIN = 1 << 8, "noin";
-        /// Data is not moved.
+        /// Backfill is disabled.
         NOBACKFILL = 1 << 9, "nobackfill";
-        /// Data is moved only where copies are missing.
+        /// Data is moved only for degraded PGs.
         NOREBALANCE = 1 << 14, "norebalance";
-        /// Missing copies are not made.
+        /// Recovery is disabled.
         NORECOVER = 1 << 10, "norecover";
-        /// Nothing is scrubbed.
+        /// Scrubbing is disabled.
         NOSCRUB = 1 << 11, "noscrub";
-        /// Nothing is scrubbed deeply.
+        /// Deep scrubbing is disabled.
         NODEEP_SCRUB = 1 << 12, "nodeep-scrub";
-        /// Caches are neither flushed nor emptied.
+        /// Cache tiers neither flush nor evict.
         NOTIERAGENT = 1 << 13, "notieragent";
         /// Snapshots are not trimmed.
         NOSNAPTRIM = 1 << 21, "nosnaptrim";
         /// Objects sort by reversed hashes.
         SORTBITWISE = 1 << 15, "sortbitwise";
-        /// Before releases had a field.
+        /// Legacy: requires Jewel OSDs. It predates `require_osd_release`.
         REQUIRE_JEWEL = 1 << 16, "require_jewel_osds";
-        /// Before releases had a field.
+        /// Legacy: requires Kraken OSDs. It predates `require_osd_release`.
         REQUIRE_KRAKEN = 1 << 17, "require_kraken_osds";
-        /// Before releases had a field.
+        /// Legacy: requires Luminous OSDs. It predates `require_osd_release`.
         REQUIRE_LUMINOUS = 1 << 18, "require_luminous_osds";
         /// Recovery deletes objects.
         RECOVERY_DELETES = 1 << 19, "recovery_deletes";
-        /// Snapshots of before Octopus are dealt with.
+        /// Legacy snapshots have been converted.
         PURGED_SNAPDIRS = 1 << 20, "purged_snapdirs";
-        /// Logs of groups have a hard limit.
+        /// PG logs have a hard limit.
         PGLOG_HARDLIMIT = 1 << 22, "pglog_hardlimit";
-        /// Nothing scales pools.
+        /// The PG autoscaler is disabled.
         NOAUTOSCALE = 1 << 23, "noautoscale";
     }
 }

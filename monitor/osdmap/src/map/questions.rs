@@ -1,4 +1,4 @@
-//! What monitors, clients and tools ask of a map.
+//! Queries on a map, for monitors, clients and tools.
 
 use std::sync::Arc;
 
@@ -13,104 +13,104 @@ use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
 
 impl OsdMap {
-    /// One more than the highest number that an OSD may have.
+    /// Returns one more than the highest possible OSD ID.
     #[must_use]
     pub fn max_osd(&self) -> i32 {
         // Bounded by MAX_OSD_LIMIT.
         self.osds.len() as i32
     }
 
-    /// What belongs to a number, whether there is such an OSD or not; none from `max_osd` on.
+    /// Returns the entry for an ID, whether or not the OSD exists, or `None` from `max_osd` on.
     #[must_use]
     pub fn osd(&self, id: OsdId) -> Option<&Osd> {
         self.osds.get(id.index()?)
     }
 
-    /// All OSDs that exist.
+    /// Returns all OSDs that exist.
     pub fn existing(&self) -> impl Iterator<Item = (OsdId, &Osd)> {
         (0..).map(OsdId).zip(self.osds.iter()).filter(|(_, osd)| osd.exists())
     }
 
-    /// Whether there is such an OSD.
+    /// Whether the OSD exists.
     #[must_use]
     pub fn exists(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(Osd::exists)
     }
 
-    /// Whether it runs.
+    /// Whether the OSD is up.
     #[must_use]
     pub fn is_up(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(Osd::is_up)
     }
 
-    /// Whether it exists and does not run.
+    /// Whether the OSD exists and is down.
     #[must_use]
     pub fn is_down(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(|osd| osd.exists() && !osd.is_up())
     }
 
-    /// Whether data is placed on it.
+    /// Whether the OSD is in, so that data is placed on it.
     #[must_use]
     pub fn is_in(&self, id: OsdId) -> bool {
         self.osd(id).is_some_and(Osd::is_in)
     }
 
-    /// How much of its CRUSH weight counts; nothing when there is no such OSD.
+    /// Returns the OSD's override weight, or zero if there is no such OSD.
     #[must_use]
     pub fn weight(&self, id: OsdId) -> Share {
         self.osd(id).map_or(Share::NONE, |osd| osd.weight)
     }
 
-    /// What is set for it, as flags of its own.
+    /// Returns the OSD's own state flags.
     #[must_use]
     pub fn state(&self, id: OsdId) -> OsdState {
         self.osd(id).map(|osd| osd.state).unwrap_or_default()
     }
 
-    /// Where it listens.
+    /// Returns the OSD's addresses.
     #[must_use]
     pub fn addrs(&self, id: OsdId) -> Option<&OsdAddrs> {
         self.osd(id).filter(|osd| osd.exists()).map(|osd| &*osd.addrs)
     }
 
-    /// The OSD that runs at exactly these addresses for clients.
+    /// Returns the OSD that is up at exactly these public addresses.
     #[must_use]
     pub fn up_osd_at(&self, client: &AddrVec) -> Option<OsdId> {
         self.existing().find(|(_, osd)| osd.is_up() && osd.addrs.client == *client).map(|(id, _)| id)
     }
 
-    /// A pool by number.
+    /// Looks up a pool by ID.
     #[must_use]
     pub fn pool(&self, id: PoolId) -> Option<&Arc<Pool>> {
         self.pools.get(&id)
     }
 
-    /// The number of the pool that is called so.
+    /// Looks up a pool's ID by name.
     #[must_use]
     pub fn pool_named(&self, name: &str) -> Option<PoolId> {
         self.pool_names.iter().find(|(_, known)| **known == *name).map(|(id, _)| *id)
     }
 
-    /// What a pool is called.
+    /// Returns a pool's name.
     #[must_use]
     pub fn pool_name(&self, id: PoolId) -> Option<&Text> {
         self.pool_names.get(&id)
     }
 
-    /// The same for people and scripts: nothing at all for one that is gone.
+    /// Returns a pool's name for output, or an empty string if the pool does not exist.
     #[must_use]
     pub fn name_of_pool(&self, id: PoolId) -> String {
         self.pool_name(id).map(Text::to_string).unwrap_or_default()
     }
 
-    /// Whether its pool is there and has that many groups.
+    /// Whether the PG's pool exists and has that many PGs.
     #[must_use]
     pub fn has_pg(&self, pg: PgId) -> bool {
         self.pool(pg.pool).is_some_and(|pool| pg.seed < pool.pg_num)
     }
 
-    /// When the client at this address is let in again, as the map has it; none when it is not kept out. Entries stay
-    /// until a monitor removes them, and OSDs turn clients away until then.
+    /// Returns when the blocklisting of a client expires, or `None` if it is not blocklisted. OSDs reject the
+    /// client until a monitor removes the entry.
     #[must_use]
     pub fn blocklisted_until(&self, addr: &EntityAddr) -> Option<UTime> {
         blocked_until(&self.blocklist, &self.range_blocklist, addr)

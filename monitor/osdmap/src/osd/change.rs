@@ -1,4 +1,4 @@
-//! What an incremental does to one OSD.
+//! Applies an incremental to one OSD.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,12 +8,12 @@ use crate::incremental::Incremental;
 use mon_types::osd::OsdId;
 
 impl Incremental {
-    /// Which bits of an OSD's state turn over. An entry without any is Ceph's old way to say `UP`.
+    /// Returns the state bits of an OSD that are toggled. An empty entry is Ceph's legacy encoding of `UP`.
     pub(crate) fn turned_bits(&self, id: OsdId) -> Option<OsdState> {
         self.new_state.get(&id).map(|change| if change.is_empty() { OsdState::UP } else { *change })
     }
 
-    /// The OSDs that it says anything of.
+    /// Returns the OSDs that this incremental changes.
     pub(crate) fn touched_osds(&self) -> BTreeSet<OsdId> {
         let keys = [
             self.new_up_client.keys().chain(self.new_up_cluster.keys()),
@@ -33,7 +33,7 @@ impl Incremental {
 }
 
 impl Osd {
-    /// Becomes what it is in the next map. Says whether that map has to list affinities.
+    /// Updates the OSD to its state in the next map. Returns whether that map must encode primary affinities.
     pub(crate) fn apply(&mut self, id: OsdId, inc: &Incremental) -> bool {
         if let Some(weight) = inc.new_weight.get(&id) {
             self.set_weight(*weight);
@@ -74,7 +74,7 @@ impl Osd {
         is_removed || affinity.is_some()
     }
 
-    /// An OSD that has a weight is there, and in because somebody wants it so.
+    /// Sets the weight. A nonzero weight makes the OSD exist and marks it in explicitly.
     fn set_weight(&mut self, weight: Share) {
         self.weight = weight;
         if weight != Share::NONE {
@@ -83,14 +83,14 @@ impl Osd {
         }
     }
 
-    /// Turns state bits over. Says whether that removed the OSD, with everything but its weight.
+    /// Toggles state bits. Returns whether that removed the OSD, which resets everything but its weight.
     fn turn_over(&mut self, change: OsdState, inc: &Incremental) -> bool {
-        let ends = |bit| self.state.contains(bit) && change.contains(bit);
-        if ends(OsdState::EXISTS) {
+        let clears = |bit| self.state.contains(bit) && change.contains(bit);
+        if clears(OsdState::EXISTS) {
             *self = Self { weight: self.weight, ..Self::default() };
             return true;
         }
-        if ends(OsdState::UP) {
+        if clears(OsdState::UP) {
             self.info.down_at = inc.epoch;
             self.xinfo.down_stamp = inc.modified;
         }

@@ -1,4 +1,4 @@
-//! Placement by a whole map.
+//! PG mapping with a full OSD map.
 
 use std::sync::Arc;
 
@@ -9,21 +9,21 @@ use crate::placement::{Exceptions, Osds, Placed, PoolPlacement, PoolShape};
 use crate::pool::{Pool, PoolFlags, PoolType};
 use mon_types::osd::{OsdId, PgId, PoolId};
 
-/// What a map says of where groups are, made ready for many questions: the CRUSH map is compiled once.
+/// A map prepared for many PG lookups: the CRUSH map is compiled once.
 #[derive(Debug)]
 pub struct Placement<'a> {
     pub(super) map: &'a OsdMap,
     compiled: Arc<Compiled>,
 }
 
-/// The part of a [`Placement`] that takes time in proportion to the cluster. It can be cached with its map.
+/// The part of a [`Placement`] whose cost grows with the cluster. It can be cached with its map.
 #[derive(Debug)]
 pub struct Compiled {
     mapper: Mapper,
     osds: Osds,
 }
 
-/// Answers for the groups of one pool.
+/// Maps the PGs of one pool, with the map's overrides.
 #[derive(Debug)]
 pub struct PoolGroups<'a> {
     map: &'a OsdMap,
@@ -32,13 +32,13 @@ pub struct PoolGroups<'a> {
 }
 
 impl OsdMap {
-    /// Makes the map ready to be asked where groups are.
+    /// Prepares the map for PG lookups.
     #[must_use]
     pub fn placement(&self) -> Placement<'_> {
         self.placement_with(self.compile().into())
     }
 
-    /// As [`Self::placement`], with the result of [`Self::compile`] on this same map.
+    /// Like [`Self::placement`], with the result of [`Self::compile`] on this same map.
     #[must_use]
     pub fn placement_with(&self, compiled: Arc<Compiled>) -> Placement<'_> {
         Placement { map: self, compiled }
@@ -61,7 +61,7 @@ impl OsdMap {
 }
 
 impl Placement<'_> {
-    /// The groups of a pool; none when there is no such pool.
+    /// Returns the mapper for a pool's PGs, or `None` if there is no such pool.
     #[must_use]
     pub fn pool(&self, id: PoolId) -> Option<PoolGroups<'_>> {
         let shape = PoolShape::of(id, self.map.pool(id)?);
@@ -69,7 +69,7 @@ impl Placement<'_> {
         Some(PoolGroups { map: self.map, id, placement: PoolPlacement::new(mapper, osds, shape) })
     }
 
-    /// One group; none when there is no such pool.
+    /// Maps one PG. Returns `None` if there is no such pool.
     #[must_use]
     pub fn place(&self, pg: PgId) -> Option<Placed> {
         Some(self.pool(pg.pool)?.place(pg.seed))
@@ -77,7 +77,7 @@ impl Placement<'_> {
 }
 
 impl PoolGroups<'_> {
-    /// Places one group.
+    /// Maps one PG.
     pub fn place(&mut self, seed: u32) -> Placed {
         let pg = PgId::new(self.id, seed);
         let numbers = |osds: &[OsdId]| osds.iter().map(|osd| osd.0).collect::<Vec<_>>();
@@ -100,8 +100,8 @@ impl PoolGroups<'_> {
 }
 
 impl PoolGroups<'_> {
-    /// The OSDs of a group, whether they are up or not: by the rule, and with what was placed by hand. Its primary makes no
-    /// difference here.
+    /// Returns the OSDs of a PG, up or not: by the rule alone, and with upmaps applied. `pg_upmap_primary` is
+    /// ignored.
     pub(crate) fn by_rule_and_hand(&mut self, seed: u32) -> (Vec<i32>, Vec<i32>) {
         let pg = PgId::new(self.id, seed);
         let upmap = self.map.pg_upmap.get(&pg).map(|osds| osds.iter().map(|osd| osd.0).collect::<Vec<_>>());
@@ -109,15 +109,15 @@ impl PoolGroups<'_> {
         let items: Vec<_> =
             items.into_iter().flat_map(|items| items.iter()).map(|(from, to)| (from.0, to.0)).collect();
         let exceptions = Exceptions { upmap: upmap.as_deref(), upmap_items: &items, ..Exceptions::default() };
-        let by_rule = self.placement.by_rule(seed);
-        let mut by_hand = by_rule.clone();
-        self.placement.apply_upmaps(&mut by_hand, &exceptions);
-        (by_rule, by_hand)
+        let raw = self.placement.by_rule(seed);
+        let mut upmapped = raw.clone();
+        self.placement.apply_upmaps(&mut upmapped, &exceptions);
+        (raw, upmapped)
     }
 }
 
 impl PoolShape {
-    /// What placement needs of a pool.
+    /// Extracts the settings that placement needs from a pool.
     #[must_use]
     pub fn of(id: PoolId, pool: &Pool) -> Self {
         Self {
@@ -133,8 +133,8 @@ impl PoolShape {
 }
 
 impl Pool {
-    /// An acting set in the order in which `pg_temp` stores it. With `allow_ec_optimizations` the shards that can be
-    /// primary come first, because every client takes the first OSD of the entry as the primary.
+    /// Returns an acting set in the order in which `pg_temp` stores it. With `allow_ec_optimizations` the shards
+    /// that can be primary come first, because every client takes the first OSD of the entry as the primary.
     #[must_use]
     pub fn pg_temp_of(&self, acting: &[OsdId]) -> Vec<OsdId> {
         let mut shards: Vec<_> = acting.iter().copied().enumerate().collect();

@@ -1,4 +1,4 @@
-//! Placing every group of a map, on all threads of rayon's current pool.
+//! Maps all PGs of a map in parallel, on rayon's current thread pool.
 
 use std::collections::BTreeMap;
 
@@ -8,46 +8,46 @@ use rayon::prelude::*;
 use super::{Placement, PoolGroups, PoolShape};
 use crate::map::OsdMap;
 
-/// Fewer groups are not worth another thread.
+/// The minimum number of PGs that is worth another thread.
 const GROUPS_PER_THREAD_MIN: usize = 128;
-/// A map may claim billions of groups. Four times what the largest clusters have is still placed.
+/// The maximum number of PGs to map, four times that of the largest clusters. A map may claim billions.
 const GROUPS_MAX: u64 = 1 << 22;
 
-/// The groups that belong on each OSD, whether it is up or not.
+/// An index of the PGs that map to each OSD, whether it is up or not.
 #[derive(Debug)]
 pub struct GroupsByOsd {
     map: OsdMap,
-    /// Sorted by OSD.
+    /// For each pool, pairs of OSD and seed, sorted by OSD.
     seeds: BTreeMap<PoolId, Vec<(i32, u32)>>,
 }
 
 impl Placement<'_> {
-    /// Asks something about each of a pool's first groups, and returns the answers in order; none in a map with
-    /// more than [`GROUPS_MAX`].
+    /// Runs a query for each of a pool's first `count` PGs, and returns the results in order. The result is empty
+    /// if the map has more than [`PGS_MAX`] PGs.
     pub(crate) fn each<T: Send>(
         &self,
         pool: PoolId,
         count: u32,
-        ask: impl Fn(&mut PoolGroups<'_>, u32) -> T + Sync,
+        query: impl Fn(&mut PoolGroups<'_>, u32) -> T + Sync,
     ) -> Vec<T> {
         if self.map.pools.iter().map(|(_, pool)| u64::from(pool.pg_num)).sum::<u64>() > GROUPS_MAX {
             return Vec::new();
         }
         let seeds = (0..count).into_par_iter().with_min_len(GROUPS_PER_THREAD_MIN);
         seeds
-            .map_init(|| self.pool(pool), |groups, seed| Some(ask(groups.as_mut()?, seed)))
+            .map_init(|| self.pool(pool), |pgs, seed| Some(query(pgs.as_mut()?, seed)))
             .flatten_iter()
             .collect()
     }
 }
 
 impl GroupsByOsd {
-    /// Takes microseconds for each group. Empty if there are more than four million.
+    /// Builds the index, which takes microseconds per PG. It is empty if there are more than four million PGs.
     #[must_use]
     pub fn of(map: &OsdMap) -> Self {
         let placement = map.placement();
         let of_pool = |id: PoolId, count: u32| {
-            let members = placement.each(id, count, |groups, seed| groups.by_rule_and_hand(seed).1);
+            let members = placement.each(id, count, |pgs, seed| pgs.by_rule_and_hand(seed).1);
             let mut seeds: Vec<_> = (0..)
                 .zip(&members)
                 .flat_map(|(seed, osds)| osds.iter().map(move |osd| (*osd, seed)))
@@ -62,7 +62,7 @@ impl GroupsByOsd {
         }
     }
 
-    /// The groups of one OSD.
+    /// Returns the PGs of one OSD.
     pub fn on(&self, OsdId(osd): OsdId) -> impl Iterator<Item = PgId> {
         self.seeds.iter().flat_map(move |(pool, seeds)| {
             let from = &seeds[seeds.partition_point(|(other, _)| *other < osd)..];
@@ -70,7 +70,7 @@ impl GroupsByOsd {
         })
     }
 
-    /// Whether a later map of the same cluster would give the same.
+    /// Whether the index is still valid for a later map of the same cluster.
     #[must_use]
     pub fn holds_for(&self, map: &OsdMap) -> bool {
         let pools = |map: &OsdMap| {
@@ -93,13 +93,13 @@ mod tests {
     use crate::pool::Pool;
 
     #[test]
-    fn all_groups_are_asked_in_order_unless_they_are_too_many() {
-        let asked = |pg_num| {
+    fn all_pgs_are_visited_in_order_unless_there_are_too_many() {
+        let visited = |pg_num| {
             let mut inc = Incremental::after(&OsdMap::default());
             inc.new_pools.insert(PoolId(1), Pool { pg_num, ..Pool::default() });
             OsdMap::default().apply(&inc).unwrap().placement().each(PoolId(1), pg_num, |_, seed| seed)
         };
-        assert!(asked(20_000).into_iter().eq(0..20_000));
-        assert!(asked(u32::MAX).is_empty());
+        assert!(visited(20_000).into_iter().eq(0..20_000));
+        assert!(visited(u32::MAX).is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! The byte form of a pool. Each release appended fields; an older reader gets the form that it knows.
+//! The encoding of a pool. Each release appended fields, and an older peer gets the version that it supports.
 //!
 //! ```text
 //! ENCODE(v, 5): v 26 Luminous | 27 Mimic | 29 Nautilus | 30 stretched | 32 Tentacle
@@ -29,14 +29,14 @@ impl Pool {
         }
     }
 
-    /// Appends the byte form for readers with these features.
+    /// Appends the encoding for a peer with these features.
     pub fn encode(&self, features: Features, out: &mut Vec<u8>) {
         let version = self.version(features);
         envelope(out, version, 5, |out| {
             out.extend_from_slice(&[self.kind as u8, self.size, self.crush_rule, self.object_hash]);
             self.pg_num.encode(out);
             self.pgp_num.encode(out);
-            // Localised groups, long gone.
+            // Localized PGs (obsolete).
             0u64.encode(out);
             self.last_change.encode(out);
             self.snap_seq.encode(out);
@@ -46,7 +46,7 @@ impl Pool {
             self.auid.encode(out);
             let later = PoolFlags::SELFMANAGED_SNAPS.with(PoolFlags::POOL_SNAPS).with(PoolFlags::CREATING);
             if version >= VERSION_MIMIC { self.flags } else { self.flags.without(later) }.encode(out);
-            // How long to replay after a crash, long gone.
+            // The crash replay interval (obsolete).
             0u32.encode(out);
             self.min_size.encode(out);
             self.quota_max_bytes.encode(out);
@@ -93,7 +93,7 @@ impl Pool {
         self.pg_num_target.encode(out);
         self.pgp_num_target.encode(out);
         self.pg_num_pending.encode(out);
-        // Two epochs around merges, gone since.
+        // Two merge epochs (obsolete).
         0u64.encode(out);
         self.last_force_op_resend.encode(out);
         out.push(self.pg_autoscale_mode as u8);
@@ -235,7 +235,7 @@ fn decode_autoscale_mode(input: &mut Reader<'_>) -> Result<AutoscaleMode, Decode
     }
 }
 
-/// Seven bits in a byte, lowest first; the top bit says that more follow.
+/// Encodes seven bits per byte, lowest first. The top bit is set if more bytes follow.
 fn encode_varint(mut value: u64, out: &mut Vec<u8>) {
     while value > 0x7f {
         out.push(value as u8 | 0x80);
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_reader_gets_what_it_knows() {
+    fn older_peers_get_the_version_they_support() {
         let stretched = PeeringCrush {
             bucket_count: 2,
             bucket_target: 2,

@@ -1,4 +1,4 @@
-//! How a cache tier notes which objects were used.
+//! Hit set parameters: how a cache tier tracks object accesses.
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
@@ -9,7 +9,7 @@ use mon_types::encode::{Decode, DecodeError, Encode, Reader, envelope};
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum HitSet {
-    /// Not at all.
+    /// No hit set.
     #[default]
     None,
     /// A list of hashes.
@@ -24,11 +24,11 @@ pub enum HitSet {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Bloom {
-    /// How many of a million answers may be wrong.
+    /// The false positive probability, in millionths.
     pub false_positives_micro: u32,
-    /// For how many objects.
+    /// The expected number of objects.
     pub target_size: u64,
-    /// What hashes start from.
+    /// The hash seed.
     pub seed: u64,
 }
 

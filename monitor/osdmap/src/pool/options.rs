@@ -1,4 +1,4 @@
-//! What can be set for a pool without a field of its own: `pool_opts_t`.
+//! Pool options, the settings without a field of their own: `pool_opts_t`.
 
 use std::collections::BTreeMap;
 
@@ -8,32 +8,32 @@ use mon_types::features::Features;
 use crate::features::{SERVER_NAUTILUS, encode_map};
 use crate::text::Text;
 
-/// Options of a pool by number. What a newer release has added is kept.
+/// The options of a pool, by key. Options of newer releases are preserved.
 ///
 /// ```text
 /// ENCODE(2 | 1 before Nautilus, 1){ map< i32 option, { i32 kind | string (0), i64 (1) or f64 (2) } > }
 /// ```
 ///
-/// The first version has 32 bits for whole numbers.
+/// Version 1 encodes integers in 32 bits.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct PoolOptions(pub BTreeMap<PoolOption, OptionValue>);
 
-/// An option's number.
+/// The numeric key of an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct PoolOption(pub i32);
 
-/// What an option is set to.
+/// The value of an option.
 #[derive(Debug, Clone, PartialEq)]
 pub enum OptionValue {
-    /// Text.
+    /// A string.
     Text(Text),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// A fraction.
+    /// A floating-point number.
     Float(f64),
 }
 
-/// Names by number.
+/// The option names, indexed by key.
 const NAMES: [&str; 26] = [
     "scrub_min_interval",
     "scrub_max_interval",
@@ -64,13 +64,13 @@ const NAMES: [&str; 26] = [
 ];
 
 impl PoolOption {
-    /// The option of this name.
+    /// Looks up an option by name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         NAMES.iter().position(|known| *known == name).map(|at| Self(at as i32))
     }
 
-    /// Its name; none for numbers of newer releases.
+    /// Returns the option's name, or `None` for keys of newer releases.
     #[must_use]
     pub fn name(self) -> Option<&'static str> {
         NAMES.get(usize::try_from(self.0).ok()?).copied()
@@ -78,7 +78,7 @@ impl PoolOption {
 }
 
 impl PoolOptions {
-    /// Appends the byte form for readers with these features.
+    /// Appends the encoding for a peer with these features.
     pub fn encode(&self, features: Features, out: &mut Vec<u8>) {
         let version = if features.contains(SERVER_NAUTILUS) { 2 } else { 1 };
         envelope(out, version, 1, |out| {

@@ -1,11 +1,11 @@
-//! A list by number.
+//! A copy-on-write list.
 
 use std::sync::Arc;
 
-/// How many elements a chunk has; the last one may have fewer.
+/// The number of elements per chunk. The last chunk may have fewer.
 const CHUNK: usize = 64;
 
-/// A list whose copies share memory.
+/// A list whose clones share memory.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SharedList<T> {
     chunks: Arc<Vec<Arc<Vec<T>>>>,
@@ -19,25 +19,25 @@ impl<T> Default for SharedList<T> {
 }
 
 impl<T: Clone> SharedList<T> {
-    /// How many elements there are.
+    /// Returns the number of elements.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are none.
+    /// Whether the list is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The element at a place.
+    /// Returns the element at `index`.
     #[must_use]
     pub fn get(&self, index: usize) -> Option<&T> {
         self.chunks.get(index / CHUNK)?.get(index % CHUNK)
     }
 
-    /// The element at a place, to be changed. Copies keep theirs.
+    /// Returns the element at `index` for modification. Clones are not affected.
     pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
         if index >= self.len {
             return None;
@@ -46,13 +46,13 @@ impl<T: Clone> SharedList<T> {
         Arc::make_mut(chunk).get_mut(index % CHUNK)
     }
 
-    /// All elements in order.
+    /// Returns all elements in order.
     pub fn iter(&self) -> impl Iterator<Item = &T> + Clone {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
     }
 
-    /// Makes the list `len` long: drops what is beyond, or appends copies of `value`. Those share memory too, so a
-    /// length that means nothing costs next to nothing.
+    /// Resizes the list to `len`, truncating it or appending copies of `value`. The appended chunks share memory
+    /// too, so a bogus length costs almost nothing.
     pub fn resize(&mut self, len: usize, value: &T) {
         let chunks = Arc::make_mut(&mut self.chunks);
         chunks.truncate(len.div_ceil(CHUNK));
@@ -72,7 +72,7 @@ impl<T: Clone> SharedList<T> {
         self.len = len;
     }
 
-    /// How many chunks are the same memory in both, of how many that this one has.
+    /// Returns the number of chunks shared with `other`, and this list's total number of chunks.
     #[must_use]
     pub fn shared_with(&self, other: &Self) -> (usize, usize) {
         let same = self.chunks.iter().zip(other.chunks.iter()).filter(|(a, b)| Arc::ptr_eq(a, b)).count();
@@ -108,21 +108,21 @@ mod tests {
     proptest! {
         #[test]
         fn behaves_as_a_vec(lengths in prop::collection::vec(0usize..300, 1..8), writes in prop::collection::vec((0usize..300, any::<u8>()), 0..40)) {
-            let (mut ours, mut model) = (SharedList::default(), Vec::new());
+            let (mut list, mut model) = (SharedList::default(), Vec::new());
             for (round, len) in lengths.into_iter().enumerate() {
-                ours.resize(len, &(round as u8));
+                list.resize(len, &(round as u8));
                 model.resize(len, round as u8);
-                let before = ours.clone();
+                let before = list.clone();
                 let kept = model.clone();
                 for (index, value) in &writes {
-                    match (ours.get_mut(*index), model.get_mut(*index)) {
+                    match (list.get_mut(*index), model.get_mut(*index)) {
                         (Some(a), Some(b)) => (*a, *b) = (*value, *value),
                         (a, b) => prop_assert_eq!(a, b),
                     }
                 }
-                prop_assert!(ours.iter().eq(&model) && ours.len() == model.len());
+                prop_assert!(list.iter().eq(&model) && list.len() == model.len());
                 prop_assert!(before.iter().eq(&kept), "a copy has changed");
-                prop_assert_eq!(&model.iter().copied().collect::<SharedList<_>>(), &ours);
+                prop_assert_eq!(&model.iter().copied().collect::<SharedList<_>>(), &list);
             }
         }
     }

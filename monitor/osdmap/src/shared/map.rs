@@ -1,17 +1,17 @@
-//! A sorted map.
+//! A copy-on-write sorted map.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-/// A chunk that grows beyond this is cut in two.
+/// A chunk that grows beyond this many entries is split.
 const CHUNK_MAX: usize = 128;
-/// A chunk that shrinks below this joins its neighbour, if both fit in one.
+/// A chunk that shrinks below this many entries is merged with its neighbour, if both fit in one.
 const CHUNK_MIN: usize = 32;
 
 type Chunk<K, V> = Arc<Vec<(K, V)>>;
 
-/// A sorted map whose copies share memory. No chunk is empty.
+/// A sorted map whose clones share memory. No chunk is empty.
 #[derive(Debug, Clone)]
 pub struct SharedMap<K, V> {
     chunks: Arc<Vec<Chunk<K, V>>>,
@@ -25,28 +25,28 @@ impl<K, V> Default for SharedMap<K, V> {
 }
 
 impl<K: PartialEq, V: PartialEq> PartialEq for SharedMap<K, V> {
-    /// Equal content; how it is cut into chunks does not matter.
+    /// Compares the entries, regardless of how they are split into chunks.
     fn eq(&self, other: &Self) -> bool {
-        let (ours, theirs) = (self.chunks.iter(), other.chunks.iter());
+        let (left, right) = (self.chunks.iter(), other.chunks.iter());
         Arc::ptr_eq(&self.chunks, &other.chunks)
-            || self.len == other.len && ours.flat_map(|c| c.iter()).eq(theirs.flat_map(|c| c.iter()))
+            || self.len == other.len && left.flat_map(|c| c.iter()).eq(right.flat_map(|c| c.iter()))
     }
 }
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
-    /// How many entries there are.
+    /// Returns the number of entries.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are none.
+    /// Whether the map is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The chunk in which a key is, if it is anywhere, and its place there or where it would go.
+    /// Returns the chunk for a key, and the key's position in it or its insertion point.
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> (usize, Result<usize, usize>)
     where
         K: Borrow<Q>,
@@ -55,24 +55,24 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
             chunk.first().is_some_and(|(k, _)| key.cmp(k.borrow()) != Ordering::Less)
         });
         let chunk = after.saturating_sub(1);
-        let place = self
+        let position = self
             .chunks
             .get(chunk)
             .map_or(Err(0), |c| c.binary_search_by(|(k, _)| key.cmp(k.borrow()).reverse()));
-        (chunk, place)
+        (chunk, position)
     }
 
-    /// What belongs to a key.
+    /// Returns the value of a key.
     #[must_use]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.find(key);
-        Some(&self.chunks.get(chunk)?.get(place.ok()?)?.1)
+        let (chunk, position) = self.find(key);
+        Some(&self.chunks.get(chunk)?.get(position.ok()?)?.1)
     }
 
-    /// Whether a key is there.
+    /// Whether the map contains a key.
     #[must_use]
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
@@ -81,20 +81,20 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.get(key).is_some()
     }
 
-    /// What belongs to a key, to be changed. Copies keep theirs.
+    /// Returns the value of a key for modification. Clones are not affected.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.find(key);
-        let place = place.ok()?;
+        let (chunk, position) = self.find(key);
+        let position = position.ok()?;
         let chunk = Arc::make_mut(&mut self.chunks).get_mut(chunk)?;
-        Some(&mut Arc::make_mut(chunk).get_mut(place)?.1)
+        Some(&mut Arc::make_mut(chunk).get_mut(position)?.1)
     }
 
-    /// Sets what belongs to a key and gives back what did.
+    /// Sets the value of a key, and returns the previous value.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let (index, place) = self.find(&key);
+        let (index, position) = self.find(&key);
         let chunks = Arc::make_mut(&mut self.chunks);
         let Some(chunk) = chunks.get_mut(index) else {
             chunks.push(Arc::new(vec![(key, value)]));
@@ -102,14 +102,14 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
             return None;
         };
         let chunk = Arc::make_mut(chunk);
-        match place {
-            Ok(place) => Some(std::mem::replace(&mut chunk[place].1, value)),
-            Err(place) => {
-                chunk.insert(place, (key, value));
+        match position {
+            Ok(position) => Some(std::mem::replace(&mut chunk[position].1, value)),
+            Err(position) => {
+                chunk.insert(position, (key, value));
                 self.len += 1;
                 if chunk.len() > CHUNK_MAX {
-                    // What arrives in order leaves full chunks behind.
-                    let at = if place == CHUNK_MAX { CHUNK_MAX } else { CHUNK_MAX / 2 };
+                    // In-order inserts leave full chunks behind.
+                    let at = if position == CHUNK_MAX { CHUNK_MAX } else { CHUNK_MAX / 2 };
                     let upper = chunk.split_off(at);
                     chunks.insert(index + 1, Arc::new(upper));
                 }
@@ -118,16 +118,16 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    /// Takes a key out and gives back what belonged to it.
+    /// Removes a key, and returns its value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
-        let (index, place) = self.find(key);
-        let place = place.ok()?;
+        let (index, position) = self.find(key);
+        let position = position.ok()?;
         let chunks = Arc::make_mut(&mut self.chunks);
         let chunk = Arc::make_mut(&mut chunks[index]);
-        let (_, value) = chunk.remove(place);
+        let (_, value) = chunk.remove(position);
         self.len -= 1;
         if chunk.is_empty() {
             chunks.remove(index);
@@ -141,46 +141,46 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(value)
     }
 
-    /// All entries in the order of their keys.
+    /// Returns all entries in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> + Clone {
         self.chunks.iter().flat_map(|chunk| chunk.iter()).map(|(key, value)| (key, value))
     }
 
-    /// All keys in order.
+    /// Returns all keys in order.
     pub fn keys(&self) -> impl Iterator<Item = &K> + Clone {
         self.iter().map(|(key, _)| key)
     }
 
-    /// All values in the order of their keys.
+    /// Returns all values in key order.
     pub fn values(&self) -> impl Iterator<Item = &V> + Clone {
         self.iter().map(|(_, value)| value)
     }
 
-    /// The entries from a key on, itself included.
+    /// Returns the entries from a key on, inclusive.
     pub fn range_from<'a, Q: Ord + ?Sized>(&'a self, key: &Q) -> impl Iterator<Item = (&'a K, &'a V)>
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.find(key);
-        let place = place.unwrap_or_else(|place| place);
-        let first = self.chunks.get(chunk).map_or(&[][..], |chunk| &chunk[place..]);
+        let (chunk, position) = self.find(key);
+        let position = position.unwrap_or_else(|position| position);
+        let first = self.chunks.get(chunk).map_or(&[][..], |chunk| &chunk[position..]);
         let rest = self.chunks.iter().skip(chunk + 1).flat_map(|chunk| chunk.iter());
         first.iter().chain(rest).map(|(key, value)| (key, value))
     }
 
-    /// The last entry whose key is not above this one.
+    /// Returns the last entry whose key is less than or equal to `key`.
     #[must_use]
     pub fn floor<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
         K: Borrow<Q>,
     {
-        let (chunk, place) = self.find(key);
-        let place = place.or_else(|place| place.checked_sub(1).ok_or(())).ok()?;
-        let (key, value) = self.chunks.get(chunk)?.get(place)?;
+        let (chunk, position) = self.find(key);
+        let position = position.or_else(|position| position.checked_sub(1).ok_or(())).ok()?;
+        let (key, value) = self.chunks.get(chunk)?.get(position)?;
         Some((key, value))
     }
 
-    /// How many chunks are the same memory in both, of how many that this one has.
+    /// Returns the number of chunks shared with `other`, and this map's total number of chunks.
     #[must_use]
     pub fn shared_with(&self, other: &Self) -> (usize, usize) {
         let is_shared = |chunk: &&Chunk<K, V>| other.chunks.iter().any(|c| Arc::ptr_eq(c, chunk));
@@ -215,28 +215,28 @@ mod tests {
     proptest! {
         #[test]
         fn behaves_as_a_btree_map(steps in prop::collection::vec((any::<bool>(), 0u16..700, any::<u8>()), 0..3000)) {
-            let (mut ours, mut model) = (SharedMap::default(), BTreeMap::new());
+            let (mut map, mut model) = (SharedMap::default(), BTreeMap::new());
             let mut copies = Vec::new();
             for (i, (inserts, key, value)) in steps.into_iter().enumerate() {
                 if inserts {
-                    prop_assert_eq!(ours.insert(key, value), model.insert(key, value));
+                    prop_assert_eq!(map.insert(key, value), model.insert(key, value));
                 } else {
-                    // In runs, so that chunks empty and join.
+                    // Remove runs of keys, so that chunks empty and merge.
                     for key in key..key + 7 {
-                        prop_assert_eq!(ours.remove(&key), model.remove(&key));
+                        prop_assert_eq!(map.remove(&key), model.remove(&key));
                     }
                 }
-                prop_assert_eq!(ours.get(&key), model.get(&key));
-                prop_assert_eq!(ours.floor(&key), model.range(..=key).next_back());
-                prop_assert_eq!(ours.range_from(&key).next(), model.range(key..).next());
+                prop_assert_eq!(map.get(&key), model.get(&key));
+                prop_assert_eq!(map.floor(&key), model.range(..=key).next_back());
+                prop_assert_eq!(map.range_from(&key).next(), model.range(key..).next());
                 if i % 500 == 0 {
-                    copies.push((ours.clone(), model.clone()));
+                    copies.push((map.clone(), model.clone()));
                 }
             }
-            copies.push((ours, model));
-            for (ours, model) in copies {
-                prop_assert!(ours.iter().eq(&model) && ours.len() == model.len());
-                prop_assert!(ours.chunks.iter().all(|chunk| (1..=CHUNK_MAX).contains(&chunk.len())));
+            copies.push((map, model));
+            for (map, model) in copies {
+                prop_assert!(map.iter().eq(&model) && map.len() == model.len());
+                prop_assert!(map.chunks.iter().all(|chunk| (1..=CHUNK_MAX).contains(&chunk.len())));
             }
         }
     }

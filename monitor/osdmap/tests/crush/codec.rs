@@ -1,4 +1,4 @@
-//! Maps that stock monitors wrote: identical bytes, and an error for whatever is none.
+//! CRUSH maps written by ceph-mon: they round-trip to identical bytes, and invalid input is an error.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use mon_types::features::Features;
 use mon_types::release::Release;
 use proptest::prelude::*;
 
-/// `maps/<release>.<epoch>`: what that epoch's Incremental brought.
+/// Loads `maps/<release>.<epoch>`: the CRUSH map in that epoch's incremental.
 fn maps() -> Vec<(Release, String, Vec<u8>)> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/crush/maps");
     let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -27,7 +27,7 @@ fn stock_map(name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn stock_maps_round_trip() {
+fn ceph_maps_round_trip() {
     for (release, name, bytes) in maps() {
         let map = CrushMap::from_bytes(&bytes).unwrap();
         assert_eq!(map.to_bytes(Features::all(release)), bytes, "{name}");
@@ -41,7 +41,7 @@ fn readers_before_squid_get_no_msr_tunables() {
     assert_eq!(map.to_bytes(Features::all(Release::Reef)), bytes[..bytes.len() - 8]);
 }
 
-/// Parts may be absent from the end on, so some cuts are maps of older releases.
+/// Trailing fields are optional, so some truncations are valid maps of older releases.
 #[test]
 fn truncation_at_every_byte() {
     for (_, name, bytes) in maps() {
@@ -54,14 +54,14 @@ fn truncation_at_every_byte() {
 }
 
 #[test]
-fn bytes_after_the_map_are_refused() {
+fn bytes_after_the_map_are_rejected() {
     let mut bytes = stock_map("20.6");
     bytes.extend([1, 2, 3]);
     assert_eq!(CrushMap::from_bytes(&bytes), Err(DecodeError::Trailing { count: 3 }));
 }
 
 #[test]
-fn a_bucket_inside_itself_is_refused() {
+fn a_bucket_inside_itself_is_rejected() {
     let mut map = CrushMap::from_bytes(&stock_map("18.10")).unwrap();
     let holds_bucket = |bucket: &Bucket| Some((bucket.id, *bucket.items.iter().find(|item| **item < 0)?));
     let (parent, child) = map.all_buckets().find_map(holds_bucket).unwrap();
@@ -72,9 +72,9 @@ fn a_bucket_inside_itself_is_refused() {
 }
 
 proptest! {
-    /// What is read from damaged bytes is a map that can be written and read again.
+    /// A map decoded from damaged bytes can be encoded and decoded again.
     #[test]
-    fn damaged_maps_give_a_map_or_an_error(
+    fn damaged_maps_decode_or_return_an_error(
         pick in any::<prop::sample::Index>(),
         damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
@@ -84,7 +84,7 @@ proptest! {
             bytes[at] = value;
         }
         if let Ok(map) = CrushMap::from_bytes(&bytes) {
-            // Every part, and the sizes of rules as they are.
+            // Encode all fields, and keep the sizes of rules.
             let again = map.to_bytes(Features(1 << 57 | 1 << 38));
             prop_assert_eq!(CrushMap::from_bytes(&again).unwrap(), map);
         }

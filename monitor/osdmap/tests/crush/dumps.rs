@@ -1,4 +1,4 @@
-//! JSON as stock monitors print it for a map with weight-sets: `osd crush dump` and `osd crush tree`.
+//! Compares `osd crush dump` and `osd crush tree` with ceph-mon's JSON for a map with weight-sets.
 
 use std::path::PathBuf;
 
@@ -18,17 +18,17 @@ fn stock(release: Release, name: &str) -> (CrushMap, Value) {
 }
 
 #[test]
-fn dumps_are_those_of_stock() {
+fn dumps_match_ceph_mon() {
     for release in [Release::Pacific, Release::Tentacle] {
         let (map, expected) = stock(release, "dump.json");
         let dump = map.dump(release);
-        // As text: the order of keys counts too.
+        // Compare as text, because the key order matters too.
         assert_eq!(dump.to_string(), expected.to_string(), "{release}");
     }
 }
 
 #[test]
-fn trees_are_those_of_stock() {
+fn trees_match_ceph_mon() {
     for release in [Release::Pacific, Release::Tentacle] {
         let (map, expected) = stock(release, "tree.json");
         let pool_name = |pool| if pool == 1 { "rep".to_owned() } else { "rep1".to_owned() };

@@ -1,5 +1,5 @@
-//! Every change that a script of `ceph osd crush ...` commands made on stock monitors, replayed: the map must
-//! have the same bytes after each.
+//! Replays a script of `ceph osd crush ...` commands recorded on ceph-mon. The map must have the same bytes after
+//! each.
 //!
 //! `edits/<release>.tsv`: the checksum (crc32c) of the map's bytes after the command, and the command.
 
@@ -14,7 +14,7 @@ use mon_types::features::Features;
 use mon_types::release::Release;
 use serde_json::Value;
 
-/// What a release writes into its rules as sizes of pools.
+/// Returns the pool size range that a release writes into its rules.
 fn sizes(release: Release, in_places: bool, shards: u8) -> [u8; 2] {
     match (release, in_places) {
         (Release::Pacific, false) => [1, 10],
@@ -38,7 +38,7 @@ impl Command {
         self.0[name].as_array().map_or(Vec::new(), |list| list.iter().filter_map(Value::as_str).collect())
     }
 
-    /// Where it says; what cannot be read is as if it were not there.
+    /// Parses the location, ignoring what does not parse.
     fn location(&self) -> Location {
         Location::parse(&self.list("args")).unwrap_or_else(|error| error.before)
     }
@@ -76,7 +76,7 @@ impl Command {
             "osd crush rename-bucket" => map.rename_bucket(self.text("srcname"), self.text("dstname")),
             "osd crush swap-bucket" => map.swap_buckets(item(map, "source")?, item(map, "dest")?),
             "osd crush set-device-class" => {
-                // Devices that do not exist are left out before.
+                // The command handler filters out devices that do not exist.
                 devices
                     .filter(|id| *id < 90)
                     .try_for_each(|id| map.set_device_class(id, self.text("class")).map(drop))
@@ -158,7 +158,7 @@ fn replay(release: Release) {
             "load" => map = saved[command.text("name")].clone(),
             _ => {
                 let mut changed = map.clone();
-                // Repetitions are refused or change nothing, and stock writes the map again all the same.
+                // Repeated commands are rejected or change nothing, but ceph-mon writes the map again anyway.
                 if command.apply(&mut changed, release).is_ok() {
                     map = changed;
                 }
@@ -173,23 +173,23 @@ fn replay(release: Release) {
 }
 
 #[test]
-fn changes_of_16_give_the_same_bytes() {
+fn edits_match_ceph_16() {
     replay(Release::Pacific);
 }
 
 #[test]
-fn changes_of_18_give_the_same_bytes() {
+fn edits_match_ceph_18() {
     replay(Release::Reef);
 }
 
 #[test]
-fn changes_of_20_give_the_same_bytes() {
+fn edits_match_ceph_20() {
     replay(Release::Tentacle);
 }
 
 /// The values are those of ceph-mon 16 and 20.
 #[test]
-fn a_new_osd_weighs_nothing_in_kept_weight_sets_and_a_straw_host_nothing_in_shadows() {
+fn new_osd_in_kept_weight_sets_and_straw_host_in_shadows_have_weight_zero() {
     let mut map = CrushMap::of_new_cluster(1, [1, 100]).unwrap();
     let add = |map: &mut CrushMap, osd: i32, sets| {
         let location = [("root", "default".to_owned()), ("host", format!("h{osd}"))];

@@ -1,4 +1,4 @@
-//! CRUSH against stock Ceph 16, 18 and 20.
+//! Tests of CRUSH against unmodified Ceph 16, 18 and 20.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod codec;

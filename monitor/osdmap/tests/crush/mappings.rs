@@ -1,4 +1,4 @@
-//! 700,000 mappings beside those of stock's `crushtool` (map `msr`: of 20, the others: of 16).
+//! Compares 700,000 mappings with those of Ceph's `crushtool` (release 20 for the map `msr`, 16 for the others).
 //!
 //! `mappings/expected.tsv` has a line for each run of this command on one of the maps:
 //!
@@ -42,7 +42,7 @@ fn device_weights(map: &CrushMap, changed: &str) -> Vec<u32> {
     weights
 }
 
-/// What `crushtool` prints for one rule.
+/// Formats the mappings of one rule as `crushtool` prints them.
 fn mappings(mapper: &Mapper, rule: i32, size: usize, weights: &[u32]) -> String {
     let mut run = mapper.rule(rule, size, 0, weights).unwrap();
     (0..INPUTS).fold(String::new(), |mut lines, x| {
@@ -53,7 +53,7 @@ fn mappings(mapper: &Mapper, rule: i32, size: usize, weights: &[u32]) -> String 
 }
 
 #[test]
-fn mappings_are_those_of_crushtool() {
+fn mappings_match_crushtool() {
     let expected = String::from_utf8(file("expected.tsv")).unwrap();
     let mut wrong = Vec::new();
     for line in expected.lines() {

@@ -1,4 +1,4 @@
-//! Placement groups of stock clusters beside `osdmaptool --test-map-pgs-dump-all`.
+//! Compares the PG mappings of Ceph clusters with `osdmaptool --test-map-pgs-dump-all`.
 //!
 //! `placement/expected.tsv`, lines of three kinds with these columns:
 //!
@@ -42,10 +42,10 @@ fn pool(columns: &[&str]) -> PoolShape {
 }
 
 #[test]
-fn groups_are_where_osdmaptool_says() {
+fn pg_mappings_match_osdmaptool() {
     let file = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/crush/placement/expected.tsv");
     let script = std::fs::read_to_string(file).unwrap();
-    let (mut cluster, mut shape, mut groups) = (None, None, 0);
+    let (mut cluster, mut shape, mut pgs) = (None, None, 0);
     for line in script.lines() {
         let columns: Vec<_> = line.split('\t').collect();
         match columns[0] {
@@ -70,9 +70,9 @@ fn groups_are_where_osdmaptool_says() {
                 assert_eq!(placed.up_primary.unwrap_or(-1).to_string(), columns[8], "{line}");
                 assert_eq!(placed.acting, list::<i32>(columns[9]), "{line}");
                 assert_eq!(placed.acting_primary.unwrap_or(-1).to_string(), columns[10], "{line}");
-                groups += 1;
+                pgs += 1;
             }
         }
     }
-    assert!(groups > 200, "{groups} groups");
+    assert!(pgs > 200, "{pgs} PGs");
 }

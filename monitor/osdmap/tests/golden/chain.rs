@@ -1,4 +1,4 @@
-//! One map after the other, as every monitor, OSD and client has them.
+//! Applies chains of incrementals, as every monitor, OSD and client does.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use mon_types::encode::{Decode, Encode};
 use crate::record::{CHAINS, chain};
 
 #[test]
-fn every_epoch_has_stock_s_checksum() {
+fn every_epoch_checksum_matches_ceph_mon() {
     let mut epochs = 0;
     for name in CHAINS {
         let mut map = OsdMap::default();
@@ -27,7 +27,7 @@ fn every_epoch_has_stock_s_checksum() {
 }
 
 #[test]
-fn an_incremental_follows_one_map_alone() {
+fn incremental_applies_only_to_its_base_map() {
     let incs: Vec<_> =
         chain("20").iter().take(4).map(|r| Incremental::from_bytes(&r.bytes).unwrap()).collect();
     let first = OsdMap::default().apply(&incs[0]).unwrap();

@@ -1,4 +1,4 @@
-//! What `osdmaptool` of each release prints of the maps.
+//! Compares dumps with the output of each release's `osdmaptool`.
 
 use mon_osdmap::{Incremental, OsdMap};
 use mon_types::encode::Decode;
@@ -16,7 +16,7 @@ const CHAINS: [(&str, Release); 6] = [
     ("20-stretch", Release::Tentacle),
 ];
 
-/// Each map that there is a dump of, with the dump.
+/// Calls `check` for each map that has a recorded dump.
 fn dumped(mut check: impl FnMut(&str, Release, &OsdMap, Value, String)) {
     for (name, release) in CHAINS {
         let mut dumps = records(&format!("{name}.dump.z")).into_iter().peekable();
@@ -26,15 +26,15 @@ fn dumped(mut check: impl FnMut(&str, Release, &OsdMap, Value, String)) {
             if dumps.peek().is_some_and(|dump| dump.epoch == record.epoch) {
                 let (json, text) = (dumps.next().unwrap(), dumps.next().unwrap());
                 let json = serde_json::from_slice(&json.bytes).unwrap();
-                let place = format!("{name} {}", record.epoch);
-                check(&place, release, &map, json, String::from_utf8(text.bytes).unwrap());
+                let label = format!("{name} {}", record.epoch);
+                check(&label, release, &map, json, String::from_utf8(text.bytes).unwrap());
             }
         }
         assert!(dumps.next().is_none(), "{name}: a dump without its map");
     }
 }
 
-/// Fractions are written with more digits than our reader keeps.
+/// Rounds floats, which Ceph prints with more digits than the JSON parser keeps.
 fn round(value: &mut Value) {
     match value {
         Value::Number(number) if number.is_f64() => *value = (number.as_f64().unwrap() as f32).into(),
@@ -44,7 +44,7 @@ fn round(value: &mut Value) {
     }
 }
 
-/// Blocklists come in the order of a hash table.
+/// Normalizes a dump. Ceph prints blocklists in hash table order.
 fn comparable(mut dump: Value) -> Value {
     round(&mut dump);
     for key in ["blocklist", "range_blocklist"] {
@@ -56,29 +56,29 @@ fn comparable(mut dump: Value) -> Value {
 }
 
 #[test]
-fn json_is_stock_s() {
-    dumped(|place, release, map, stock, _| {
-        let (ours, stock) = (comparable(map.dump(release)), comparable(stock));
-        for (key, value) in stock.as_object().unwrap() {
-            assert_eq!(ours[key].to_string(), value.to_string(), "{place}: {key}");
+fn json_matches_ceph() {
+    dumped(|label, release, map, expected, _| {
+        let (actual, expected) = (comparable(map.dump(release)), comparable(expected));
+        for (key, value) in expected.as_object().unwrap() {
+            assert_eq!(actual[key].to_string(), value.to_string(), "{label}: {key}");
         }
-        assert_eq!(ours.to_string(), stock.to_string(), "{place}: keys in another order");
+        assert_eq!(actual.to_string(), expected.to_string(), "{label}: keys in a different order");
     });
 }
 
 #[test]
-fn text_is_stock_s() {
+fn text_matches_ceph() {
     let comparable = |text: &str| {
-        // The tool has empty lines between its sections, monitors have none.
+        // `osdmaptool` prints empty lines between its sections, and monitors do not.
         let mut lines: Vec<_> = text.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect();
         lines.sort_by_key(|line| if line.contains("blocklist") { line.clone() } else { String::new() });
         lines
     };
-    dumped(|place, release, map, _, stock| {
-        let (ours, stock) = (comparable(&map.to_text(release)), comparable(&stock));
-        for (ours, stock) in ours.iter().zip(&stock) {
-            assert_eq!(ours, stock, "{place}");
+    dumped(|label, release, map, _, expected| {
+        let (actual, expected) = (comparable(&map.to_text(release)), comparable(&expected));
+        for (actual, expected) in actual.iter().zip(&expected) {
+            assert_eq!(actual, expected, "{label}");
         }
-        assert_eq!(ours.len(), stock.len(), "{place}");
+        assert_eq!(actual.len(), expected.len(), "{label}");
     });
 }

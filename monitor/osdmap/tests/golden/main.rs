@@ -1,5 +1,5 @@
-//! What stock monitors have written: every value decodes, encodes to the same bytes, and leads on to the map that stock
-//! monitors had next.
+//! Golden tests on ceph-mon's output: every value decodes, re-encodes to the same bytes, and applies to produce
+//! ceph-mon's next map.
 #![expect(clippy::unwrap_used, reason = "a test's helper may fail the test")]
 
 mod chain;

@@ -1,4 +1,5 @@
-//! A stretched cluster of each release lost a site and got it back: our steps are those of its monitors.
+//! Replays the failure and recovery of a site in a stretch cluster of each release. moncluster's transitions must
+//! match ceph-mon's.
 
 use mon_osdmap::map::StretchMode;
 use mon_osdmap::stretch::StretchedPools;
@@ -7,9 +8,9 @@ use mon_types::encode::Decode;
 
 use crate::record::chain;
 
-/// Makes the same step by ourselves, as the recorded incremental tells what it was.
-fn repeat(pending: &mut Pending<'_>, stock: &Incremental, mode: StretchMode) {
-    let pool = stock.new_pools.values().next().unwrap();
+/// Performs the transition that the recorded incremental shows.
+fn repeat(pending: &mut Pending<'_>, recorded: &Incremental, mode: StretchMode) {
+    let pool = recorded.new_pools.values().next().unwrap();
     let pools = StretchedPools { crush_rule: pool.crush_rule, size: pool.size, min_size: pool.min_size };
     match (mode.degraded, mode.recovering) {
         (0, _) if !pending.base.stretch.enabled => {
@@ -22,20 +23,20 @@ fn repeat(pending: &mut Pending<'_>, stock: &Incremental, mode: StretchMode) {
 }
 
 #[test]
-fn steps_are_those_of_stock() {
+fn transitions_match_ceph_mon() {
     for name in ["16-stretch", "18-stretch", "20-stretch"] {
         let (mut map, mut steps) = (OsdMap::default(), 0);
         for record in chain(name) {
-            let stock = Incremental::from_bytes(&record.bytes).unwrap();
-            if let Some(mode) = stock.new_stretch {
-                let mut ours = Incremental::after(&map);
-                repeat(&mut Pending::new(&map, &mut ours), &stock, mode);
-                assert_eq!(ours.new_stretch, stock.new_stretch, "{name} {}", record.epoch);
-                assert_eq!(ours.new_pools, stock.new_pools, "{name} {}", record.epoch);
+            let recorded = Incremental::from_bytes(&record.bytes).unwrap();
+            if let Some(mode) = recorded.new_stretch {
+                let mut actual = Incremental::after(&map);
+                repeat(&mut Pending::new(&map, &mut actual), &recorded, mode);
+                assert_eq!(actual.new_stretch, recorded.new_stretch, "{name} {}", record.epoch);
+                assert_eq!(actual.new_pools, recorded.new_pools, "{name} {}", record.epoch);
                 steps += 1;
             }
-            map = map.apply(&stock).unwrap();
+            map = map.apply(&recorded).unwrap();
         }
-        assert_eq!(steps, 4, "{name}: on, a site lost, back, and caught up");
+        assert_eq!(steps, 4, "{name}: enabled, degraded, recovering and healthy");
     }
 }

@@ -1,10 +1,10 @@
-//! Items coming, going and changing weight in one bucket, with everything that its algorithm derives from that.
+//! Adding, removing and reweighting the items of one bucket, and updating its algorithm's derived data.
 
 use super::straws::straw_lengths;
 use super::{Bucket, Content};
 use crate::crush::edit::EditError;
 
-/// A tree bucket says in a byte how many nodes it has.
+/// The item limit of a tree bucket, whose node count is encoded in a byte.
 const TREE_ITEMS_MAX: usize = 64;
 
 impl Bucket {
@@ -26,7 +26,7 @@ impl Bucket {
         Ok(())
     }
 
-    /// Takes out the item at a place.
+    /// Removes the item at `index`.
     pub(in crate::crush) fn remove(&mut self, index: usize, straw_calc: u8) {
         self.weight = self.weight.saturating_sub(self.item_weight(index));
         if !matches!(self.content, Content::Tree { .. }) {
@@ -36,7 +36,7 @@ impl Bucket {
             self.items.remove(index);
             return;
         }
-        // The others keep their nodes; places without weight at the end go.
+        // The other items keep their nodes. Trailing slots without weight are dropped.
         self.items[index] = 0;
         let mut left = 0;
         self.change_weights(straw_calc, |weights| {
@@ -47,7 +47,7 @@ impl Bucket {
         self.items.truncate(left);
     }
 
-    /// Gives the item at a place another weight; in a uniform bucket all items.
+    /// Sets the weight of the item at `index`, or of all items in a uniform bucket.
     pub(in crate::crush) fn set_item_weight(&mut self, index: usize, weight: u32, straw_calc: u8) {
         if let Content::Uniform { item_weight } = &mut self.content {
             *item_weight = weight;
@@ -59,7 +59,7 @@ impl Bucket {
         self.change_weights(straw_calc, |weights| weights[index] = weight);
     }
 
-    /// Changes the items' weights and derives the rest anew.
+    /// Changes the items' weights and recomputes the derived data.
     fn change_weights(&mut self, straw_calc: u8, change: impl FnOnce(&mut Vec<u32>)) {
         match &mut self.content {
             Content::Uniform { .. } => {}
@@ -85,7 +85,7 @@ impl Bucket {
     }
 }
 
-/// The nodes over these items: item `i` at `2 * i + 1`, each inner node with what is under it.
+/// Builds the node weights: item `i` is at `2 * i + 1`, and each inner node has the total under it.
 fn tree_nodes(weights: &[u32]) -> Vec<u32> {
     let count = if weights.is_empty() { 1 } else { 2 * weights.len().next_power_of_two() };
     let mut nodes = vec![0_u32; count];

@@ -1,10 +1,10 @@
-//! The lengths of straws in old straw buckets, in both ways that they have been computed.
+//! Straw lengths of legacy straw buckets, for both values of `straw_calc_version`.
 //!
-//! Each item draws a straw of a random share of its length. The lengths are built up from the lightest item:
-//! what is heavier gets a longer one by the share of the weight that lies below it. Neither way gives exactly
-//! the wanted odds, which is why straw2 exists; data lies by these lengths all the same.
+//! Each item draws a random fraction of its straw length. The lengths are built up from the lightest item: a
+//! heavier one is scaled by the fraction of the weight below it. Neither version yields exactly the intended
+//! probabilities, which is why straw2 exists, but existing data is placed by these lengths.
 
-/// The length for each weight, 16.16. Version 0 miscounts equal and zero weights.
+/// Returns the straw length for each weight, in 16.16 fixed point. Version 0 miscounts equal and zero weights.
 pub(super) fn straw_lengths(weights: &[u32], version: u8) -> Vec<u32> {
     let mut lengths = vec![0; weights.len()];
     let mut order: Vec<usize> = (0..weights.len()).filter(|index| weights[*index] > 0).collect();
@@ -26,7 +26,7 @@ pub(super) fn straw_lengths(weights: &[u32], version: u8) -> Vec<u32> {
             0 => order[at + 1..].iter().take_while(|index| weights[**index] == next).count(),
             _ => 1,
         };
-        // The product is one of 32 bits.
+        // The product wraps at 32 bits.
         let above = f64::from((left as u32).wrapping_mul(next - weight));
         let share = below / (below + above);
         length *= (1.0 / share).powf(1.0 / left as f64);

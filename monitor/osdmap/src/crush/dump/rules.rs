@@ -7,13 +7,13 @@ use crate::crush::CrushMap;
 use crate::crush::rule::{Op, Rule, Step};
 
 impl CrushMap {
-    /// `osd crush rule dump`: all rules.
+    /// Returns the output of `osd crush rule dump` for all rules.
     #[must_use]
     pub fn dump_rules(&self, release: Release) -> Value {
         (0..self.rules.len() as i32).filter_map(|id| self.dump_rule(id, release)).collect()
     }
 
-    /// `osd crush rule dump` with a name: one rule.
+    /// Returns the output of `osd crush rule dump` for one rule.
     #[must_use]
     pub fn dump_rule(&self, id: i32, release: Release) -> Option<Value> {
         let Rule { rule_type, min_size, max_size, steps } = self.rule(id)?;

@@ -7,23 +7,23 @@ use serde_json::{Map, Value};
 use super::number;
 use crate::crush::{CrushMap, DEFAULT_CHOOSE_ARGS, slot};
 
-/// An item where it shows up in the hierarchy.
+/// One occurrence of an item in the hierarchy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TreeNode {
-    /// The item.
+    /// The item ID.
     pub id: i32,
-    /// The bucket that it is in; none for a root.
+    /// The parent bucket, or `None` for a root.
     pub parent: Option<i32>,
-    /// How many buckets it is under.
+    /// The number of ancestor buckets.
     pub depth: usize,
-    /// What it weighs there, 16.16.
+    /// The item's weight in its parent, in 16.16 fixed point.
     pub weight: u32,
-    /// What is in it. Stock lists that in the reverse order of the nodes that follow.
+    /// The child items. Ceph lists them in the reverse order of the nodes that follow.
     pub children: Vec<i32>,
 }
 
 impl CrushMap {
-    /// The nodes under all roots, or under one item. An item that several buckets hold comes several times.
+    /// Returns the nodes under all roots, or under one item. An item with several parents appears several times.
     #[must_use]
     pub fn tree(&self, from: Option<i32>, shadows: bool) -> Vec<TreeNode> {
         let mut roots = from.map_or_else(|| self.roots(false), |id| vec![id]);
@@ -40,7 +40,7 @@ impl CrushMap {
     }
 
     fn walk(&self, mut node: TreeNode, nodes: &mut Vec<TreeNode>) {
-        // Devices by class and number, then buckets by name; of two links to the same item one counts.
+        // Sort devices by class and ID, then buckets by name. Duplicate links to an item count once.
         let mut sorted = BTreeMap::new();
         let items = self.bucket(node.id).into_iter().flat_map(|bucket| bucket.weighted_items());
         for (id, weight) in items.collect::<Vec<_>>().into_iter().rev() {
@@ -58,14 +58,14 @@ impl CrushMap {
         }
     }
 
-    /// Devices that have a name and no place among these nodes.
+    /// Returns the named devices that are not among these nodes.
     #[must_use]
     pub fn strays(&self, nodes: &[TreeNode]) -> Vec<i32> {
         let shown: BTreeSet<i32> = nodes.iter().map(|node| node.id).collect();
         self.names.range(0..).map(|(id, _)| *id).filter(|id| !shown.contains(id)).collect()
     }
 
-    /// What `osd tree` and `osd crush tree` say of a node. `pool_name` gives the names of pools that have
+    /// Returns a node's JSON for `osd tree` and `osd crush tree`. `pool_name` resolves the pools that have
     /// weight-sets.
     #[must_use]
     pub fn dump_tree_node(&self, node: &TreeNode, pool_name: impl Fn(i64) -> String) -> Map<String, Value> {
@@ -96,7 +96,7 @@ impl CrushMap {
         out
     }
 
-    /// What an item weighs in the weight-sets, by pool.
+    /// Returns an item's weights in the weight-sets, by pool.
     fn pool_weights(&self, parent: i32, item: i32, pool_name: impl Fn(i64) -> String) -> Value {
         let index = self.bucket(parent).and_then(|bucket| bucket.index_of(item));
         let (Some(slot), Some(index)) = (slot(parent), index) else {

@@ -1,4 +1,4 @@
-//! Tunables as JSON, with what they ask of clients.
+//! Tunables as JSON, with the client features that they require.
 
 use mon_types::release::Release;
 use serde_json::{Map, Value};
@@ -7,7 +7,7 @@ use crate::crush::rule::{Op, Rule, RuleType};
 use crate::crush::{Alg, CrushMap, Tunables};
 
 impl CrushMap {
-    /// `osd crush show-tunables`, as monitors of this release print it.
+    /// Returns the output of `osd crush show-tunables`, as ceph-mon of this release prints it.
     #[must_use]
     pub fn dump_tunables(&self, release: Release) -> Value {
         let tunables = &self.tunables;
@@ -54,7 +54,7 @@ impl CrushMap {
         out.into()
     }
 
-    /// The oldest release whose clients can map by this map.
+    /// Returns the oldest release whose clients can use this map.
     #[must_use]
     pub fn least_release(&self) -> &'static str {
         let tunables = &self.tunables;
@@ -88,7 +88,7 @@ impl CrushMap {
 }
 
 impl Tunables {
-    /// The name of the profile that these are.
+    /// Returns the name of the profile that these tunables match.
     #[must_use]
     pub fn profile(&self) -> &'static str {
         let profiles = [

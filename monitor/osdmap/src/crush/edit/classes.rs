@@ -4,11 +4,11 @@ use super::EditError;
 use crate::crush::CrushMap;
 
 impl CrushMap {
-    /// `osd crush set-device-class` for one device, which need not be in the hierarchy. `false` if it has the
-    /// class already.
+    /// Sets the class of one device (`osd crush set-device-class`), which need not be in the hierarchy. Returns
+    /// `false` if it already has that class.
     ///
     /// # Errors
-    /// [`EditError::HasClass`] if it has another.
+    /// [`EditError::HasClass`] if it has another class.
     pub fn set_device_class(&mut self, device: i32, class: &str) -> Result<bool, EditError> {
         if device < 0 {
             return Err(EditError::WrongKind(device));
@@ -28,10 +28,10 @@ impl CrushMap {
         Ok(true)
     }
 
-    /// `osd crush rm-device-class` for one device. `false` if it has none.
+    /// Clears the class of one device (`osd crush rm-device-class`). Returns `false` if it has none.
     ///
     /// # Errors
-    /// [`EditError`] where shadows cannot be built.
+    /// [`EditError`] if the shadow trees cannot be rebuilt.
     pub fn remove_device_class(&mut self, device: i32) -> Result<bool, EditError> {
         if self.class_of(device).is_none() {
             return Ok(false);
@@ -41,17 +41,17 @@ impl CrushMap {
         Ok(true)
     }
 
-    /// The class of an item.
+    /// Returns the device class of an item.
     #[must_use]
     pub fn class_of(&self, item: i32) -> Option<&str> {
         self.class_names.get(self.item_classes.get(&item)?).map(String::as_str)
     }
 
-    /// `osd crush class create`: the id of a class, which is made if it is not there. It goes again with the
-    /// next change unless a device gets it.
+    /// Returns the ID of a class, creating it if needed (`osd crush class create`). The next edit removes it again
+    /// unless a device has it.
     pub fn create_class(&mut self, class: &str) -> i32 {
         self.class_named(class).unwrap_or_else(|| {
-            // Past the last possible one, the first that is free.
+            // If the highest ID is the maximum, use the first free one.
             let after_last = self.class_names.keys().next_back().map_or(Some(0), |last| last.checked_add(1));
             let free = || (0..i32::MAX).find(|id| !self.class_names.contains_key(id)).unwrap_or_default();
             let id = after_last.filter(|id| *id >= 0).unwrap_or_else(free);
@@ -60,7 +60,7 @@ impl CrushMap {
         })
     }
 
-    /// `osd crush class rm`: takes the class off its devices, which ends it.
+    /// Clears a class on its devices and removes it (`osd crush class rm`).
     ///
     /// # Errors
     /// [`EditError::ClassInUse`] if rules start from its shadows.
@@ -81,10 +81,10 @@ impl CrushMap {
         Ok(())
     }
 
-    /// `osd crush class rename`: the shadows of the class follow.
+    /// Renames a class and its shadows (`osd crush class rename`).
     ///
     /// # Errors
-    /// [`EditError::NoClass`] if there is none, [`EditError::NameTaken`] if another has the new name.
+    /// [`EditError::NoClass`] if it does not exist, [`EditError::NameTaken`] if another class has the new name.
     pub fn rename_class(&mut self, from: &str, to: &str) -> Result<(), EditError> {
         let id = self.class_named(from).ok_or_else(|| EditError::NoClass(from.into()))?;
         if self.class_named(to).is_some() {
@@ -101,7 +101,7 @@ impl CrushMap {
         Ok(())
     }
 
-    /// The rules that start from a shadow of a class, by id.
+    /// Returns the IDs of the rules that start from a shadow of a class.
     #[must_use]
     pub fn rules_by_class(&self, class: i32) -> Vec<i32> {
         let is_of_class = |item: i32| {

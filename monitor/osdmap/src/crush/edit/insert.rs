@@ -1,4 +1,4 @@
-//! Putting items into the hierarchy, with the buckets that lack on the way.
+//! Inserting items into the hierarchy, and creating the missing buckets of their location.
 
 use super::remove::Unheld;
 use super::weights::{WeightSets, as_single};
@@ -6,17 +6,17 @@ use super::{EditError, Location, is_valid_name};
 use crate::crush::choose_args::ChooseArg;
 use crate::crush::{Alg, Bucket, CrushMap, slot};
 
-/// The array of buckets doubles from here.
+/// The initial size of the bucket array, which grows by doubling.
 const SLOTS_MIN: usize = 8;
 
-/// In order of preference.
+/// The algorithms for new buckets, in order of preference.
 const ALGS: [Alg; 5] = [Alg::Straw2, Alg::Straw, Alg::Tree, Alg::List, Alg::Uniform];
 
 impl CrushMap {
-    /// `osd crush add` for a place that the device is not at yet. It also stays wherever it is already.
+    /// Adds a device at a new location (`osd crush add`). It also stays at its other locations.
     ///
     /// # Errors
-    /// [`EditError`] for names, places and weights that cannot be.
+    /// [`EditError`] for an invalid name, location or weight.
     pub fn add_item(
         &mut self,
         item: i32,
@@ -27,11 +27,11 @@ impl CrushMap {
         self.insert(item, weight, name, location, WeightSets::Follow)
     }
 
-    /// `osd crush set`: a device with this weight at this place, moved there if it is elsewhere.
-    /// Gives whether that is a change.
+    /// Sets a device's weight and location (`osd crush set`), moving it if needed. Returns whether anything
+    /// changed.
     ///
     /// # Errors
-    /// [`EditError`] for names, places and weights that cannot be.
+    /// [`EditError`] for an invalid name, location or weight.
     pub fn set_item(
         &mut self,
         item: i32,
@@ -56,10 +56,10 @@ impl CrushMap {
         Ok(reweighted || before.as_deref() != Some(name))
     }
 
-    /// `osd crush create-or-move`: as [`Self::set_item`], but an item that is somewhere keeps its weight.
+    /// Like [`Self::set_item`], but an item already in the hierarchy keeps its weight (`osd crush create-or-move`).
     ///
     /// # Errors
-    /// [`EditError`] for names, places and weights that cannot be.
+    /// [`EditError`] for an invalid name, location or weight.
     pub fn create_or_move_item(
         &mut self,
         item: i32,
@@ -81,7 +81,7 @@ impl CrushMap {
         Ok(true)
     }
 
-    /// What an item weighs in the lowest bucket that a location names; none if it is not in that one.
+    /// Returns an item's weight in the lowest bucket of a location, or `None` if it is not in that bucket.
     #[must_use]
     pub fn weight_at(&self, item: i32, location: &Location) -> Option<u32> {
         let named = self.types.iter().filter(|(type_id, _)| **type_id != 0);
@@ -90,8 +90,8 @@ impl CrushMap {
         Some(bucket.item_weight(bucket.index_of(item)?))
     }
 
-    /// Puts an item into the lowest bucket of the location. Buckets that are not there are made, up to the
-    /// first that is; what the location says above that is not looked at.
+    /// Inserts an item into the lowest bucket of the location. Missing buckets are created up to the first that
+    /// exists; the rest of the location is ignored.
     pub(super) fn insert(
         &mut self,
         item: i32,
@@ -139,7 +139,7 @@ impl CrushMap {
         self.rebuild_shadows()
     }
 
-    /// A new bucket, empty or with one item of no weight. Gives its id.
+    /// Creates a bucket, empty or with one item of weight 0. Returns its ID.
     pub(super) fn add_bucket_with(
         &mut self,
         name: &str,
@@ -167,7 +167,7 @@ impl CrushMap {
         Ok(id)
     }
 
-    /// Puts a bucket into the slot of its id.
+    /// Stores a bucket in the slot of its ID.
     pub(super) fn place_bucket(&mut self, bucket: Bucket) {
         let Some(slot) = slot(bucket.id) else {
             return;
@@ -189,7 +189,7 @@ impl CrushMap {
         Ok(())
     }
 
-    /// Applies a change to the ids that stand for a bucket's items in choose_args.
+    /// Applies a change to a bucket's replacement IDs in `choose_args`.
     pub(super) fn for_ids_of(&mut self, bucket: i32, change: impl FnMut(&mut Vec<i32>)) {
         let Some(slot) = slot(bucket) else {
             return;
@@ -198,7 +198,7 @@ impl CrushMap {
         args.map(|arg| &mut arg.ids).filter(|ids| !ids.is_empty()).for_each(change);
     }
 
-    /// Whether an item is a bucket or somewhere under it.
+    /// Whether `item` is `root` or one of its descendants.
     pub(super) fn contains(&self, root: i32, item: i32) -> bool {
         let below = |bucket: &Bucket| bucket.items.iter().any(|below| self.contains(*below, item));
         root == item || self.bucket(root).is_some_and(below)

@@ -1,29 +1,29 @@
-//! Where in the hierarchy something is to be: `host=a rack=b root=default`.
+//! CRUSH locations: `host=a rack=b root=default`.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::is_valid_name;
 
-/// Names of buckets by the names of their types.
+/// A CRUSH location: bucket names by type name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Location(pub BTreeMap<String, String>);
 
 /// An argument that is not `type=name`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{argument}' is no location: write type=name, as in host=a root=default")]
+#[error("'{argument}' is not a valid CRUSH location: use type=name, as in host=a root=default")]
 pub struct BadLocation {
     /// The argument.
     pub argument: String,
-    /// What the arguments before it say; some commands go on with that.
+    /// The location from the preceding arguments. Some commands continue with it.
     pub before: Location,
 }
 
 impl Location {
-    /// Reads the arguments of a command.
+    /// Parses the arguments of a command.
     ///
     /// # Errors
-    /// [`BadLocation`] for the first that is not of the form `type=name`.
+    /// [`BadLocation`] for the first argument that is not of the form `type=name`.
     pub fn parse<S: AsRef<str>>(arguments: &[S]) -> Result<Self, BadLocation> {
         let mut location = Self::default();
         for argument in arguments.iter().map(AsRef::as_ref) {
@@ -43,7 +43,7 @@ impl Location {
 }
 
 impl fmt::Display for Location {
-    /// `{host=a,root=default}`.
+    /// Formats the location as `{host=a,root=default}`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pairs: Vec<_> = self.0.iter().map(|(type_name, name)| format!("{type_name}={name}")).collect();
         write!(f, "{{{}}}", pairs.join(","))

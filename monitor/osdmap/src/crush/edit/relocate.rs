@@ -1,4 +1,4 @@
-//! Buckets: made, moved, linked, swapped and renamed.
+//! Creating, moving, linking, swapping and renaming buckets.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use super::{EditError, Location, is_valid_name};
 use crate::crush::CrushMap;
 
 impl CrushMap {
-    /// `osd crush add-bucket`: a new bucket, at a place or by itself. Gives its id.
+    /// Creates a bucket (`osd crush add-bucket`), at a location or as a root. Returns its ID.
     ///
     /// # Errors
-    /// [`EditError`] for names, types and places that cannot be.
+    /// [`EditError`] for an invalid name, type or location.
     pub fn add_bucket(&mut self, name: &str, type_name: &str, location: &Location) -> Result<i32, EditError> {
         let type_id = match self.type_named(type_name) {
             None => return Err(EditError::NoBucketType(type_name.into())),
@@ -27,10 +27,10 @@ impl CrushMap {
         Ok(id)
     }
 
-    /// `osd crush move` for a bucket: takes it out of where it is, and puts it at the place.
+    /// Moves a bucket from its parent to a location (`osd crush move`).
     ///
     /// # Errors
-    /// [`EditError`] for places that cannot be.
+    /// [`EditError`] for an invalid location.
     pub fn move_bucket(&mut self, id: i32, location: &Location) -> Result<(), EditError> {
         let (name, weight) = self.bucket_to_place(id)?;
         if let Some(parent) = self.parent(id) {
@@ -39,10 +39,10 @@ impl CrushMap {
         self.insert(id, weight, &name, location, WeightSets::Keep)
     }
 
-    /// `osd crush link`: puts a bucket at one more place.
+    /// Links a bucket at an additional location (`osd crush link`).
     ///
     /// # Errors
-    /// [`EditError`] for places that cannot be.
+    /// [`EditError`] for an invalid location.
     pub fn link_bucket(&mut self, id: i32, location: &Location) -> Result<(), EditError> {
         let (name, weight) = self.bucket_to_place(id)?;
         self.insert(id, weight, &name, location, WeightSets::Keep)
@@ -54,10 +54,10 @@ impl CrushMap {
         Ok((name.clone(), as_single(bucket.weight)?))
     }
 
-    /// `osd crush swap-bucket`: each of two buckets gets the other's items, weight and name.
+    /// Swaps the items, weights and names of two buckets (`osd crush swap-bucket`).
     ///
     /// # Errors
-    /// [`EditError::WrongKind`] unless both are buckets and neither is above the other.
+    /// [`EditError::WrongKind`] unless both are buckets and neither is an ancestor of the other.
     pub fn swap_buckets(&mut self, first: i32, second: i32) -> Result<(), EditError> {
         for id in [first, second] {
             self.bucket(id).filter(|_| self.names.contains_key(&id)).ok_or(EditError::WrongKind(id))?;
@@ -70,7 +70,7 @@ impl CrushMap {
         self.set_weight(first, second_weight, WeightSets::Follow);
         self.set_weight(second, first_weight, WeightSets::Follow);
 
-        // Those of the first arrive in the order of their ids.
+        // The first bucket's items are added in ID order.
         let from_first: BTreeMap<i32, u32> = self.empty_out(first).into_iter().collect();
         for (item, weight) in self.empty_out(second) {
             self.put(first, item, weight)?;
@@ -84,7 +84,7 @@ impl CrushMap {
         self.rebuild_shadows()
     }
 
-    /// Takes all items out of a bucket. Gives them with their weights.
+    /// Removes all items from a bucket, and returns them with their weights.
     fn empty_out(&mut self, id: i32) -> Vec<(i32, u32)> {
         let items = self.bucket(id).map_or(Vec::new(), |bucket| bucket.weighted_items().collect());
         for _ in &items {
@@ -93,10 +93,10 @@ impl CrushMap {
         items
     }
 
-    /// `osd crush rename-bucket`. Its shadows keep their names until they are built anew.
+    /// Renames a bucket (`osd crush rename-bucket`). Its shadows keep their names until they are rebuilt.
     ///
     /// # Errors
-    /// [`EditError`] if there is no such bucket, or the name cannot be.
+    /// [`EditError`] if there is no such bucket, or the new name is invalid or taken.
     pub fn rename_bucket(&mut self, from: &str, to: &str) -> Result<(), EditError> {
         let taken = self.item_named(to).is_some();
         let Some(id) = self.item_named(from) else {
@@ -120,7 +120,7 @@ impl CrushMap {
         Ok(())
     }
 
-    /// The bucket that holds an item, shadows aside; the first of several.
+    /// Returns an item's parent bucket, ignoring shadows. If there are several, returns the first.
     #[must_use]
     pub fn parent(&self, item: i32) -> Option<i32> {
         self.holders(item).find(|holder| !self.is_shadow(*holder))

@@ -1,24 +1,24 @@
-//! Taking items out of the hierarchy.
+//! Removing items from the hierarchy.
 
 use super::EditError;
 use super::weights::WeightSets;
 use crate::crush::rule::Rule;
 use crate::crush::{CrushMap, slot};
 
-/// What becomes of an item that no bucket holds any more.
+/// The policy for an item that is no longer in any bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unheld {
-    /// It goes, with its name and class.
+    /// The item is deleted, with its name and class.
     Dropped,
-    /// It stays as it is; but devices lose their names.
+    /// The item is kept, but a device loses its name.
     Kept,
 }
 
 impl CrushMap {
-    /// `osd crush rm` and `osd purge`: removes an item from everywhere.
+    /// Removes an item from all buckets (`osd crush rm` and `osd purge`).
     ///
     /// # Errors
-    /// [`EditError`] if it is not there, or a bucket that has items or is needed.
+    /// [`EditError`] if the item does not exist, or is a bucket that is not empty or is in use.
     pub fn remove_item(&mut self, item: i32) -> Result<(), EditError> {
         if item < 0 {
             let bucket = self.bucket(item).ok_or(EditError::NoItem(item))?;
@@ -32,20 +32,20 @@ impl CrushMap {
         self.take_out_everywhere(item, Unheld::Dropped)
     }
 
-    /// `osd crush rm` with an ancestor: removes an item from under that alone.
+    /// Removes an item only from under an ancestor (`osd crush rm` with an ancestor).
     ///
     /// # Errors
-    /// [`EditError`] as [`Self::remove_item`]; stock has also no success for a bucket that was deeper than
-    /// right under the ancestor.
+    /// [`EditError`] as for [`Self::remove_item`]. As in Ceph, it also fails for a bucket that was not a direct
+    /// child of the ancestor.
     pub fn remove_item_under(&mut self, item: i32, ancestor: i32) -> Result<(), EditError> {
         self.take_out_under(item, ancestor, Unheld::Dropped)
     }
 
-    /// `osd crush unlink`: takes a bucket out of those that hold it, everywhere or under an ancestor. The
-    /// bucket stays with all that it has.
+    /// Unlinks a bucket from its parents, everywhere or under an ancestor (`osd crush unlink`). The bucket keeps
+    /// its contents.
     ///
     /// # Errors
-    /// [`EditError::NoItem`] if nothing there holds it.
+    /// [`EditError::NoItem`] if no bucket there contains it.
     pub fn unlink_item(&mut self, item: i32, ancestor: Option<i32>) -> Result<(), EditError> {
         match ancestor {
             Some(ancestor) => self.take_out_under(item, ancestor, Unheld::Kept),
@@ -53,15 +53,15 @@ impl CrushMap {
         }
     }
 
-    /// Takes an item out of all buckets, shadows too.
-    pub(super) fn take_out_everywhere(&mut self, item: i32, unheld: Unheld) -> Result<(), EditError> {
-        let holders: Vec<i32> = self.holders(item).collect();
-        holders.iter().for_each(|holder| self.take_out(*holder, item));
-        let was_last = self.settle_unheld(item, unheld)?;
-        if holders.is_empty() && !was_last { Err(EditError::NoItem(item)) } else { Ok(()) }
+    /// Detaches an item from all buckets, including shadows.
+    pub(super) fn take_out_everywhere(&mut self, item: i32, policy: Unheld) -> Result<(), EditError> {
+        let parents: Vec<i32> = self.holders(item).collect();
+        parents.iter().for_each(|parent| self.take_out(*parent, item));
+        let was_last = self.settle_unheld(item, policy)?;
+        if parents.is_empty() && !was_last { Err(EditError::NoItem(item)) } else { Ok(()) }
     }
 
-    /// Takes an item out of one bucket, and its weight out of those above.
+    /// Detaches an item from one bucket, and subtracts its weight from the ancestors.
     pub(super) fn take_out(&mut self, bucket: i32, item: i32) {
         self.set_weight_in(bucket, item, 0, WeightSets::Follow);
         if let Some(index) = self.bucket(bucket).and_then(|bucket| bucket.index_of(item)) {
@@ -69,7 +69,7 @@ impl CrushMap {
         }
     }
 
-    /// Removes the item at a place of a bucket, there and in its weight-sets.
+    /// Removes the item at `index` from a bucket and its weight-sets.
     pub(super) fn remove_at(&mut self, bucket: i32, index: usize) {
         let straw_calc = self.tunables.straw_calc_version;
         if let Some(changed) = self.bucket_mut(bucket) {
@@ -83,8 +83,8 @@ impl CrushMap {
         }
     }
 
-    fn take_out_under(&mut self, item: i32, ancestor: i32, unheld: Unheld) -> Result<(), EditError> {
-        if unheld == Unheld::Dropped && self.is_in_use(item) {
+    fn take_out_under(&mut self, item: i32, ancestor: i32, policy: Unheld) -> Result<(), EditError> {
+        if policy == Unheld::Dropped && self.is_in_use(item) {
             return Err(EditError::InUse(item));
         }
         let mut found = false;
@@ -93,27 +93,27 @@ impl CrushMap {
                 self.take_out(ancestor, item);
                 found = true;
             } else if below < 0 {
-                found |= self.take_out_under(item, below, unheld).is_ok();
+                found |= self.take_out_under(item, below, policy).is_ok();
             }
         }
         if !found {
             return Err(EditError::NoItem(item));
         }
-        if item < 0 && unheld == Unheld::Dropped {
+        if item < 0 && policy == Unheld::Dropped {
             let bucket = self.bucket(item).ok_or(EditError::NoItem(item))?;
             if !bucket.items.is_empty() {
                 return Err(EditError::NotEmpty(item));
             }
         }
-        self.settle_unheld(item, unheld).map(drop)
+        self.settle_unheld(item, policy).map(drop)
     }
 
-    /// Does with an item what is to be done if nothing holds or needs it any more. Whether that is so.
-    fn settle_unheld(&mut self, item: i32, unheld: Unheld) -> Result<bool, EditError> {
+    /// Applies the policy to an item that no bucket contains and no rule uses. Returns whether it was such an item.
+    fn settle_unheld(&mut self, item: i32, policy: Unheld) -> Result<bool, EditError> {
         if self.holders(item).next().is_some() || item < 0 && self.is_in_use(item) {
             return Ok(false);
         }
-        let dropped = unheld == Unheld::Dropped;
+        let dropped = policy == Unheld::Dropped;
         if dropped {
             self.drop_bucket(item);
             // As in Ceph, a device that was unlinked before, and so has no name, keeps its class.
@@ -128,7 +128,7 @@ impl CrushMap {
         Ok(true)
     }
 
-    /// Frees a bucket's slot, with what else the map has for it but its name and class.
+    /// Frees a bucket's slot, its shadow entries and its `choose_args`, but not its name and class.
     pub(super) fn drop_bucket(&mut self, id: i32) {
         let Some(slot) = slot(id).filter(|slot| *slot < self.buckets.len()) else {
             return;
@@ -145,12 +145,12 @@ impl CrushMap {
         is_shadow || self.taken().any(|taken| taken == id || self.shadowed_by(taken) == Some(id))
     }
 
-    /// Where rules start.
+    /// Returns the items that rules start from.
     pub(super) fn taken(&self) -> impl Iterator<Item = i32> {
         self.rules.iter().flatten().flat_map(Rule::taken)
     }
 
-    /// The bucket whose shadow this is.
+    /// Returns the original bucket of a shadow.
     pub(super) fn shadowed_by(&self, shadow: i32) -> Option<i32> {
         let (name, _) = self.names.get(&shadow)?.split_once('~')?;
         self.item_named(name)

@@ -1,10 +1,10 @@
-//! Rules: made for replicated and erasure-coded pools, renamed and removed.
+//! Creating, renaming and removing rules for replicated and erasure-coded pools.
 
 use super::EditError;
 use crate::crush::CrushMap;
 use crate::crush::rule::{Op, Rule, RuleType, Step};
 
-/// Rules are numbered in a byte.
+/// The rule limit: a rule ID is one byte.
 const RULES_MAX: usize = 256;
 
 /// The steps that every `indep` rule begins with.
@@ -13,26 +13,26 @@ const INDEP_TRIES: [Step; 2] = [
     Step { op: Op::SET_CHOOSE_TRIES, arg1: 100, arg2: 0 },
 ];
 
-/// A rule that is to be made: devices under a root, no two of them in the same failure domain.
+/// The parameters of a new rule, which selects devices under a root, each in a different failure domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewRule<'a> {
-    /// Its name.
+    /// The rule name.
     pub name: &'a str,
     /// The bucket to start from.
     pub root: &'a str,
-    /// The type of bucket that holds one device at most; empty means the devices themselves.
+    /// The bucket type from which at most one device each is chosen. Empty means the devices themselves.
     pub failure_domain: &'a str,
-    /// Only devices of this class; empty means all.
+    /// The device class to use. Empty means all devices.
     pub class: &'a str,
-    /// For which pools it is.
+    /// The type of pool that the rule is for.
     pub rule_type: RuleType,
-    /// Whether every device has its own place (`indep`), as the shards of erasure-coded pools have.
+    /// Whether the result is positional (`indep`), as the shards of erasure-coded pools require.
     pub in_places: bool,
-    /// How many failure domains; 0: as many as the pool has replicas or shards.
+    /// The number of failure domains. 0 means the pool's number of replicas or shards.
     pub failure_domains: i32,
-    /// Devices in each failure domain, for the MSR types alone.
+    /// The number of devices per failure domain. Only MSR rules use it.
     pub devices_per_failure_domain: i32,
-    /// What the releases before Quincy write as the least and greatest size of a pool.
+    /// The minimum and maximum pool size, which releases before Quincy store in a rule.
     pub sizes: [u8; 2],
 }
 
@@ -43,21 +43,22 @@ pub struct ChooseStep {
     pub to_leaf: bool,
     /// The type of bucket to choose.
     pub bucket_type: String,
-    /// The number of buckets; 0: as many as the pool has shards.
+    /// The number of buckets. 0 means the pool's number of shards.
     pub count: i32,
 }
 
 impl CrushMap {
-    /// `osd crush rule create-...`: a new rule. Gives its id.
+    /// Creates a rule (`osd crush rule create-...`). Returns its ID.
     ///
     /// # Errors
-    /// [`EditError`] if the name is taken, or what the rule needs is not there.
+    /// [`EditError`] if the name is taken, or the root, the class or the bucket type does not exist.
     pub fn add_rule(&mut self, new: &NewRule<'_>) -> Result<i32, EditError> {
         let root = self.rule_root(new)?;
         self.insert_rule(new, self.steps(new, root))
     }
 
-    /// Adds an `indep` rule whose steps replace the failure domain of `new`, as LRC profiles describe it. Returns its id.
+    /// Adds an `indep` rule whose steps replace the failure domain of `new`, as LRC profiles describe it. Returns
+    /// its ID.
     ///
     /// # Errors
     /// [`EditError`] if the name is taken, or the root, the class or a bucket type does not exist.
@@ -98,7 +99,7 @@ impl CrushMap {
         Ok(id as i32)
     }
 
-    /// Where the rule starts: the root, or its shadow for the class.
+    /// Returns the item that the rule starts from: the root, or its shadow for the class.
     fn rule_root(&self, new: &NewRule<'_>) -> Result<i32, EditError> {
         let root = self.item_named(new.root).ok_or_else(|| EditError::NoRoot(new.root.into()))?;
         if !new.failure_domain.is_empty() && self.type_named(new.failure_domain).is_none() {
@@ -134,10 +135,10 @@ impl CrushMap {
         tries.chain([take, choose, emit]).collect()
     }
 
-    /// `osd crush rule rm`. Whoever calls knows that no pool has it.
+    /// Removes a rule (`osd crush rule rm`). The caller must check that no pool uses it.
     ///
     /// # Errors
-    /// [`EditError::NoRule`] if there is none.
+    /// [`EditError::NoRule`] if it does not exist.
     pub fn remove_rule(&mut self, name: &str) -> Result<(), EditError> {
         let id = self.rule_named(name).ok_or_else(|| EditError::NoRule(name.into()))?;
         if let Some(rule) = self.rules.get_mut(id as usize) {
@@ -147,10 +148,10 @@ impl CrushMap {
         self.rebuild_shadows()
     }
 
-    /// `osd crush rule rename`.
+    /// Renames a rule (`osd crush rule rename`).
     ///
     /// # Errors
-    /// [`EditError::NoRule`] if there is none, [`EditError::RuleNameTaken`] if another has the new name.
+    /// [`EditError::NoRule`] if it does not exist, [`EditError::RuleNameTaken`] if another rule has the new name.
     pub fn rename_rule(&mut self, from: &str, to: &str) -> Result<(), EditError> {
         let id = self.rule_named(from).ok_or_else(|| EditError::NoRule(from.into()))?;
         if self.rule_named(to).is_some() {

@@ -1,5 +1,5 @@
-//! Shadow trees: for each device class, every bucket has a copy with the devices of that class alone, so that
-//! rules can start from them. They are built anew after each change, and keep their ids.
+//! Shadow trees: for each device class, every bucket has a copy with only the devices of that class, so that rules
+//! can start from it. They are rebuilt after each edit, and keep their IDs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,35 +7,35 @@ use super::{EditError, is_valid_name};
 use crate::crush::choose_args::ChooseArg;
 use crate::crush::{Alg, Bucket, CrushMap, slot};
 
-/// What is known while shadows are built.
+/// The state of a shadow tree rebuild.
 struct Builder {
-    /// The shadows before.
+    /// The shadows before the rebuild.
     old: BTreeMap<i32, BTreeMap<i32, i32>>,
-    /// Their ids: new shadows get others, even where these have become free.
+    /// The IDs of the old shadows. New shadows do not reuse them, even if they have become free.
     used: BTreeSet<i32>,
-    /// By device id.
+    /// The class of each device, indexed by ID.
     classes: Vec<Option<i32>>,
-    /// No free id is above this one.
+    /// The highest ID that may still be free.
     next: i32,
 }
 
 impl CrushMap {
-    /// Buckets that no other holds, from the lowest id: the shadows among them, or the others.
+    /// Returns the buckets without a parent, lowest ID first: either the shadows or the regular ones.
     pub(in crate::crush) fn roots(&self, shadows: bool) -> Vec<i32> {
-        let mut held = vec![false; self.buckets.len()];
+        let mut has_parent = vec![false; self.buckets.len()];
         for slot in self.all_buckets().flat_map(|bucket| &bucket.items).filter_map(|item| slot(*item)) {
-            if let Some(held) = held.get_mut(slot) {
-                *held = true;
+            if let Some(has_parent) = has_parent.get_mut(slot) {
+                *has_parent = true;
             }
         }
-        let roots = self.all_buckets().filter(|bucket| slot(bucket.id).is_some_and(|slot| !held[slot]));
+        let roots = self.all_buckets().filter(|bucket| slot(bucket.id).is_some_and(|slot| !has_parent[slot]));
         let mut roots: Vec<i32> =
             roots.map(|bucket| bucket.id).filter(|id| self.is_shadow(*id) == shadows).collect();
         roots.reverse();
         roots
     }
 
-    /// Builds all shadows anew; classes that no device has and no rule takes go.
+    /// Rebuilds all shadows, and drops classes that no device or rule uses.
     pub(super) fn rebuild_shadows(&mut self) -> Result<(), EditError> {
         let old = self.shadows.clone();
         self.drop_dead_classes();
@@ -71,7 +71,7 @@ impl CrushMap {
     }
 
     fn drop_shadow_tree(&mut self, id: i32) {
-        // Two trees may share branches: what is gone is gone.
+        // Two trees may share branches, so the bucket may already be gone.
         let Some(bucket) = self.bucket(id) else {
             return;
         };
@@ -83,7 +83,7 @@ impl CrushMap {
         self.item_classes.remove(&id);
     }
 
-    /// Makes the shadow of a bucket for a class, after those of the buckets in it. Gives its id.
+    /// Creates a bucket's shadow for a class, after those of its child buckets. Returns its ID.
     fn add_shadow(&mut self, original: i32, class: i32, builder: &mut Builder) -> Result<i32, EditError> {
         if let Some(shadow) = self.shadows.get(&original).and_then(|shadows| shadows.get(&class)) {
             return Ok(*shadow);
@@ -92,7 +92,7 @@ impl CrushMap {
         let straw_calc = self.tunables.straw_calc_version;
         let mut shadow = Bucket::new(0, bucket.type_id, bucket.alg());
         shadow.hash = bucket.hash;
-        // Where in the bucket each item of the shadow comes from.
+        // For each item of the shadow, its index in the original bucket.
         let mut origins = Vec::new();
         for (index, (item, weight)) in bucket.weighted_items().enumerate() {
             if item < 0 {
@@ -130,7 +130,8 @@ impl CrushMap {
         builder.next
     }
 
-    /// Weight-sets for a new shadow: devices as in the original, buckets with what their shadows weigh.
+    /// Adds the weight-sets of a new shadow. Devices have their weights in the original, and child buckets those of
+    /// their shadows.
     fn add_shadow_weight_sets(&mut self, original: &Bucket, shadow: &Bucket, origins: &[usize]) {
         let (Some(from), Some(to)) = (slot(original.id), slot(shadow.id)) else {
             return;
@@ -166,8 +167,8 @@ impl CrushMap {
 }
 
 impl CrushMap {
-    /// Whether the item is the shadow of a bucket for one device class: their names are none that others
-    /// could have.
+    /// Whether an item is the shadow of a bucket for a device class. Shadows have names that are invalid for other
+    /// items.
     #[must_use]
     pub fn is_shadow(&self, item: i32) -> bool {
         self.names.get(&item).is_some_and(|name| !is_valid_name(name))

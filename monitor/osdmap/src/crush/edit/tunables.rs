@@ -1,10 +1,10 @@
-//! Tunables by name, and old buckets brought up to date.
+//! Setting tunables profiles, and converting legacy straw buckets.
 
 use crate::crush::bucket::Content;
 use crate::crush::{CrushMap, Tunables};
 
 impl CrushMap {
-    /// `osd crush tunables`: a whole profile. `false` if there is none of that name.
+    /// Sets a tunables profile (`osd crush tunables`). Returns `false` for an unknown profile.
     pub fn set_tunables_profile(&mut self, profile: &str) -> bool {
         let straw_calc_version = self.tunables.straw_calc_version;
         self.tunables = match profile {
@@ -20,7 +20,8 @@ impl CrushMap {
         true
     }
 
-    /// `osd crush set-all-straw-buckets-to-straw2`: items keep their weights; some data moves.
+    /// Converts straw buckets to straw2 (`osd crush set-all-straw-buckets-to-straw2`). Items keep their weights,
+    /// but some data moves.
     pub fn convert_straw_buckets(&mut self) {
         for bucket in self.buckets.iter_mut().flatten() {
             if let Content::Straw { weights, .. } = &mut bucket.content {

@@ -1,4 +1,5 @@
-//! Weight-sets: the weights of choose_args, made and changed by command, and kept in step with the buckets.
+//! Weight-sets, the weights in `choose_args`: the commands that edit them, and keeping them consistent with the
+//! buckets.
 //!
 //! A bucket's weight in a set is the sum of its items' weights there, position by position.
 
@@ -7,9 +8,9 @@ use crate::crush::choose_args::ChooseArg;
 use crate::crush::{Alg, CrushMap, slot};
 
 impl CrushMap {
-    /// `osd crush weight-set create`: a set for a pool, or for all without their own
-    /// ([`DEFAULT_CHOOSE_ARGS`](crate::crush::DEFAULT_CHOOSE_ARGS)), with the weights as they are. `false`
-    /// if it is there already.
+    /// Creates a weight-set from the current weights (`osd crush weight-set create`), for a pool or for all pools
+    /// without their own ([`DEFAULT_CHOOSE_ARGS`](crate::crush::DEFAULT_CHOOSE_ARGS)). Returns `false` if it
+    /// already exists.
     pub fn create_weight_set(&mut self, pool: i64, positions: usize) -> bool {
         if self.choose_args.contains_key(&pool) {
             return false;
@@ -25,7 +26,7 @@ impl CrushMap {
         true
     }
 
-    /// How many positions a pool's weight-set has; none if there is no such set.
+    /// Returns the number of positions in a pool's weight-set, or `None` if it has no weight-set.
     #[must_use]
     pub fn weight_set_positions(&self, pool: i64) -> Option<usize> {
         let args = self.choose_args.get(&pool)?;
@@ -33,13 +34,13 @@ impl CrushMap {
         Some(positions.unwrap_or(1))
     }
 
-    /// `osd crush weight-set reweight`: an item's weight in a set, one for each position.
+    /// Sets an item's weights in a weight-set, one per position (`osd crush weight-set reweight`).
     ///
     /// # Errors
-    /// [`EditError::WeightSetPositions`] if there are not as many as the set has positions, or if the item
+    /// [`EditError::WeightSetPositions`] if the number of weights differs from the set's positions, or if the item
     /// is in no bucket.
     pub fn reweight_in_weight_set(&mut self, pool: i64, item: i32, weights: &[f64]) -> Result<(), EditError> {
-        // Stock adds one such text for each bucket.
+        // Ceph appends one error message per bucket.
         let mut text = String::new();
         let fixed: Vec<u32> = weights.iter().map(|weight| (weight * 65536.0) as i32 as u32).collect();
         if self.set_in_weight_set(pool, item, &fixed, &mut text) == 0 {
@@ -49,8 +50,8 @@ impl CrushMap {
         Ok(())
     }
 
-    /// Sets an item's weights in all buckets of a set that hold it, and carries the sums up. Gives how many
-    /// places have changed.
+    /// Sets an item's weights in all buckets of a set that contain it, and propagates the sums upwards. Returns the
+    /// number of changed entries.
     fn set_in_weight_set(&mut self, pool: i64, item: i32, weights: &[u32], text: &mut String) -> usize {
         let ids: Vec<i32> = self.all_buckets().map(|bucket| bucket.id).collect();
         ids.into_iter().map(|id| self.set_in_weight_set_of(pool, id, item, weights, text)).sum()
@@ -96,7 +97,7 @@ impl CrushMap {
         changed
     }
 
-    /// Gives the item at a place of a bucket the same weight in all sets.
+    /// Sets the item at `index` of a bucket to the same weight in all weight-sets.
     pub(super) fn set_in_weight_sets(&mut self, bucket: i32, index: usize, weight: u32) {
         self.for_weight_sets_of(bucket, |weights| weights[index] = weight);
     }
@@ -110,7 +111,7 @@ impl CrushMap {
         args.flat_map(|arg| &mut arg.weight_set).for_each(&mut change);
     }
 
-    /// Makes every bucket's weight in every set the sum of its items' weights there.
+    /// Sets every bucket's weight in every weight-set to the sum of its items' weights there.
     pub(super) fn carry_up_all_weight_sets(&mut self) {
         if self.choose_args.is_empty() {
             return;
@@ -120,7 +121,7 @@ impl CrushMap {
         }
     }
 
-    /// Makes the buckets above a bucket hold its sums, in all sets.
+    /// Propagates a bucket's sums to its ancestors, in all weight-sets.
     pub(super) fn carry_up_weight_sets(&mut self, bucket: i32) {
         let Some(slot) = slot(bucket) else {
             return;
@@ -133,8 +134,8 @@ impl CrushMap {
         }
     }
 
-    /// Adds up a set from below. Gives the bucket's sums. Stock writes those of every position into the
-    /// first one, so that the last stays.
+    /// Recomputes a weight-set bottom-up, and returns the bucket's sums. Ceph writes the sums of every position
+    /// into the first one, so the last wins.
     pub(super) fn sum_up_weight_set(&mut self, pool: i64, id: i32) -> Vec<u32> {
         let arg = |map: &Self| {
             let args = map.choose_args.get(&pool)?;
@@ -164,7 +165,7 @@ impl CrushMap {
     }
 }
 
-/// What a bucket weighs in each position.
+/// Returns a bucket's total weight in each position.
 pub(super) fn sums(arg: &ChooseArg) -> Vec<u32> {
     arg.weight_set
         .iter()

@@ -1,16 +1,16 @@
-//! Weights of items: set in the buckets that hold them, and carried up to the roots.
+//! Item weights: set in the parent buckets, and propagated up to the roots.
 
 use std::collections::VecDeque;
 
 use super::{EditError, Location};
 use crate::crush::{CrushMap, slot};
 
-/// A weight as commands give it, in 16.16 fixed point.
+/// Converts a command's weight to 16.16 fixed point.
 ///
 /// # Errors
-/// [`EditError::WeightTooLarge`] for negative ones and from 32768 on.
+/// [`EditError::WeightTooLarge`] for a negative weight, or one of 32768 or more.
 pub fn fixed_weight(weight: f64) -> Result<u32, EditError> {
-    // Stock computes with single precision.
+    // Ceph computes in single precision.
     let scaled = weight as f32 * 65536.0;
     match scaled > -1.0 && scaled < (1_u32 << 31) as f32 {
         true => Ok(scaled as u32),
@@ -18,12 +18,12 @@ pub fn fixed_weight(weight: f64) -> Result<u32, EditError> {
     }
 }
 
-/// What is left of a weight that stock hands on in single precision.
+/// Rounds a weight through single precision, as Ceph does when it passes one on.
 pub(super) fn as_single(weight: u32) -> Result<u32, EditError> {
     fixed_weight(f64::from(weight as i32 as f32 / 65536.0))
 }
 
-/// Whether a change of a bucket's weight is also made in the weight-sets.
+/// Whether a weight change also applies to the weight-sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WeightSets {
     /// The item gets its new weight in every weight-set too.
@@ -33,10 +33,10 @@ pub enum WeightSets {
 }
 
 impl CrushMap {
-    /// `osd crush reweight`: gives a device another weight wherever it is.
+    /// Sets a device's weight in all its buckets (`osd crush reweight`).
     ///
     /// # Errors
-    /// [`EditError::NoItem`] if it is nowhere.
+    /// [`EditError::NoItem`] if it is in no bucket.
     pub fn reweight_item(&mut self, item: i32, weight: u32, sets: WeightSets) -> Result<(), EditError> {
         match self.set_weight(item, weight, sets) {
             0 => Err(EditError::NoItem(item)),
@@ -44,7 +44,7 @@ impl CrushMap {
         }
     }
 
-    /// `osd crush reweight-subtree`: gives all devices under a bucket the same weight.
+    /// Sets all devices under a bucket to the same weight (`osd crush reweight-subtree`).
     ///
     /// # Errors
     /// [`EditError::NoItem`] if there is no such bucket.
@@ -64,10 +64,10 @@ impl CrushMap {
         self.rebuild_shadows()
     }
 
-    /// `osd crush reweight-all`: computes the weights of all buckets anew from those of the devices.
+    /// Recomputes the weights of all buckets from those of the devices (`osd crush reweight-all`).
     ///
     /// # Errors
-    /// [`EditError::WeightTooLarge`] where the sum has no room.
+    /// [`EditError::WeightTooLarge`] if a sum overflows.
     pub fn reweight_all(&mut self) -> Result<(), EditError> {
         for root in self.roots(false) {
             self.sum_up(root)?;
@@ -78,17 +78,19 @@ impl CrushMap {
         self.rebuild_shadows()
     }
 
-    /// Sets an item's weight in every bucket that holds it. Gives how many those are.
+    /// Sets an item's weight in every bucket that contains it. Returns the number of those buckets.
     pub(super) fn set_weight(&mut self, item: i32, weight: u32, sets: WeightSets) -> usize {
         let holders: Vec<i32> = self.holders(item).collect();
         holders.iter().filter(|holder| self.set_weight_in(**holder, item, weight, sets)).count()
     }
 
-    /// Sets an item's weight in one bucket, and that bucket's in those above. Whether the item is there.
+    /// Sets an item's weight in one bucket, and updates the ancestors. Returns whether the bucket contains the
+    /// item.
     pub(super) fn set_weight_in(&mut self, bucket: i32, item: i32, weight: u32, sets: WeightSets) -> bool {
         let is_there = self.propagate_weight(bucket, item, weight, sets);
         if is_there {
-            // A bucket that was just moved or linked is in its new parent's weight-sets with 0, and gets its sums here.
+            // A bucket that was just moved or linked has weight 0 in its new parent's weight-sets, and gets its
+            // sums here.
             self.carry_up_all_weight_sets();
         }
         is_there
@@ -119,7 +121,7 @@ impl CrushMap {
         !places.is_empty()
     }
 
-    /// Sets an item's weight in those buckets of a location that hold it. Whether one does.
+    /// Sets an item's weight in the buckets of a location that contain it. Returns whether any does.
     pub(super) fn set_weight_at(
         &mut self,
         location: &Location,
@@ -136,7 +138,7 @@ impl CrushMap {
         found
     }
 
-    /// What an item weighs: a bucket's own weight, or a device's where it is found first.
+    /// Returns an item's weight: a bucket's own, or a device's in the first bucket that contains it.
     #[must_use]
     pub fn weight_of(&self, item: i32) -> Option<u32> {
         self.all_buckets().find_map(|bucket| match bucket.index_of(item) {
@@ -145,7 +147,7 @@ impl CrushMap {
         })
     }
 
-    /// The buckets that hold an item, shadows too.
+    /// Returns the buckets that contain an item, including shadows.
     pub(super) fn holders(&self, item: i32) -> impl Iterator<Item = i32> {
         self.all_buckets().filter(move |bucket| bucket.items.contains(&item)).map(|bucket| bucket.id)
     }
@@ -154,7 +156,7 @@ impl CrushMap {
         self.buckets.get_mut(slot(id)?)?.as_mut()
     }
 
-    /// Adds up a bucket from below. Gives its weight.
+    /// Recomputes a bucket's weight bottom-up, and returns it.
     fn sum_up(&mut self, id: i32) -> Result<u32, EditError> {
         let straw_calc = self.tunables.straw_calc_version;
         let items = self.bucket(id).map_or(Vec::new(), |bucket| bucket.items.clone());

@@ -4,7 +4,7 @@ use super::hash::{hash3, hash4};
 use super::straw2::{Draws, Straws};
 use crate::crush::bucket::{Bucket, Content};
 
-/// A bucket made ready for choosing.
+/// A bucket compiled for mapping.
 #[derive(Debug, Clone)]
 pub(super) struct Node {
     pub(super) id: i32,
@@ -16,7 +16,7 @@ pub(super) struct Node {
 #[derive(Debug, Clone)]
 enum Choice {
     Straw2(Straws),
-    /// The historic algorithms, by the bucket's own values.
+    /// The legacy algorithms, which use the bucket's own data.
     Other(Content),
 }
 
@@ -36,7 +36,7 @@ impl Node {
         matches!(self.choice, Choice::Other(Content::Uniform { .. }))
     }
 
-    /// The item for `x` in try `r`; none if the bucket is empty. `straws` are those of choose_args.
+    /// Returns the item for `x` in try `r`, or `None` if the bucket is empty. `straws` come from `choose_args`.
     pub(super) fn choose(&self, x: u32, r: u32, straws: Option<&Straws>, draws: &mut Draws) -> Option<i32> {
         let index = match (&self.choice, self.items.len()) {
             (_, 0) => return None,
@@ -53,13 +53,13 @@ impl Node {
         self.items.get(index).copied()
     }
 
-    /// The item at place `r` of a permutation that depends on `x`, of which no more is made than needed.
+    /// Returns the item at position `r` of a permutation that depends on `x`, computing only as much as needed.
     pub(super) fn choose_by_permutation(&self, x: u32, r: u32) -> Option<i32> {
         let count = self.items.len();
         let place = r as usize % count.max(1);
         let mut order: Vec<usize> = (0..count).collect();
         for at in 0..=place {
-            // The last one has nothing to change places with.
+            // The last item has nothing to swap with.
             if at + 1 < count {
                 let other = at + hash3(x, self.id as u32, at as u32) as usize % (count - at);
                 order.swap(at, other);
@@ -68,7 +68,7 @@ impl Node {
         order.get(place).map(|index| self.items[*index])
     }
 
-    /// From the last item on, each is taken with its share of the weight up to it.
+    /// Starting from the last item, chooses each with its fraction of the cumulative weight.
     fn choose_from_list(&self, x: u32, r: u32, weights: &[u32], sums: &[u32]) -> usize {
         let drawn = |index: &usize| {
             let hash = hash4(x, self.items[*index] as u32, r, self.id as u32) & 0xffff;
@@ -77,7 +77,7 @@ impl Node {
         (0..self.items.len()).rev().find(drawn).unwrap_or(0)
     }
 
-    /// From the root down to an odd node; what lies left of a node weighs what the node there says.
+    /// Descends from the root to an odd node. A node's left child has the weight of its left subtree.
     fn choose_from_tree(&self, x: u32, r: u32, nodes: &[u32]) -> usize {
         let mut node = nodes.len() / 2;
         while node > 0 && node.is_multiple_of(2) {

@@ -1,30 +1,30 @@
-//! Choosing so that what is missing leaves no hole: the items of a replicated pool, where any order will do.
+//! The `firstn` mode, for replicated pools: the order is not significant, and a missing item leaves no hole.
 
 use super::bucket::Node;
 use super::{RuleMapper, Tries};
 use crate::crush::rule::Step;
 
-/// One call of the choice: what is looked for, and how hard.
+/// The parameters of one search: its target and retry limits.
 struct Search {
     x: u32,
     type_id: i32,
-    /// One more than the last number that is tried.
+    /// One more than the last replica number that is tried.
     end: usize,
     tries: u32,
-    /// How often is tried for a device under a chosen bucket; none: the bucket is what is wanted.
+    /// The tries for a device under a chosen bucket, or `None` if the bucket itself is the target.
     leaf_tries: Option<u32>,
-    /// Added to every try: makes the choice under a bucket depend on how the bucket was found.
+    /// An offset for every try, so that the choice under a bucket depends on how the bucket was found.
     parent_r: u32,
 }
 
-/// What has been chosen so far.
+/// The items chosen so far.
 struct Chosen {
     items: Vec<i32>,
     /// The device under each item.
     leaves: Vec<i32>,
 }
 
-/// What came of looking at one item.
+/// The result of checking a candidate item.
 enum Look {
     Fits,
     Collides,
@@ -83,7 +83,7 @@ impl<'a> RuleMapper<'a> {
         }
     }
 
-    /// One item: descends from `root` until one fits or the tries are used up.
+    /// Finds one item: descends from `root` until a candidate is accepted or the tries are exhausted.
     fn find_firstn(
         &mut self,
         root: &'a Node,
@@ -94,7 +94,7 @@ impl<'a> RuleMapper<'a> {
         chosen: &mut Chosen,
     ) -> Option<i32> {
         let mapper = self.mapper;
-        let place = chosen.items.len();
+        let position = chosen.items.len();
         let mut failures = 0;
         'descent: loop {
             let mut node = root;
@@ -106,9 +106,9 @@ impl<'a> RuleMapper<'a> {
                     && failures_here > tries.local_fallback;
                 let item = match by_permutation {
                     true => node.choose_by_permutation(search.x, r),
-                    false => self.choose_in(node, search.x, r, place),
+                    false => self.choose_in(node, search.x, r, position),
                 };
-                let look = match item {
+                let verdict = match item {
                     None => Look::Rejected,
                     Some(item) if item >= mapper.max_devices => return None,
                     Some(item) if mapper.type_of(item) != Some(search.type_id) => {
@@ -117,7 +117,7 @@ impl<'a> RuleMapper<'a> {
                     }
                     Some(item) => self.look_at(item, r, search, tries, full, chosen),
                 };
-                let collides = match (look, item) {
+                let collides = match (verdict, item) {
                     (Look::Fits, item) => return item,
                     (Look::Collides, _) => true,
                     (Look::Rejected, _) => false,
@@ -138,7 +138,7 @@ impl<'a> RuleMapper<'a> {
         }
     }
 
-    /// Whether an item of the wanted type can be taken; if a device under it is wanted, finds that too.
+    /// Checks a candidate of the target type, and finds a device under it if one is needed.
     fn look_at(
         &mut self,
         item: i32,
@@ -148,19 +148,19 @@ impl<'a> RuleMapper<'a> {
         full: usize,
         chosen: &mut Chosen,
     ) -> Look {
-        let place = chosen.items.len();
+        let position = chosen.items.len();
         if chosen.items.contains(&item) {
             return Look::Collides;
         }
         if let Some(leaf_tries) = search.leaf_tries {
-            chosen.leaves.truncate(place);
+            chosen.leaves.truncate(position);
             let leaf = match self.mapper.node(item) {
                 None => Some(item),
                 Some(node) => {
                     let below = Search {
                         x: search.x,
                         type_id: 0,
-                        end: if tries.stable { 1 } else { place + 1 },
+                        end: if tries.stable { 1 } else { position + 1 },
                         tries: leaf_tries,
                         leaf_tries: None,
                         parent_r: if tries.vary_r > 0 {
@@ -171,15 +171,15 @@ impl<'a> RuleMapper<'a> {
                     };
                     let leaves = std::mem::take(&mut chosen.leaves);
                     let mut under = Chosen { items: leaves, leaves: Vec::new() };
-                    self.search_firstn(node, &below, tries, full - place, &mut under);
+                    self.search_firstn(node, &below, tries, full - position, &mut under);
                     chosen.leaves = under.items;
-                    chosen.leaves.get(place).copied()
+                    chosen.leaves.get(position).copied()
                 }
             };
             let Some(leaf) = leaf else {
                 return Look::Rejected;
             };
-            chosen.leaves.truncate(place);
+            chosen.leaves.truncate(position);
             chosen.leaves.push(leaf);
         }
         if item >= 0 && self.is_out(item, search.x) { Look::Rejected } else { Look::Fits }

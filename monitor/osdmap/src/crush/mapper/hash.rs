@@ -1,8 +1,8 @@
-//! `rjenkins1`, the hash that all choices of CRUSH come from: Robert Jenkins' mix of 96 bits, whose third
-//! word carries the result from round to round.
+//! `rjenkins1`, the hash behind all CRUSH choices: Robert Jenkins' 96-bit mix, whose third word carries the result
+//! from round to round.
 
 const SEED: u32 = 1_315_423_911;
-/// What fills the rounds that have no part of the key left.
+/// Padding for the rounds that have no input word left.
 const X: u32 = 231_232;
 const Y: u32 = 1_232;
 
@@ -16,7 +16,7 @@ fn mix(mut a: u32, mut b: u32, mut c: u32) -> (u32, u32, u32) {
     (a, b, c)
 }
 
-/// The hash of two words.
+/// Hashes two words.
 #[inline]
 pub(crate) fn hash2(a: u32, b: u32) -> u32 {
     let (a, b, hash) = mix(a, b, SEED ^ a ^ b);
@@ -24,7 +24,7 @@ pub(crate) fn hash2(a: u32, b: u32) -> u32 {
     mix(b, Y, hash).2
 }
 
-/// The hash of three words. Always inlined, so that loops over it become vector code.
+/// Hashes three words. Always inlined, so that loops over it are vectorized.
 #[inline(always)]
 pub(super) fn hash3(a: u32, b: u32, c: u32) -> u32 {
     let (a, b, hash) = mix(a, b, SEED ^ a ^ b ^ c);
@@ -34,7 +34,7 @@ pub(super) fn hash3(a: u32, b: u32, c: u32) -> u32 {
     mix(y, c, hash).2
 }
 
-/// The hash of four words.
+/// Hashes four words.
 #[inline]
 pub(super) fn hash4(a: u32, b: u32, c: u32, d: u32) -> u32 {
     let (a, b, hash) = mix(a, b, SEED ^ a ^ b ^ c ^ d);

@@ -1,5 +1,5 @@
-//! Choosing where every item has its own place and a missing one leaves a hole: the shards of an
-//! erasure-coded pool.
+//! The `indep` mode, for the shards of erasure-coded pools: every item has a fixed position, and a missing one
+//! leaves a hole.
 
 use std::ops::Range;
 
@@ -7,29 +7,29 @@ use super::bucket::Node;
 use super::{NONE, RuleMapper, Tries, UNDEFINED};
 use crate::crush::rule::Step;
 
-/// One call of the choice: what is looked for, and how hard.
+/// The parameters of one search: its target and retry limits.
 struct Search {
     x: u32,
     type_id: i32,
-    /// How many items the step wants; how far tries are apart.
+    /// The number of items that the step selects, which is also the stride between tries.
     wanted: usize,
     tries: u32,
-    /// How often is tried for a device under a chosen bucket; none: the bucket is what is wanted.
+    /// The tries for a device under a chosen bucket, or `None` if the bucket itself is the target.
     leaf_tries: Option<u32>,
-    /// Added to every try: makes the choice under a bucket depend on how the bucket was found.
+    /// An offset for every try, so that the choice under a bucket depends on how the bucket was found.
     parent_r: u32,
 }
 
-/// One column for what the step wants, one for the devices under it.
+/// The output by position: the chosen items, and the device under each.
 struct Places<'a> {
     items: &'a mut [i32],
     leaves: &'a mut [i32],
 }
 
 impl Places<'_> {
-    fn fill(&mut self, place: usize, item: i32) {
-        self.items[place] = item;
-        if let Some(leaf) = self.leaves.get_mut(place) {
+    fn fill(&mut self, position: usize, item: i32) {
+        self.items[position] = item;
+        if let Some(leaf) = self.leaves.get_mut(position) {
             *leaf = item;
         }
     }
@@ -56,77 +56,78 @@ impl<'a> RuleMapper<'a> {
             let count = wanted.min(self.size - result.len());
             let mut items = vec![UNDEFINED; count];
             let mut leaves = if to_leaf { items.clone() } else { Vec::new() };
-            let mut places = Places { items: &mut items, leaves: &mut leaves };
-            self.search_indep(node, &search, 0..count, &mut places);
+            let mut output = Places { items: &mut items, leaves: &mut leaves };
+            self.search_indep(node, &search, 0..count, &mut output);
             result.extend(if to_leaf { leaves } else { items });
         }
         result
     }
 
-    /// Fills the places of the range, with [`NONE`] where all tries fail.
+    /// Fills the positions in the range, with [`NONE`] where all tries fail.
     fn search_indep(
         &mut self,
         root: &'a Node,
         search: &Search,
         range: Range<usize>,
-        places: &mut Places<'_>,
+        output: &mut Places<'_>,
     ) {
         let mut left = range.len();
         for attempt in 0..search.tries {
             if left == 0 {
                 break;
             }
-            for place in range.clone() {
-                if places.items[place] == UNDEFINED
-                    && self.try_place(root, search, &range, place, attempt, places)
+            for position in range.clone() {
+                if output.items[position] == UNDEFINED
+                    && self.try_place(root, search, &range, position, attempt, output)
                 {
                     left -= 1;
                 }
             }
         }
-        for column in [&mut *places.items, &mut *places.leaves] {
+        for column in [&mut *output.items, &mut *output.leaves] {
             let undefined = column.iter_mut().skip(range.start).take(range.len());
             undefined.filter(|item| **item == UNDEFINED).for_each(|item| *item = NONE);
         }
     }
 
-    /// One descent from the root for one place. Whether the place is decided now, if only as a hole.
+    /// Descends from the root once for one position. Returns whether the position is now decided, possibly as a
+    /// hole.
     fn try_place(
         &mut self,
         root: &'a Node,
         search: &Search,
         range: &Range<usize>,
-        place: usize,
+        position: usize,
         attempt: u32,
-        places: &mut Places<'_>,
+        output: &mut Places<'_>,
     ) -> bool {
         let mapper = self.mapper;
         let mut node = root;
         loop {
-            // In a uniform bucket, tries that are a multiple of its size apart would meet the same item again.
+            // In a uniform bucket, tries that are a multiple of its size apart would hit the same item again.
             let even = node.is_uniform() && node.items.len().is_multiple_of(search.wanted);
             let stride = search.wanted as u32 + u32::from(even);
-            let r = (place as u32).wrapping_add(search.parent_r).wrapping_add(stride.wrapping_mul(attempt));
+            let r = (position as u32).wrapping_add(search.parent_r).wrapping_add(stride.wrapping_mul(attempt));
             let Some(item) = self.choose_in(node, search.x, r, range.start) else {
                 return false;
             };
             if item >= mapper.max_devices {
-                places.fill(place, NONE);
+                output.fill(position, NONE);
                 return true;
             }
             if mapper.type_of(item) != Some(search.type_id) {
                 let Some(below) = mapper.node(item) else {
-                    places.fill(place, NONE);
+                    output.fill(position, NONE);
                     return true;
                 };
                 node = below;
                 continue;
             }
-            let fits = !places.items[range.clone()].contains(&item)
-                && self.find_leaf(item, r, search, place, places)
+            let fits = !output.items[range.clone()].contains(&item)
+                && self.find_leaf(item, r, search, position, output)
                 && !(item >= 0 && self.is_out(item, search.x));
             if fits {
-                places.items[place] = item;
+                output.items[position] = item;
             }
             return fits;
         }
@@ -138,20 +139,20 @@ impl<'a> RuleMapper<'a> {
         item: i32,
         r: u32,
         search: &Search,
-        place: usize,
-        places: &mut Places<'_>,
+        position: usize,
+        output: &mut Places<'_>,
     ) -> bool {
         let Some(tries) = search.leaf_tries else {
             return true;
         };
         let Some(node) = self.mapper.node(item) else {
-            places.leaves[place] = item;
+            output.leaves[position] = item;
             return true;
         };
         let below = Search { type_id: 0, tries, leaf_tries: None, parent_r: r, ..*search };
-        places.leaves[place] = UNDEFINED;
-        let mut leaf = Places { items: places.leaves, leaves: &mut [] };
-        self.search_indep(node, &below, place..place + 1, &mut leaf);
-        places.leaves[place] != NONE
+        output.leaves[position] = UNDEFINED;
+        let mut leaf = Places { items: output.leaves, leaves: &mut [] };
+        self.search_indep(node, &below, position..position + 1, &mut leaf);
+        output.leaves[position] != NONE
     }
 }

@@ -1,19 +1,19 @@
-//! The logarithm that straw2 draws with. It is a table lookup with two tables, whose historic slips decide
-//! where data lies, so they stay.
+//! The fixed-point logarithm of straw2 draws. It uses two lookup tables whose historical errors determine data
+//! placement, so they must stay.
 
 use std::sync::LazyLock;
 
-/// How far below its greatest value the logarithm of a 16 bit hash is: `2^48 - 2^44 * log2(hash + 1)`.
-/// Straw2 divides it by an item's weight; the least quotient wins.
+/// For each 16-bit hash, the distance of its logarithm from the maximum: `2^48 - 2^44 * log2(hash + 1)`. Straw2
+/// divides it by an item's weight, and the smallest quotient wins.
 pub(super) static LOG_DISTANCES: LazyLock<Box<[u64]>> = LazyLock::new(|| {
     let upper: Vec<u64> = (0..=128).map(upper_log).collect();
     let lower: Vec<u64> = (0..=255).map(lower_log).collect();
     (0..=0xffff).map(|hash| (1 << 48) - log(hash, &upper, &lower)).collect()
 });
 
-/// `2^44 * log2(hash + 1)`, nearly.
+/// Approximates `2^44 * log2(hash + 1)`.
 fn log(hash: u32, upper_logs: &[u64], lower_logs: &[u64]) -> u64 {
-    // Brought to the form 1.xxx * 2^15, where the upper bits pick the first entry and the rest the second.
+    // Normalize to 1.xxx * 2^15. The upper bits index the first table, and the rest the second.
     let value = u64::from(hash) + 1;
     let shift = value.leading_zeros().saturating_sub(48);
     let value = value << shift;
@@ -24,12 +24,12 @@ fn log(hash: u32, upper_logs: &[u64], lower_logs: &[u64]) -> u64 {
     (exponent << 44) + ((upper_logs[upper] + lower_logs[lower]) >> 4)
 }
 
-/// `2^48 * log2(1 + k / 128)`, but for the last.
+/// Returns `2^48 * log2(1 + k / 128)`, except for the last entry.
 fn upper_log(k: u64) -> u64 {
     if k < 128 { log2(128 + k, 128) } else { 0xffff_0000_0000 }
 }
 
-/// `2^48 * log2(1 + k / 2^15)` with what the first table's author added to nearly all.
+/// Returns `2^48 * log2(1 + k / 2^15)`, plus the offset that nearly all entries of the original table have.
 fn lower_log(k: u64) -> u64 {
     const ADDED: u64 = 0x1_4770_0000;
     let slip = SLIPS.iter().find(|(at, _)| *at == k).map(|(_, added)| *added);
@@ -40,7 +40,7 @@ fn lower_log(k: u64) -> u64 {
     log2((1 << 15) + k, 1 << 15) + added
 }
 
-/// Where something else was added.
+/// The entries that have a different offset.
 const SLIPS: [(u64, u64); 23] = [
     (56, 5_349_423_536),
     (127, 978_272_901),
@@ -67,7 +67,7 @@ const SLIPS: [(u64, u64); 23] = [
     (247, 362_109_528),
 ];
 
-/// `2^48 * log2(numerator / denominator)` for a fraction from 1 to 2, bit by bit: squaring the argument
+/// Computes `2^48 * log2(numerator / denominator)` for a fraction from 1 to 2, bit by bit: squaring the argument
 /// doubles the logarithm.
 fn log2(numerator: u64, denominator: u64) -> u64 {
     let mut value = (u128::from(numerator) << 63) / u128::from(denominator);
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_logarithms_are_those_of_stock() {
+    fn logarithm_table_matches_ceph() {
         let bytes: Vec<u8> = LOG_DISTANCES.iter().flat_map(|distance| distance.to_le_bytes()).collect();
         assert_eq!(crc32c::crc32c(&bytes), 0x9b03_401f);
     }

@@ -1,9 +1,9 @@
-//! Rules that choose several devices in each failure domain (MSR: multi-step retry). Other rules never take
-//! back the choice of a bucket; these descend from the root anew for every place that is still open, so that
-//! a host whose devices are all out is replaced.
+//! MSR (multi-step retry) rules, which choose several devices in each failure domain. Other rules never revise the
+//! choice of a bucket. These descend from the root again for every unfilled position, so that a host whose devices
+//! are all out is replaced.
 //!
-//! The places of the result are cut into strides, one for each bucket that the first step wants, those into
-//! strides for the second, and so on. What a stride has used, no other stride of the same step may use.
+//! The positions of the result are divided into strides, one for each bucket of the first step, those into strides
+//! for the second step, and so on. An item used by one stride may not be used by another stride of the same step.
 
 use std::ops::Range;
 
@@ -11,14 +11,14 @@ use super::bucket::Node;
 use super::{NONE, RuleMapper, UNDEFINED};
 use crate::crush::rule::{Op, RuleType, Step};
 
-/// One `take, choosemsr..., emit` of a rule while it is mapped.
+/// The state of one `take, choosemsr..., emit` block during mapping.
 struct Block<'r> {
     x: u32,
     steps: &'r [Step],
     collision_tries: u32,
-    /// Counts how often the root was started from.
+    /// The number of descents from the root so far.
     descent: u32,
-    /// For each step, what the places have used: those of a stride hold its buckets, in the order found.
+    /// For each step, the used items by position. A stride's positions hold its buckets in the order found.
     used: Vec<Vec<i32>>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> RuleMapper<'a> {
         let (mut start, mut found) = (0_usize, 0);
         while !steps.is_empty() {
             let Some((root, chooses, rest)) = split_block(steps) else {
-                // A malformed rule gives nothing at all.
+                // A malformed rule yields an empty result.
                 self.result.clear();
                 return;
             };
@@ -74,20 +74,20 @@ impl<'a> RuleMapper<'a> {
         }
     }
 
-    /// How many strides a step makes; none for a nonsensical number.
+    /// Returns the number of strides of a step, or `None` for a negative count.
     fn strides(&self, step: &Step) -> Option<usize> {
         usize::try_from(step.arg1).ok().map(|count| if count == 0 { self.size } else { count })
     }
 
-    fn emit_msr(&mut self, place: usize, device: i32) {
+    fn emit_msr(&mut self, position: usize, device: i32) {
         if self.rule.rule_type == RuleType::MSR_FIRSTN {
             self.result.push(device);
         } else {
-            self.result[place] = device;
+            self.result[position] = device;
         }
     }
 
-    /// One descent for the open places of a range, all of them under `node`. Gives how many were filled.
+    /// Runs one descent for the unfilled positions of a range, all under `node`. Returns the number filled.
     fn choose_msr(
         &mut self,
         block: &mut Block<'_>,
@@ -102,9 +102,9 @@ impl<'a> RuleMapper<'a> {
         if length == 0 {
             return 0;
         }
-        // What a stride has used in vain stays taken until the end of this descent, so that a device that
-        // goes out changes as little as possible.
-        let mut in_vain = Vec::new();
+        // A bucket that yielded no device stays reserved until the end of this descent, so that a device going out
+        // changes as little as possible.
+        let mut unproductive = Vec::new();
         let mut filled = 0;
         for (index, start) in range.clone().step_by(length).enumerate() {
             let stride = start..(start + length).min(range.end);
@@ -134,17 +134,17 @@ impl<'a> RuleMapper<'a> {
             {
                 used[free] = item;
                 if filled_below == 0 {
-                    in_vain.push(start + free);
+                    unproductive.push(start + free);
                 }
             }
         }
-        for place in in_vain {
-            block.used[at][place] = UNDEFINED;
+        for position in unproductive {
+            block.used[at][position] = UNDEFINED;
         }
         filled
     }
 
-    /// An item of the step's type under `node` that no other stride of the range has used.
+    /// Finds an item of the step's type under `node` that no other stride of the range has used.
     fn find_msr(
         &mut self,
         block: &Block<'_>,
@@ -159,21 +159,21 @@ impl<'a> RuleMapper<'a> {
             let r = (number << 16).wrapping_add(collision);
             let item = self.descend_msr(node, block.x, r, index, block.steps[at].arg2)?;
             let used = &block.used[at];
-            // The first place that has it decides.
-            match range.clone().find(|place| used[*place] == item) {
-                Some(place) if !stride.contains(&place) => {}
+            // The first position that has the item decides.
+            match range.clone().find(|position| used[*position] == item) {
+                Some(position) if !stride.contains(&position) => {}
                 _ => return Some(item),
             }
         }
         None
     }
 
-    /// Goes down until an item of the type, or a device.
-    fn descend_msr(&mut self, root: &'a Node, x: u32, r: u32, place: usize, type_id: i32) -> Option<i32> {
+    /// Descends until it reaches an item of the type, or a device.
+    fn descend_msr(&mut self, root: &'a Node, x: u32, r: u32, position: usize, type_id: i32) -> Option<i32> {
         let mapper = self.mapper;
         let mut node = root;
         loop {
-            let item = self.choose_in(node, x, r, place)?;
+            let item = self.choose_in(node, x, r, position)?;
             if item >= 0 {
                 return Some(item);
             }
@@ -185,7 +185,8 @@ impl<'a> RuleMapper<'a> {
     }
 }
 
-/// The root, the choosing steps and what follows of `take, choosemsr..., emit`; none for anything else.
+/// Splits off a `take, choosemsr..., emit` block. Returns its root, its choose steps and the remaining steps, or
+/// `None` for any other sequence.
 fn split_block(steps: &[Step]) -> Option<(i32, &[Step], &[Step])> {
     let (take, rest) = steps.split_first().filter(|(step, _)| step.op == Op::TAKE)?;
     let count = rest.iter().position(|step| step.op != Op::CHOOSE_MSR)?;

@@ -1,13 +1,13 @@
-//! Choosing from a straw2 bucket, where nearly all time goes: each item draws a straw by its own hash and
-//! weight, and the longest wins. The draws do not know of each other, so they are laid out for vector code,
-//! and the exact division is left to those that come near to winning.
+//! Straw2 buckets, where mapping spends nearly all its time. Each item draws a straw from its own hash and weight,
+//! and the longest wins. The draws are independent, so they are laid out for vectorization, and only near-winners
+//! get the exact division.
 
 use std::sync::LazyLock;
 
 use super::hash::hash3;
 use super::log::LOG_DISTANCES;
 
-/// [`LOG_DISTANCES`] for a first look: half the memory, and no division of integers.
+/// [`LOG_DISTANCES`] as floats, for the approximate first pass: half the memory, and no integer division.
 static ROUGH_DISTANCES: LazyLock<Box<[f32]>> =
     LazyLock::new(|| LOG_DISTANCES.iter().map(|distance| *distance as f32).collect());
 
@@ -15,16 +15,16 @@ static ROUGH_DISTANCES: LazyLock<Box<[f32]>> =
 const EVEN_WEIGHT_MAX: u32 = 800 << 16;
 /// The one hash whose logarithm is out of order: that of 0xfffe is greater.
 const HASH_OUT_OF_ORDER: u32 = 0xffff;
-/// More than what rounding can do to a rough quotient, relative to it.
+/// An upper bound on the relative rounding error of an approximate quotient.
 const ROUGHNESS: f32 = 1.0 / (1 << 20) as f32;
 
-/// Words in the narrowest vector. An item that is left over would take as long as a whole one.
+/// The words in the narrowest SIMD vector. A leftover item would take as long as a whole vector.
 const LANES: usize = 4;
 
-/// The items of a straw2 bucket in columns.
+/// The items of a straw2 bucket, as a struct of arrays.
 #[derive(Debug, Clone)]
 pub(super) struct Straws {
-    /// What is hashed for each item, filled up to whole vectors.
+    /// The value hashed for each item, padded to whole vectors.
     ids: Box<[u32]>,
     count: usize,
     weights: Weights,
@@ -32,16 +32,16 @@ pub(super) struct Straws {
 
 #[derive(Debug, Clone)]
 enum Weights {
-    /// All the same and not zero: the greatest logarithm wins, whatever the weight.
+    /// All weights are equal and not zero: the greatest logarithm wins, whatever the weight.
     Even,
     Mixed {
         exact: Box<[u32]>,
-        /// One divided by each; infinite for zero.
+        /// The reciprocal of each weight, which is infinite for zero.
         rough_inverses: Box<[f32]>,
     },
 }
 
-/// Memory for one choice at a time.
+/// Scratch buffers, reused for each choice.
 #[derive(Debug, Default)]
 pub(super) struct Draws {
     hashes: Vec<u32>,
@@ -65,7 +65,7 @@ impl Straws {
         Self { ids: ids.into(), count, weights }
     }
 
-    /// The place of the item that wins for `x` in try `r`.
+    /// Returns the index of the item that wins for `x` in try `r`.
     pub(super) fn choose(&self, x: u32, r: u32, draws: &mut Draws) -> usize {
         let hashes = &mut draws.hashes;
         hashes.clear();
@@ -92,7 +92,7 @@ impl Straws {
     }
 }
 
-/// Neighbouring hashes may share a logarithm; the first item that has the greatest one wins.
+/// Returns the first item with the greatest logarithm. Neighbouring hashes may share one.
 fn first_with_log_of(greatest: u32, hashes: &[u32]) -> usize {
     let at = greatest as usize;
     let shared = at > 0 && LOG_DISTANCES[at - 1] == LOG_DISTANCES[at];
@@ -100,10 +100,10 @@ fn first_with_log_of(greatest: u32, hashes: &[u32]) -> usize {
     hashes.iter().position(|hash| *hash >= least).unwrap_or_default()
 }
 
-/// Divides exactly where the rough quotient comes near to the least; rounding down makes them equal when
-/// they are less than one apart.
+/// Returns the first item with the smallest quotient, dividing exactly where the approximation is close to the
+/// minimum. Rounding down can make quotients equal that are less than one apart.
 fn first_least_quotient(hashes: &[u32], quotients: &[f32], weights: &[u32]) -> usize {
-    // Positive floats are in the order of their bits. Without branches, as none of them could be foreseen.
+    // Positive floats sort like their bits. Branchless, because no branch here would be predictable.
     let (mut least, mut second) = (u64::MAX, u64::MAX);
     for (index, quotient) in (0..).zip(quotients) {
         let key = u64::from(quotient.to_bits()) << 32 | index;
@@ -130,7 +130,7 @@ fn first_least(values: impl Iterator<Item = u64>) -> usize {
 mod tests {
     use super::*;
 
-    /// What [`Weights::Even`] relies on.
+    /// Checks the invariant that [`Weights::Even`] relies on.
     #[test]
     fn logarithms_are_in_order_and_equal_or_far_apart() {
         let distances = &LOG_DISTANCES[..HASH_OUT_OF_ORDER as usize];
