@@ -1,15 +1,15 @@
-//! The framework of the services, Ceph's `PaxosService`. Services say what the agreed values mean.
+//! The service framework, Ceph's `PaxosService`. Services interpret the values that Paxos commits.
 //!
-//! A service is a folder here and a line in `services!`. Its state has three parts, by who agrees on them:
+//! A service is a folder here and a line in `services!`. Its state has three parts:
 //!
 //! ```text
 //!   Maps   committed, the same at every member, shared      <- refresh, at every commit, everywhere
 //!   Next   what this round changes, on the leader           <- prepare, upkeep; encode puts it into the value
 //!   Live   what this process remembers and nobody agrees on <- beacons, log entries that wait, measurements
 //! ```
-//! A command is a function with a row beside it ([`command::Command`]). Functions that only read get a [`Read`], those
-//! that may change something a [`Round`]. To see what earlier operations of the same round have changed, a service asks
-//! another one through functions over the `Round`: `maps` shows only what is committed.
+//! A command is a function plus a table entry ([`command::Command`]). Read-only functions get a [`Read`]; functions
+//! that may change state get a [`Round`]. `maps` shows only committed state. To see changes made earlier in the
+//! same round, a service calls the other service's functions that take the `Round`.
 
 #[macro_use]
 mod registry;
@@ -61,8 +61,8 @@ use crate::effect::{Effects, Halt};
 use crate::now::Now;
 use crate::quorum::QuorumView;
 
-// In the order in which they run their upkeep and write into a value. `health` judges what the others have changed, and
-// `log` takes entries of all of them. `config` stores options as config keys, so it comes before `kv`.
+// Services run upkeep and encode in this order. `health` evaluates the others' changes, and `log` collects entries
+// from all of them. `config` stores options as config keys, so it comes before `kv`.
 services! {
     monmap: monmap::Monmap,
     osd: osd::Osd,
@@ -77,66 +77,67 @@ services! {
     log: log::Log,
 }
 
-/// What a service implements. Functions that it does not need have a default.
+/// A monitor service. Every function has a default implementation.
 pub(crate) trait Service {
     /// Ceph's name for the service, under which its versions are stored.
     const NAME: &'static str;
-    /// Commands: one list for each file, beside the functions.
+    /// Command tables, one per source file, next to the handler functions.
     const COMMANDS: &'static [&'static [Command]] = &[];
-    /// Messages of clients and daemons.
+    /// Handlers for messages from clients and daemons.
     const MESSAGES: &'static [Handler] = &[];
-    /// What clients may subscribe to.
+    /// Topics that clients can subscribe to.
     const TOPICS: &'static [Topic] = &[];
     /// Committed state.
     type Map: Default + std::fmt::Debug;
-    /// What the leader changes in a round. While a command is prepared, a copy is kept in case it is refused.
+    /// The leader's pending changes in a round. A copy is kept while a command is prepared, to roll back if it is
+    /// rejected.
     type Next: Default + Clone + std::fmt::Debug;
-    /// What only this process remembers.
+    /// In-memory state of this process; not replicated.
     type Live: Default + std::fmt::Debug;
 
-    /// The newest version that was loaded.
+    /// Returns the newest loaded version.
     fn version(_map: &Self::Map) -> Version {
         Version(0)
     }
 
-    /// Loads what was committed or synced. Returns whether anything is new.
+    /// Loads committed or synced state. Returns whether anything changed.
     fn refresh(_map: &mut Arc<Self::Map>, _live: &mut Self::Live, _cx: &mut Cx<'_>) -> Result<bool, Halt> {
         Ok(false)
     }
 
-    /// Called after `refresh` of all services, if any of them has something new.
+    /// Called after `refresh` of all services, if any of them changed.
     fn refreshed(_here: &mut Here<'_>, _changed: &Changed) -> Result<(), Halt> {
         Ok(())
     }
 
-    /// A quorum was formed. What members reported to the last leader must be reported again.
+    /// Called when a quorum forms. Members must resend the reports that they sent to the previous leader.
     fn quorum_formed(_here: &mut Here<'_>, _quorum: &QuorumView) {}
 
-    /// Called regularly at every member, with a quorum or without.
+    /// Called periodically on every member, with or without a quorum.
     fn tick(_here: &mut Here<'_>) {}
 
-    /// Handles a message of another monitor that needs no answer. Returns false if it is not for this service.
+    /// Handles a message from another monitor that needs no reply. Returns false if it is not for this service.
     fn hear(_here: &mut Here<'_>, _from: &AddrVec, _message: &Message) -> bool {
         false
     }
 
-    /// Changes that the leader makes without being asked.
+    /// Makes the changes that the leader initiates itself, without a request.
     fn upkeep(_round: &mut Round<'_>) -> Result<(), Halt> {
         Ok(())
     }
 
-    /// Writes the changes of this round into the value.
+    /// Encodes this round's changes into the Paxos value.
     fn encode(_round: &mut Round<'_>, _value: &mut Transaction) -> Result<(), Halt> {
         Ok(())
     }
 
-    /// Health checks, as of this round.
+    /// Returns the health checks, including this round's changes.
     fn checks(_round: &Round<'_>) -> HealthCheckMap {
         HealthCheckMap::default()
     }
 }
 
-/// What all functions of services may read.
+/// Read-only state that every service function can access.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub(crate) now: Now,
@@ -148,7 +149,7 @@ pub(crate) struct View<'a> {
     pub(crate) maps: &'a Maps,
 }
 
-/// For functions that only read, at any member.
+/// Context for read-only functions, on any member.
 pub(crate) struct Read<'a> {
     pub(crate) view: View<'a>,
     pub(crate) live: &'a Live,
@@ -157,7 +158,7 @@ pub(crate) struct Read<'a> {
     pub(crate) quorum_age: Duration,
 }
 
-/// For functions that change something, on the leader. All changes of a round become one value.
+/// Context for functions that change state, on the leader. All changes of a round become one Paxos value.
 pub(crate) struct Round<'a> {
     pub(crate) view: View<'a>,
     pub(crate) next: &'a mut Next,
@@ -167,22 +168,22 @@ pub(crate) struct Round<'a> {
     pub(crate) rng: &'a mut ChaCha20Rng,
 }
 
-/// For what a member does by itself, whether it leads or not.
+/// Context for a member's local work, on the leader or a peon.
 pub(crate) struct Here<'a> {
     pub(crate) view: View<'a>,
     pub(crate) live: &'a mut Live,
     pub(crate) sessions: &'a Sessions,
-    /// How long there has been a quorum, or none.
+    /// Time since the quorum was formed or lost.
     pub(crate) quorum_age: Duration,
     pub(crate) out: &'a mut Effects,
     upkeep_due: &'a mut bool,
 }
 
-/// Names of the services that have something new.
+/// Names of the services that changed.
 pub(crate) type Changed = Vec<&'static str>;
 
 impl<'a> View<'a> {
-    /// The committed monmap.
+    /// Returns the committed monmap.
     pub(crate) fn monmap(&self) -> &'a MonMap {
         &self.maps.monmap.map
     }
@@ -217,7 +218,7 @@ impl<'a> Deref for Here<'a> {
 }
 
 impl Here<'_> {
-    /// Asks for `upkeep` soon.
+    /// Schedules `upkeep` to run soon.
     pub(crate) fn want_upkeep(&mut self) {
         *self.upkeep_due = true;
     }
@@ -244,10 +245,9 @@ mod tests {
     use super::*;
     use crate::consensus::sync::PREFIXES;
 
-    /// Found by the nemesis: after a full sync a monitor knew nothing of learners, of the revisions of keys, and of
-    /// operations that had been applied already.
+    /// Regression test (nemesis): a full sync omitted learners, key revisions and already applied operations.
     #[test]
-    fn everything_that_is_agreed_on_is_copied() {
+    fn full_sync_copies_all_replicated_prefixes() {
         let with_versions =
             Maps::default().versions().into_keys().filter(|name| *name != cluster::Cluster::NAME);
         let all = with_versions.chain([versions::OWN_PREFIX, "mon_config_key", "paxos"]);

@@ -10,9 +10,8 @@ use crate::command::signature::{Kind, Param, Signature};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
 
-/// Commands of these modules get their arguments by type alone and say themselves what they do not take. That is where
-/// stock monitors check them, with results that programs know; and ceph-mgr sets what no signature offers
-/// (`pg_num_actual`).
+/// Modules whose arguments are checked by type only. Their handlers validate the values, as in ceph-mon, and return
+/// the error codes that programs expect. ceph-mgr also sets values that no signature lists (`pg_num_actual`).
 const LOOSE: [&str; 3] = ["osd", "mds", "fs"];
 
 /// A command's checked arguments.
@@ -34,10 +33,10 @@ pub enum Argument {
     List(Vec<Self>),
 }
 
-/// Output format. XML is made from JSON.
+/// Output format. XML is converted from JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Format {
-    /// Text for people.
+    /// Human-readable text.
     #[default]
     Plain,
     /// JSON on one line.
@@ -56,24 +55,24 @@ pub enum CommandError {
     #[error("'{command}' needs the argument '{name}'")]
     Missing {
         command: String,
-        /// What it lacks.
+        /// Name of the missing argument.
         name: String,
     },
     #[error("'{command}': '{name}' must be {wanted}")]
     Type {
         command: String,
-        /// The argument.
+        /// Name of the argument.
         name: String,
-        /// What it must be.
+        /// The expected type.
         wanted: &'static str,
     },
     #[error("'{command}': '{name}' cannot be '{value}', it must be {wanted}")]
     Value {
         command: String,
-        /// The argument.
+        /// Name of the argument.
         name: String,
         value: String,
-        /// What it must be.
+        /// The allowed values.
         wanted: String,
     },
 }
@@ -105,7 +104,8 @@ impl Arguments {
             };
             values.push((param.name.as_str().into(), read));
         }
-        // A command may have a parameter `format` with another meaning. Stock then reads it as the output format, too.
+        // A command may have a parameter `format` with another meaning. ceph-mon also reads it as the output
+        // format.
         let format = sent.get("format").and_then(Given::as_str).unwrap_or_default();
         Ok(Self { values, format: Format::parse(format), xml: Layout::of(format) })
     }
@@ -131,7 +131,7 @@ impl Arguments {
         self.values.iter().rev().find_map(|(known, value)| (known == name).then_some(value))
     }
 
-    /// A text argument.
+    /// Returns a string argument.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
         match self.find(name)? {
@@ -140,7 +140,7 @@ impl Arguments {
         }
     }
 
-    /// A list of texts; empty when absent.
+    /// Returns a list of strings; empty if the argument is absent.
     #[must_use]
     pub fn texts(&self, name: &str) -> Vec<&str> {
         let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
@@ -152,7 +152,7 @@ impl Arguments {
             .collect()
     }
 
-    /// An integer argument.
+    /// Returns an integer argument.
     #[must_use]
     pub fn int(&self, name: &str) -> Option<i64> {
         match self.find(name)? {
@@ -161,7 +161,7 @@ impl Arguments {
         }
     }
 
-    /// A list of integers; empty when absent.
+    /// Returns a list of integers; empty if the argument is absent.
     #[must_use]
     pub fn ints(&self, name: &str) -> Vec<i64> {
         let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
@@ -173,7 +173,7 @@ impl Arguments {
             .collect()
     }
 
-    /// A list of numbers; empty when absent.
+    /// Returns a list of floats; empty if the argument is absent.
     #[must_use]
     pub fn floats(&self, name: &str) -> Vec<f64> {
         let Some(Argument::List(all)) = self.find(name) else { return Vec::new() };
@@ -185,12 +185,12 @@ impl Arguments {
             .collect()
     }
 
-    /// Number of arguments, without those that every command has.
+    /// Returns the number of arguments, excluding those common to all commands.
     pub(super) fn count(&self) -> usize {
         self.values.len()
     }
 
-    /// A number.
+    /// Returns a float argument.
     #[must_use]
     pub fn float(&self, name: &str) -> Option<f64> {
         match self.find(name)? {
@@ -199,8 +199,8 @@ impl Arguments {
         }
     }
 
-    /// All arguments except the named ones, as a JSON object in order of names. The same request always gives the same
-    /// text, however the client spelled it. The output format is not part of it.
+    /// Returns all arguments except `without` as a JSON object sorted by name. The same request always produces the
+    /// same text, however the client spelled it. The output format is not included.
     #[must_use]
     pub fn canonical(&self, without: &[&str]) -> String {
         let kept = self.values.iter().filter(|(name, _)| !without.contains(&name.as_str()));
@@ -232,8 +232,8 @@ impl Argument {
 }
 
 impl Format {
-    /// An unknown format gives text, as in Ceph. So does `yaml`, which the `ceph` command offers for commands of the
-    /// orchestrator only.
+    /// Parses a format name. An unknown format means plain text, as in Ceph. So does `yaml`, which the `ceph` CLI
+    /// offers only for orchestrator commands.
     fn parse(name: &str) -> Self {
         match name {
             "json" | "xml" | "xml-pretty" => Self::Json,
@@ -288,14 +288,14 @@ fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Resul
             in_range(number as f64)?;
             Ok(Argument::Int(number))
         }
-        // `osd.3` and `3` are the same; -1 is none.
+        // `osd.3` and `3` are the same; -1 means no OSD.
         Kind::Osd => {
             let number = match value {
                 Value::Number(number) => number.as_i64(),
                 Value::String(text) => text.strip_prefix("osd.").unwrap_or(text).parse().ok(),
                 Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
             };
-            number.map(Argument::Int).ok_or_else(|| wrong("an OSD's number"))
+            number.map(Argument::Int).ok_or_else(|| wrong("an OSD ID"))
         }
         Kind::Float => {
             let number = match value {
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn xml_is_made_of_json_and_what_is_not_known_is_for_people() {
+    fn xml_uses_json_and_unknown_formats_are_plain() {
         let asked = |format: &str| {
             let command = format!(r#"{{"prefix":"status","format":"{format}"}}"#);
             let (_, arguments) = Table::for_release(Release::Reef).validate(&command).unwrap();
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused_with_what_to_do() {
+    fn invalid_commands_are_rejected_with_a_reason() {
         let cases = [
             ("{", "command is not a JSON object with a prefix: "),
             ("[]", "command is not a JSON object with a prefix: not an object"),
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn stock_commands_take_our_extra_arguments_without_showing_them() {
+    fn ceph_commands_accept_hidden_extra_arguments() {
         let table = Table::for_release(Release::Tentacle);
         let command = r#"{"prefix":"mon rm","name":"c","expected_epoch":4,"operation_id":"x1"}"#;
         let (desc, arguments) = table.validate(command).unwrap();

@@ -1,16 +1,16 @@
-//! Tables in text, as Ceph prints them: columns as wide as their content, two blanks between them.
+//! Text tables as Ceph prints them: each column is as wide as its content, with two spaces between columns.
 
 /// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Left,
-    /// Right, with the heading on the left.
+    /// Right-aligned cells with a left-aligned heading.
     Right,
-    /// Right, with the heading, too.
+    /// Right-aligned cells and heading.
     AllRight,
 }
 
-/// A table that grows by rows.
+/// A text table, built row by row.
 #[derive(Debug)]
 pub(crate) struct Columns {
     columns: Vec<(String, Side)>,

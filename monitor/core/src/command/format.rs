@@ -1,4 +1,4 @@
-//! Output in the forms that `--format` names.
+//! Output formats selected by `--format`.
 
 use std::io::{self, Write};
 
@@ -10,12 +10,12 @@ use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 use super::arguments::{Arguments, Format};
 use super::xml::Layout;
 
-/// JSON in every format; indented for text.
+/// Serializes `value` as JSON in every format. The plain format is indented.
 pub(crate) fn json(format: Format, value: &Value) -> Bytes {
     serialized(format, value)
 }
 
-/// JSON of something that `Value` cannot hold, such as an object with the same key for many entries.
+/// Serializes data that `Value` cannot hold, such as an object with duplicate keys.
 pub(crate) fn serialized(format: Format, value: &impl Serialize) -> Bytes {
     match format {
         // This always serializes: all keys are text.
@@ -24,7 +24,7 @@ pub(crate) fn serialized(format: Format, value: &impl Serialize) -> Bytes {
     }
 }
 
-/// JSON if requested, otherwise the text.
+/// Returns JSON if the client requested it, otherwise plain text.
 pub(crate) fn text_or_json(
     format: Format,
     text: impl FnOnce() -> String,
@@ -87,7 +87,7 @@ fn ends_with_newline(command: &str, arguments: &Arguments) -> bool {
     }
 }
 
-/// A number that may have a fraction. Ceph writes whole numbers without one.
+/// Converts a float to JSON. Ceph writes whole numbers without a fraction.
 pub(crate) fn number(number: f64) -> Value {
     match number.fract() == 0.0 && number.abs() < EXACT_BELOW {
         true => (number as i64).into(),
@@ -95,15 +95,15 @@ pub(crate) fn number(number: f64) -> Value {
     }
 }
 
-/// A fraction for people, with at most six digits.
+/// Rounds to six significant digits for display.
 pub(crate) fn six_digits(number: f64) -> f64 {
     format!("{number:.5e}").parse().unwrap_or(number)
 }
 
-/// From here on a floating-point number is no longer exact for whole numbers.
+/// `f64` represents integers exactly below this value.
 const EXACT_BELOW: f64 = (1u64 << 53) as f64;
 
-/// Indented by four, with a line end, as Ceph does.
+/// Serializes with an indent of four spaces and a trailing newline, as Ceph does.
 pub(crate) fn pretty(value: &impl Serialize) -> String {
     let mut out = Vec::new();
     let mut serializer = Serializer::with_formatter(&mut out, PrettyFormatter::with_indent(b"    "));
@@ -113,10 +113,10 @@ pub(crate) fn pretty(value: &impl Serialize) -> String {
     String::from_utf8(out).unwrap_or_default()
 }
 
-/// On one line with a space after commas and colons, as Python writes the commands that the stock CLI sends.
+/// Serializes on one line with a space after commas and colons, like the commands that Ceph's Python CLI sends.
 pub(crate) fn spaced(value: &impl Serialize) -> String {
     let mut out = Vec::with_capacity(128);
-    // Values of JSON always serialize, and to text.
+    // JSON values always serialize, and the result is UTF-8.
     let _ = value.serialize(&mut Serializer::with_formatter(&mut out, Spaced));
     String::from_utf8(out).unwrap_or_default()
 }
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_get_indented_json_unless_they_asked_otherwise() {
+    fn plain_format_indents_json() {
         let value = json!({"a": [], "b": [1]});
         assert_eq!(json(Format::Json, &value), "{\"a\":[],\"b\":[1]}\n");
         let indented = "{\n    \"a\": [],\n    \"b\": [\n        1\n    ]\n}\n";

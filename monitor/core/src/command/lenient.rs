@@ -2,7 +2,7 @@
 
 use serde::de::DeserializeOwned;
 
-/// Parses such JSON.
+/// Parses JSON that may have comments and trailing commas.
 pub(crate) fn parse<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<T> {
     serde_json::from_slice(&strict(text))
 }
@@ -37,7 +37,7 @@ fn strict(text: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The length of the string that the text starts with, quotes included.
+/// Returns the length of the JSON string at the start of `text`, including its quotes.
 fn string_length(text: &[u8]) -> usize {
     let mut at = 1;
     while let Some(byte) = text.get(at) {

@@ -1,4 +1,4 @@
-//! What can be said of a command from its text alone, and so outside of the core's turn.
+//! Command parsing that needs only the command's text, and so can run outside the core.
 
 use mon_types::message::{MMonCommand, Message, Payload};
 use mon_types::release::Release;
@@ -11,11 +11,12 @@ use super::table::{CommandDesc, Table};
 #[derive(Debug, Clone)]
 pub struct Parsed {
     pub(crate) sent: Sent,
-    /// Which command it is, and its arguments.
+    /// The matching command description and the validated arguments.
     pub(crate) checked: Result<(&'static CommandDesc, Arguments), CommandError>,
 }
 
-/// A parsed command takes many times the room of its text, and only the text is counted while it waits for the core.
+/// Size limit for parsing ahead. A parsed command uses many times the memory of its text, and only the text is
+/// accounted for while it is queued for the core.
 const AHEAD_BYTES_MAX: usize = 512;
 
 impl Parsed {
@@ -27,7 +28,8 @@ impl Parsed {
         Ok(Self { checked: table.check(&sent), sent })
     }
 
-    /// Of a short command, also one that a peon has forwarded. Everything else is left to the core.
+    /// Parses a short command, including one forwarded by a peon. Returns `None` for other messages, which the core
+    /// parses itself.
     pub(crate) fn ahead(release: Release, message: &Message) -> Option<Box<Self>> {
         let of_short = |message: &Message| {
             let Message::MonCommand(command) = message else { return None };
@@ -52,7 +54,8 @@ mod tests {
 
     use super::*;
 
-    /// The name that is found ahead in a command, which must be the same when it is forwarded.
+    /// Returns the command prefix found by `parse_ahead`, and checks that it is the same when the command is
+    /// forwarded.
     fn ahead(text: &str) -> Option<Result<String, CommandError>> {
         let command = Message::from(MMonCommand { cmd: vec![text.into()], ..Default::default() });
         let forward = MForward {

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use mon_types::message::MCommandReply;
 
-/// What a command returns.
+/// A command's result code, status message and output.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommandReply {
     /// 0 or a negative errno.
     pub code: i32,
-    /// A line for people: stderr of the CLI.
+    /// Human-readable status message; the CLI prints it on stderr.
     pub message: String,
     /// Stdout of the CLI.
     pub output: Bytes,

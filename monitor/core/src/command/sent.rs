@@ -1,4 +1,4 @@
-//! A command as its sender wrote it: a JSON object.
+//! An unvalidated command: the JSON object that the client sent.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,11 +10,11 @@ use serde_json::{Map, Value};
 
 use super::arguments::CommandError;
 
-/// Names and values in their order, each name once. There are three or four, so a list is quicker than a table.
+/// Unique keys and their values, in the order sent. A command has three or four, so a list is faster than a map.
 #[derive(Debug, Clone, Default)]
 pub struct Sent(Vec<(Key, Given)>);
 
-/// A value. Most are short texts, which so need no allocation.
+/// An unvalidated argument value. Most are short strings, which are stored without allocation.
 #[derive(Debug, Clone, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Given {
@@ -22,11 +22,11 @@ pub(crate) enum Given {
     Other(Box<Value>),
 }
 
-/// More names are left to a table, which finds those that come twice in less than quadratic time.
+/// Objects with more keys are parsed into a map, which finds duplicates in less than quadratic time.
 const LISTED_MAX: usize = 16;
 
 impl Sent {
-    /// Of a name that comes twice the last value counts.
+    /// Parses a command. If a key occurs twice, the last value wins.
     ///
     /// # Errors
     /// If the text is not a JSON object.
@@ -46,7 +46,7 @@ impl Sent {
         self.iter().find_map(|(known, value)| (known == name).then_some(value))
     }
 
-    /// The command's name.
+    /// Returns the command's name.
     #[must_use]
     pub fn prefix(&self) -> Option<&str> {
         self.get("prefix")?.as_str()
@@ -91,7 +91,7 @@ impl From<Map<String, Value>> for Sent {
     }
 }
 
-/// An object of few texts, whose names all differ.
+/// A small object with string values and unique keys.
 struct Short(Vec<(Key, Given)>);
 
 impl<'de> Deserialize<'de> for Short {
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_has_what_a_json_object_has() {
+    fn parses_like_a_json_object() {
         let long: Vec<_> = (0..40).map(|n| format!(r#""k{}": {n}"#, n % 30)).collect();
         let long = format!("{{{}}}", long.join(","));
         for text in [

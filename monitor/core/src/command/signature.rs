@@ -4,8 +4,8 @@
 //! config-key set name=key,type=CephString name=val,type=CephString,req=false
 //! \---words----/ \-------parameter------/ \------------parameter-----------/
 //! ```
-//! Signatures are interface data: the stock CLI parses its command line by them. So the text is kept exactly as the
-//! stock monitors of each release have it (`MonCommands.h`), mistakes included.
+//! Signatures are interface data: the Ceph CLI uses them to parse its command line. The text is therefore kept
+//! exactly as in each release of ceph-mon (`MonCommands.h`), mistakes included.
 
 use std::collections::BTreeMap;
 
@@ -27,17 +27,17 @@ pub struct Param {
     pub name: String,
     /// The type of its value.
     pub kind: Kind,
-    /// Whether it is required.
+    /// Whether the parameter is required.
     pub required: bool,
-    /// Whether it is a list.
+    /// Whether the parameter is a list.
     pub repeated: bool,
-    /// The allowed texts, for [`Kind::Choices`].
+    /// The allowed strings, for [`Kind::Choices`].
     pub choices: Vec<String>,
     /// The allowed numbers.
     pub range: Option<Range>,
     /// The allowed characters, as a bracket expression such as `[A-Za-z0-9-_.]`.
     pub goodchars: Option<String>,
-    /// Whether the command line may give it without its name.
+    /// Whether the parameter may be passed by position, without its name.
     pub positional: bool,
     /// The attributes as written.
     pub attributes: BTreeMap<String, String>,
@@ -65,7 +65,7 @@ pub struct Range {
 impl Eq for Range {}
 
 impl Signature {
-    /// Parses a signature; none if the text is not one.
+    /// Parses a signature. Returns `None` if it is invalid.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut words = Vec::new();
@@ -83,7 +83,7 @@ impl Signature {
         (!words.is_empty()).then(|| Self { text: text.to_owned(), words, params })
     }
 
-    /// The words, joined: the `prefix` of the command's JSON.
+    /// Returns the joined words: the `prefix` of the command's JSON.
     #[must_use]
     pub fn prefix(&self) -> String {
         self.words.join(" ")
@@ -92,8 +92,8 @@ impl Signature {
 
 impl Param {
     fn parse(text: &str, positional: bool) -> Option<Self> {
-        // A later attribute replaces an earlier one of the same name, except for `name`. Stock prints the signatures in
-        // which that happens ("req=falsename=crimson") in the same way.
+        // A later attribute replaces an earlier one of the same name, except for `name`. ceph-mon prints the
+        // affected signatures ("req=falsename=crimson") in the same way.
         let mut attributes = BTreeMap::new();
         for attribute in text.split(',').filter(|attribute| !attribute.is_empty()) {
             let (key, value) = attribute.split_once('=')?;
@@ -154,7 +154,8 @@ impl Range {
     }
 }
 
-/// Membership in a bracket expression; `a-z` is a range only between letters or digits, as in `[0-9-_.]`.
+/// Whether a bracket expression matches `wanted`. `a-z` is a range only between letters or digits, as in
+/// `[0-9-_.]`.
 fn class_contains(class: &str, wanted: char) -> bool {
     let mut rest = class.trim_start_matches('[').trim_end_matches(']').chars().peekable();
     while let Some(low) = rest.next() {
@@ -177,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_and_parameters_are_told_apart() {
+    fn words_and_parameters_are_separated() {
         let text = "auth add name=entity,type=CephString name=caps,type=CephString,n=N,req=false -- \
                     name=key_type,type=CephString,req=False";
         let signature = Signature::parse(text).unwrap();
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_signature_is_refused() {
+    fn invalid_signatures_are_rejected() {
         for text in
             ["", "name=x,type=CephString", "a type=CephInt", "a name=x", "a name=x,type=Other", "a ,b"]
         {

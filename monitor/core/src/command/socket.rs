@@ -1,4 +1,4 @@
-//! Commands for one monitor: those of the admin socket, which `ceph tell mon.X` runs as well (in Ceph from 15 on).
+//! Admin socket commands. `ceph tell mon.X` runs the same commands (since Ceph 15).
 
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
@@ -11,18 +11,18 @@ pub struct SocketCommand {
     params: &'static [Param],
     pub help: &'static str,
     pub about: About,
-    /// Whether it changes what the monitor does. Then the audit log has a line.
+    /// Whether the command changes the monitor's behavior. Such commands are written to the audit log.
     pub changes: bool,
 }
 
-/// What a command is about, which decides who answers it.
+/// The subject of a command, which selects the component that handles it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum About {
-    /// The monitor: the core answers it.
+    /// Monitor state: handled by the core.
     Monitor,
-    /// The process with its options, logs and counters: the daemon answers it.
+    /// The process's options, logs and counters: handled by the daemon.
     Process,
-    /// Something that only ceph-mon has. The help text says why, and is the error.
+    /// A feature that only ceph-mon has. The help text explains why, and is also the error message.
     Unsupported,
 }
 
@@ -82,13 +82,13 @@ const LOGGER: [Param; 2] =
 
 /// Sorted by name.
 const COMMANDS: &[SocketCommand] = &[
-    monitor("add_bootstrap_peer_hint", "probe this address too")
+    monitor("add_bootstrap_peer_hint", "add a peer address to probe during bootstrap")
         .with(&[Param("addr", "CephIPAddr", Once)])
         .changing(),
-    monitor("add_bootstrap_peer_hintv", "probe these addresses too")
+    monitor("add_bootstrap_peer_hintv", "add a peer address vector to probe during bootstrap")
         .with(&[Param("addrv", "CephString", Once)])
         .changing(),
-    process("compact", "compact the store; answers when that is done"),
+    process("compact", "compact the store and wait for completion"),
     process("config diff", "show the options that differ from their defaults"),
     process("config diff get", "show how an option differs from its default").with(&[Param(
         "var",
@@ -96,49 +96,49 @@ const COMMANDS: &[SocketCommand] = &[
         Once,
     )]),
     process("config get", "show an option").with(&[Param("var", "CephString", Once)]),
-    process("config help", "explain an option, or all").with(&[Param("var", "CephString", Optional)]),
-    process("config set", "give an option another value until the process ends")
+    process("config help", "describe one option, or all options").with(&[Param("var", "CephString", Optional)]),
+    process("config set", "override an option until the daemon exits")
         .with(&[Param("var", "CephString", Once), Param("val", "CephString", Many)])
         .changing(),
     process("config show", "show all options"),
-    process("config unset", "give an option its earlier value back")
+    process("config unset", "remove the runtime override of an option")
         .with(&[Param("var", "CephString", Once)])
         .changing(),
-    monitor("connection scores dump", "show how well the others were reached"),
-    monitor("connection scores reset", "forget how well the others were reached").changing(),
+    monitor("connection scores dump", "show the connectivity scores of the monitors"),
+    monitor("connection scores reset", "reset the connectivity scores of the monitors").changing(),
     process("counter dump", "show counters with their labels"),
-    process("counter schema", "explain the counters with labels"),
-    monitor("dump_historic_ops", "show requests that ended lately"),
-    monitor("dump_historic_ops_by_duration", "show requests that took longest"),
-    monitor("dump_historic_slow_ops", "show slow requests that ended lately"),
+    process("counter schema", "show the schema of the labeled counters"),
+    monitor("dump_historic_ops", "show recently completed operations"),
+    monitor("dump_historic_ops_by_duration", "show completed operations, sorted by duration"),
+    monitor("dump_historic_slow_ops", "show recently completed slow operations"),
     process("dump_mempools", "show memory pools; this monitor has none"),
-    monitor("dump_ops_in_flight", "show requests that wait"),
-    monitor("get_command_descriptions", "show signatures, for programs"),
-    monitor("git_version", "show the commit that this is built from"),
+    monitor("dump_ops_in_flight", "show operations in flight"),
+    monitor("get_command_descriptions", "show command signatures as JSON"),
+    monitor("git_version", "show the git commit of this build"),
     // The reply of a ceph-mon that is built without tcmalloc.
     unsupported("heap", "could not issue heap profiler command -- not using tcmalloc!")
         .with(&[Param("heapcmd", "CephString", Once), Param("value", "CephString", Optional)]),
     monitor("help", "show all commands"),
-    process("injectargs", "give options other values until the process ends")
+    process("injectargs", "override options until the daemon exits")
         .with(&[Param("injected_args", "CephString", Many)])
         .changing(),
-    process("log dump", "write out what is logged; no further entries are kept in memory"),
-    process("log flush", "write out what is logged"),
-    process("log reopen", "open the log file anew"),
+    process("log dump", "flush the log; there is no in-memory log to dump"),
+    process("log flush", "flush the log"),
+    process("log reopen", "reopen the log file"),
     unsupported("messenger dump", "not supported: see 'sessions' and 'perf dump messenger'").with(&[Param(
         "msgr",
         "CephString",
         Optional,
     )]),
-    monitor("mon_status", "show what this monitor is doing"),
-    monitor("ops", "show requests that wait"),
-    process("perf dump", "show counters").with(&LOGGER),
+    monitor("mon_status", "show the status of this monitor"),
+    monitor("ops", "show operations in flight"),
+    process("perf dump", "show perf counters").with(&LOGGER),
     process("perf histogram dump", "show histogram counters; a monitor has none").with(&LOGGER),
-    process("perf histogram schema", "explain the histogram counters"),
-    process("perf reset", "zero the counters of a logger, or all").with(&[Param("var", "CephString", Once)]),
-    process("perf schema", "explain the counters").with(&LOGGER),
-    monitor("quorum enter", "take part in the quorum again").changing(),
-    monitor("quorum exit", "stay out of the quorum")
+    process("perf histogram schema", "show the histogram counter schema"),
+    process("perf reset", "reset one logger's counters, or all").with(&[Param("var", "CephString", Once)]),
+    process("perf schema", "show the perf counter schema").with(&LOGGER),
+    monitor("quorum enter", "rejoin the quorum").changing(),
+    monitor("quorum exit", "leave the quorum and stay out of it")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
         .changing(),
     monitor("quorum_status", "show the quorum"),
@@ -150,7 +150,7 @@ const COMMANDS: &[SocketCommand] = &[
     monitor("sessions", "show client sessions"),
     unsupported("smart", "not supported: this monitor reports no devices; run smartctl on its host")
         .with(&[Param("devid", "CephString", Optional)]),
-    monitor("sync_force", "take over the whole store from another monitor at the next start")
+    monitor("sync_force", "force a full sync from another monitor at the next start")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
         .changing(),
     monitor("version", "show the version"),
@@ -166,19 +166,20 @@ pub fn find(words: &str) -> Option<&'static SocketCommand> {
     COMMANDS.iter().find(|command| command.words == words)
 }
 
-/// Names of the commands that the daemon answers.
+/// Returns the names of the commands that the daemon handles.
 pub fn about_process() -> impl Iterator<Item = &'static str> {
     COMMANDS.iter().filter(|command| command.about == About::Process).map(|command| command.words)
 }
 
-/// Descriptions of the commands.
+/// Returns the help text of each command.
 #[must_use]
 pub fn help() -> Value {
     let lines = COMMANDS.iter().map(|command| (command.words.to_owned(), command.help.into()));
     Value::Object(lines.collect::<Map<_, _>>())
 }
 
-/// The signatures, numbered as in stock daemons. Yes and no are text in 16, and booleans from 17 on.
+/// Returns the signatures, numbered as in Ceph daemons. Booleans are strings in Ceph 16, and JSON booleans since
+/// 17.
 #[must_use]
 pub fn descriptions(release: Release) -> Value {
     let form = if release < Release::Quincy { Form::Text } else { Form::Bool };
@@ -204,6 +205,6 @@ mod tests {
         let all = descriptions(Release::Pacific);
         let sync = all.as_object().unwrap().values().find(|one| one["sig"][0] == "sync_force").unwrap();
         assert_eq!(sync["sig"][1]["req"], "false");
-        assert_eq!(help()["mon_status"], "show what this monitor is doing");
+        assert_eq!(help()["mon_status"], "show the status of this monitor");
     }
 }

@@ -1,8 +1,8 @@
-//! Times of day in the three forms that Ceph prints.
+//! The three timestamp formats that Ceph prints.
 
 use mon_types::time::UTime;
 
-/// `2026-11-22T22:15:49.280177+0000`: most places.
+/// Formats as `2026-11-22T22:15:49.280177+0000`, Ceph's usual format.
 pub(crate) fn text(time: UTime) -> String {
     if time.sec < SHOWN_AS_SECONDS_BELOW {
         return format!("{}.{:06}", time.sec, micros(time));
@@ -10,12 +10,12 @@ pub(crate) fn text(time: UTime) -> String {
     format!("{}.{:06}+0000", to_seconds(time), micros(time))
 }
 
-/// `2026-11-22T22:15:49.280177Z`: the monmap's times in JSON.
+/// Formats as `2026-11-22T22:15:49.280177Z`, used for the monmap's timestamps in JSON.
 pub(crate) fn zulu(time: UTime) -> String {
     format!("{}.{:06}Z", to_seconds(time), micros(time))
 }
 
-/// `2026-11-22T22:15:49:280177+0000`: where Ceph puts a colon before the fraction.
+/// Formats as `2026-11-22T22:15:49:280177+0000`, for output where Ceph puts a colon before the fraction.
 pub(crate) fn coloned(time: UTime) -> String {
     format!("{}:{:06}+0000", to_seconds(time), micros(time))
 }
@@ -34,7 +34,7 @@ fn to_seconds(time: UTime) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")
 }
 
-/// The Gregorian date of a day since 1970, counting years from March so that the leap day comes last.
+/// Converts days since 1970 to a Gregorian date. Years start in March, so that the leap day comes last.
 fn civil(days: u32) -> (u32, u32, u32) {
     const DAYS_TO_1970_03_01_FROM_0000: u32 = 719_468;
     let days = days + DAYS_TO_1970_03_01_FROM_0000;

@@ -1,9 +1,9 @@
-//! The commands that a monitor of a release knows, as data.
+//! The command table of each Ceph release.
 //!
-//! The table is used for three things: the answer to `get_command_descriptions`, from which the stock CLI learns to
-//! parse its command line; the table that a leader sends to its quorum in the VICTORY message; and the check of
-//! commands from clients. `data/commands-*.txt` holds the signatures of stock monitors, `data/commands-own.txt` those
-//! that only exist here. Help texts stand beside the functions.
+//! The table has three uses: the reply to `get_command_descriptions`, with which the Ceph CLI parses its command
+//! line; the table that a leader sends to its quorum in the VICTORY message; and validating client commands.
+//! `data/commands-*.txt` holds ceph-mon's signatures, and `data/commands-own.txt` those that only moncluster has.
+//! Help texts are next to the handler functions.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -19,27 +19,27 @@ use crate::command::arguments::{Arguments, CommandError};
 use crate::command::sent::Sent;
 use crate::command::signature::{Kind, Signature};
 
-/// A command that is known.
+/// Description of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommandDesc {
-    /// Its words and parameters.
+    /// The command's words and parameters.
     pub signature: Signature,
-    /// Parameters that are accepted and checked, but not listed, so that a stock command keeps its signature.
+    /// Parameters that are accepted and checked but not listed, so that a Ceph command keeps its signature.
     pub hidden: Signature,
     /// The service whose caps the command needs.
     pub module: String,
-    /// The permissions that it needs: letters of `rwx`.
+    /// The required permissions: letters of `rwx`.
     pub perm: String,
-    /// How it is treated.
+    /// Dispatch and visibility flags.
     pub flags: Flags,
 }
 
-/// How a command is treated: Ceph's `MonCommand::FLAG_*` bits.
+/// Ceph's `MonCommand::FLAG_*` bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags(pub u64);
 
 impl Flags {
-    /// Served by the monitor that gets it, never forwarded to the leader.
+    /// Served by the monitor that receives it, never forwarded to the leader.
     pub const NOFORWARD: Self = Self(1);
     /// No longer does anything.
     pub const OBSOLETE: Self = Self(2);
@@ -77,24 +77,24 @@ impl Flags {
     }
 }
 
-/// All commands of a release, and those that only exist here.
+/// All commands of a Ceph release, plus moncluster's additions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
     commands: Vec<CommandDesc>,
     by_prefix: BTreeMap<String, Vec<usize>>,
 }
 
-/// Parameters that stock commands take without saying so: those of ours, and one by which metadata servers confirm.
+/// Hidden parameters of Ceph commands: moncluster's additions, and one that MDS daemons send as confirmation.
 const ADDED: [&str; 3] = ["operation_id", "confirm", "fast_read"];
 
 impl Table {
-    /// The commands of a stock monitor of a release, and those that only exist here.
+    /// Returns ceph-mon's commands for `release`, plus moncluster's additions.
     #[must_use]
     #[expect(clippy::expect_used, reason = "the data is part of the program; the tests read all tables")]
     pub fn for_release(release: Release) -> &'static Self {
         // Parsed once per process, as the simulator starts thousands of monitors in one.
         static TABLES: [OnceLock<Table>; 5] = [const { OnceLock::new() }; 5];
-        let (table, stock) = match release {
+        let (table, ceph_mon) = match release {
             Release::Pacific => (&TABLES[0], include_str!("../../data/commands-16.txt")),
             Release::Quincy => (&TABLES[1], include_str!("../../data/commands-17.txt")),
             Release::Reef => (&TABLES[2], include_str!("../../data/commands-18.txt")),
@@ -102,13 +102,13 @@ impl Table {
             Release::Tentacle => (&TABLES[4], include_str!("../../data/commands-20.txt")),
         };
         table.get_or_init(|| {
-            Self::parse(&[stock, include_str!("../../data/commands-own.txt")])
+            Self::parse(&[ceph_mon, include_str!("../../data/commands-own.txt")])
                 .expect("command data is well formed")
         })
     }
 
-    /// Parses the table that a leader has sent. Stock tables have no manager commands. Their help is dropped, as people
-    /// read ours.
+    /// Parses the table that a leader sent. ceph-mon's table has no manager commands. Its help texts are dropped,
+    /// because clients are shown moncluster's.
     ///
     /// # Errors
     /// When the bytes are not a command table.
@@ -120,7 +120,7 @@ impl Table {
                 .map(|_| {
                     let [text, _help, module, perm, _availability] = [0; 5].map(|_| String::decode(body));
                     let text = text?;
-                    // Of a command that cannot be parsed only the name is kept: this monitor would not have served it
+                    // If a signature cannot be parsed, keep only its name: this monitor would not serve the command
                     // anyway.
                     let signature = Signature::parse(&text).unwrap_or_else(|| Signature {
                         words: text
@@ -155,8 +155,8 @@ impl Table {
             let (module, perm, flags) = (fields.next()?, fields.next()?, Flags::parse(fields.next()?)?);
             let signature = Signature::parse(fields.next()?)?;
             let prefix = signature.prefix();
-            // In commands-own.txt a line for a stock command adds parameters to it. (Stock has "osd crush set" twice,
-            // for different modules of the CLI; both are kept.)
+            // In commands-own.txt, a line for a Ceph command adds parameters to it. (Ceph lists "osd crush set"
+            // twice, for different modules of the CLI; both are kept.)
             if let Some(known) = commands
                 .iter_mut()
                 .find(|known| known.hidden.words.is_empty() && known.signature.prefix() == prefix)
@@ -189,7 +189,7 @@ impl Table {
         &self.commands
     }
 
-    /// The first command with that name.
+    /// Returns the first command with this prefix.
     #[must_use]
     pub fn find(&self, prefix: &str) -> Option<&CommandDesc> {
         self.by_prefix.get(prefix)?.first().and_then(|position| self.commands.get(*position))
@@ -198,12 +198,12 @@ impl Table {
     /// Parses a command from a client, a JSON object with a `prefix`, and checks its arguments.
     ///
     /// # Errors
-    /// The reason, as a sentence for people. The result code is almost always EINVAL.
+    /// If the command is invalid; the error is human-readable. The result code is almost always EINVAL.
     pub fn validate(&self, command: &str) -> Result<(&CommandDesc, Arguments), CommandError> {
         self.check(&Sent::parse(command)?)
     }
 
-    /// The same for a command that is parsed.
+    /// Checks the arguments of an already parsed command.
     ///
     /// # Errors
     /// As [`Table::validate`].
@@ -216,7 +216,7 @@ impl Table {
         for position in self.by_prefix.get(prefix).into_iter().flatten() {
             let Some(desc) = self.commands.get(*position) else { continue };
             match Arguments::check(desc, sent) {
-                // If two signatures match, the one with more of the arguments is meant.
+                // If two signatures match, use the one that consumes more arguments.
                 Ok(arguments)
                     if found.as_ref().is_none_or(|(_, known)| known.count() < arguments.count()) =>
                 {
@@ -229,7 +229,8 @@ impl Table {
         found.ok_or_else(|| refusal.unwrap_or_else(|| CommandError::Unknown(prefix.into())))
     }
 
-    /// The answer to `get_command_descriptions`: the commands that `wanted` accepts, with a line of help for each.
+    /// Builds the reply to `get_command_descriptions` from the commands that `wanted` accepts, each with its help
+    /// line.
     pub fn descriptions_json(
         &self,
         form: Form,
@@ -243,7 +244,8 @@ impl Table {
         Value::Object(all.map(described).collect()).to_string()
     }
 
-    /// The same for all commands. The commands that an active manager reports replace those of the release.
+    /// Builds the reply to `get_command_descriptions` for all commands. Commands reported by an active manager
+    /// replace the release's built-in manager commands.
     pub fn all_descriptions_json(
         &self,
         form: Form,
@@ -269,8 +271,8 @@ impl Table {
         Value::Object(all.map(|(index, shown)| (format!("cmd{index:03}"), shown)).collect()).to_string()
     }
 
-    /// The table for the VICTORY message: `ENCODE(2,1) { u16 n, n * {signature, help, module, perm, "cli,rest"}, n *
-    /// u64 flags }`. It has no manager commands.
+    /// Encodes the table for the VICTORY message, without manager commands: `ENCODE(2,1) { u16 n, n * {signature,
+    /// help, module, perm, "cli,rest"}, n * u64 flags }`.
     pub fn sharing(&self, help: impl Fn(&CommandDesc) -> String) -> Bytes {
         let shared: Vec<_> = self.commands.iter().filter(|c| !c.flags.contains(Flags::MGR)).collect();
         let mut out = Vec::new();
@@ -293,20 +295,21 @@ impl Table {
     }
 }
 
-/// How descriptions write yes and no. Measured: 16 always has text. 18 and 20 have text for clients without a feature
-/// of 17, and otherwise booleans, together with a field for parameters that are not positional.
+/// How command descriptions encode booleans. Measured: Ceph 16 always uses strings. 18 and 20 use strings for
+/// clients without the Quincy feature, and otherwise JSON booleans plus a field that marks non-positional
+/// parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
-    /// As text, and a `CephBool` is a choice of one switch: clients before Nautilus do not know that type.
+    /// Strings, and a `CephBool` becomes a choice of one switch: clients before Nautilus do not know that type.
     Choices,
-    /// As the signature has it.
+    /// Strings, as written in the signature.
     Text,
     /// `true` or `false`.
     Bool,
 }
 
 impl Form {
-    /// The form in which a monitor of this release describes commands to a client with these features.
+    /// Returns the form that a monitor of `release` uses for a client with these features.
     #[must_use]
     pub fn of(release: Release, client: Features) -> Self {
         if !client.contains(Features::SERVER_NAUTILUS) {
@@ -354,7 +357,7 @@ impl CommandDesc {
     }
 }
 
-/// The lines of a data file without comments.
+/// Returns the lines of a data file, skipping comments.
 fn lines(file: &str) -> impl Iterator<Item = &str> {
     file.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
@@ -371,26 +374,26 @@ mod tests {
         (Release::Tentacle, include_str!("../../testdata/descriptions-20.json")),
     ];
 
-    /// What live monitors of the three releases list (captured; help left out) must be what we list, in order,
-    /// followed by our own.
+    /// The table must list what running ceph-mon daemons of three releases list (captured without help), in the
+    /// same order, followed by moncluster's commands.
     #[test]
-    fn descriptions_are_those_of_stock() {
-        for (release, stock) in RELEASES {
-            let stock: Vec<Map<String, Value>> = serde_json::from_str(stock).unwrap();
-            let ours = Table::for_release(release).descriptions_json(Form::Text, |_| String::new(), |_| true);
-            let ours: Map<String, Value> = serde_json::from_str(&ours).unwrap();
-            for (ours, stock) in ours.values().zip(&stock) {
-                let mut ours = ours.as_object().unwrap().clone();
-                assert!(ours.remove("help").is_some());
-                assert_eq!(ours, *stock, "{release:?}");
+    fn descriptions_match_ceph_mon() {
+        for (release, expected) in RELEASES {
+            let expected: Vec<Map<String, Value>> = serde_json::from_str(expected).unwrap();
+            let actual = Table::for_release(release).descriptions_json(Form::Text, |_| String::new(), |_| true);
+            let actual: Map<String, Value> = serde_json::from_str(&actual).unwrap();
+            for (actual, expected) in actual.values().zip(&expected) {
+                let mut actual = actual.as_object().unwrap().clone();
+                assert!(actual.remove("help").is_some());
+                assert_eq!(actual, *expected, "{release:?}");
             }
-            assert!(ours.len() > stock.len(), "ours are missing in {release:?}");
+            assert!(actual.len() > expected.len(), "moncluster's commands are missing in {release:?}");
         }
     }
 
-    /// As stock commands of 18 and 20 are told by monitors of their release.
+    /// Matches what ceph-mon 18 and 20 send to the CLI of their own release.
     #[test]
-    fn newer_clients_are_told_yes_and_no_as_such() {
+    fn newer_clients_get_json_booleans() {
         let counts = |release| {
             let text = Table::for_release(release).descriptions_json(
                 Form::Bool,
@@ -416,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn sharing_reads_back_as_the_same_table() {
+    fn victory_table_round_trips() {
         for release in Release::ALL {
             let table = Table::for_release(release);
             let read = Table::from_sharing(&table.sharing(|_| String::new())).unwrap();
@@ -442,7 +445,7 @@ mod tests {
             let set = table.find("config-key set").unwrap();
             assert_eq!((set.module.as_str(), set.perm.as_str()), ("config-key", "rw"));
             assert!(table.find("mon_status").unwrap().flags.contains(Flags::TELL));
-            assert!(table.find("mon replace").is_some(), "our own");
+            assert!(table.find("mon replace").is_some(), "moncluster's command");
         }
         assert!(Table::for_release(Release::Tentacle).find("mon set").is_some());
         assert!(Table::for_release(Release::Reef).find("mon set").is_none());

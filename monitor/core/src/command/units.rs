@@ -1,19 +1,19 @@
-//! Numbers for people, in up to four digits, as Ceph shows them.
+//! Human-readable numbers with unit suffixes and up to four digits, as Ceph prints them.
 
 const BINARY: [&str; 7] = [" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
 const DECIMAL: [&str; 7] = ["", "k", "M", "G", "T", "P", "E"];
 
-/// `1.3 GiB`
+/// Formats a size in bytes, such as `1.3 GiB`.
 pub(crate) fn bytes(number: u64) -> String {
     shown(number, 1024, BINARY)
 }
 
-/// `1.34k`
+/// Formats a count, such as `1.34k`.
 pub(crate) fn count(number: u64) -> String {
     shown(number, 1000, DECIMAL)
 }
 
-/// A percentage; `0` if it is almost nothing.
+/// Formats a percentage; `0` if it is below 0.01.
 pub(crate) fn percent(percent: f32) -> String {
     if percent < 0.01 { "0".into() } else { format!("{percent:.2}") }
 }
@@ -34,14 +34,14 @@ fn shown(number: u64, base: u64, units: [&str; 7]) -> String {
     texts.iter().find(|text| text.len() <= LENGTH_MAX).unwrap_or(shortest).clone()
 }
 
-/// Rounds until the text is no longer than this.
+/// Maximum length of the text; decimals are dropped until it fits.
 const LENGTH_MAX: usize = 7;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// As stock shows them in `ceph -s` and `ceph df`.
+    /// Matches ceph-mon's output in `ceph -s` and `ceph df`.
     #[test]
     fn numbers_have_few_digits() {
         let cases = [

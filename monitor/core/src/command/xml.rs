@@ -1,4 +1,4 @@
-//! Output as XML, made from the JSON of the same command.
+//! XML output, converted from the command's JSON output.
 //!
 //! Ceph writes both through one interface. XML has two kinds of names that JSON lacks: of the root element, and of the
 //! elements of a list. `xml_names` holds them, as monitors of 16, 18 and 20 write them.
@@ -18,7 +18,7 @@ pub enum Layout {
 }
 
 impl Layout {
-    /// The layout for a format; none for a format that is not XML.
+    /// Returns the layout for a format, or `None` if the format is not XML.
     #[must_use]
     pub fn of(format: &str) -> Option<Self> {
         match format {
@@ -28,7 +28,7 @@ impl Layout {
         }
     }
 
-    /// The same for the argument `format` of a command.
+    /// Returns the layout for a command's `format` argument.
     #[must_use]
     pub fn of_argument(format: Option<&Value>) -> Option<Self> {
         format.and_then(Value::as_str).and_then(Self::of)
@@ -44,7 +44,7 @@ pub(crate) fn reply(arguments: &Arguments, root: Option<&str>, reply: CommandRep
     }
 }
 
-/// The same for the admin socket.
+/// Converts the reply to an admin socket command to XML if the client requested it.
 #[must_use]
 pub fn socket_reply(words: &str, format: Option<&Value>, reply: CommandReply) -> CommandReply {
     match Layout::of_argument(format) {
@@ -65,7 +65,7 @@ fn rewritten(whole: &str, layout: Layout, reply: CommandReply) -> CommandReply {
     }
 }
 
-/// Name of the root element for a command of the admin socket.
+/// Returns the name of the root element for an admin socket command.
 fn socket_root(words: &str) -> &str {
     match words {
         "git_version" => "version",
@@ -137,7 +137,7 @@ fn escape(text: &str, out: &mut String) {
             '>' => out.push_str("&gt;"),
             '"' => out.push_str("&quot;"),
             '\'' => out.push_str("&apos;"),
-            // Stock does not escape tabs and line ends.
+            // ceph-mon does not escape tabs and newlines.
             other if other.is_ascii_control() && !"\t\n".contains(other) => {
                 out.push_str(&format!("&#x{:02x};", u32::from(other)))
             }

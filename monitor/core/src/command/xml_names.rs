@@ -2,7 +2,7 @@
 
 use super::arguments::Arguments;
 
-/// Name of the root element for a command whose row gives none.
+/// Returns the name of the root element for a command whose table entry sets none.
 pub(crate) fn root<'a>(command: &'a str, arguments: &Arguments) -> &'a str {
     match command {
         "fs ls" => "filesystems",
@@ -37,7 +37,7 @@ pub(crate) fn root<'a>(command: &'a str, arguments: &Arguments) -> &'a str {
     }
 }
 
-/// Name of a list's element. The path has the names from the root element to the list.
+/// Returns the name of a list's elements. `path` holds the names from the root element to the list.
 pub(super) fn element(path: &[&str], is_object: bool) -> &'static str {
     match path {
         ["status", "quorum"] => "rank",

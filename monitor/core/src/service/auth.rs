@@ -53,7 +53,7 @@ use crate::quorum::QuorumView;
 /// The service.
 pub(crate) struct Auth;
 
-/// Committed keys. Copies share what they have in common.
+/// Committed keys. Clones share unchanged data.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Committed {
     versions: Versions,
@@ -65,7 +65,7 @@ pub(crate) struct Committed {
     max_global_id: u64,
 }
 
-/// The changes of a round, and the keys with these changes.
+/// The pending changes of a round, and the keys with those changes applied.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
     list: Vec<AuthChange>,
@@ -220,7 +220,7 @@ impl Service for Auth {
     }
 }
 
-/// The policy for key types: that of the monmap; before there is one, that of a new cluster; or that of an old cluster.
+/// Returns the cipher policy: the monmap's if it has one, otherwise the default for a new or an upgraded cluster.
 pub(crate) fn policy(round: &Round<'_>) -> CipherPolicy {
     let map = monmap::current(round);
     match &map.ciphers {
@@ -232,7 +232,7 @@ pub(crate) fn policy(round: &Round<'_>) -> CipherPolicy {
     }
 }
 
-/// The oldest release that may be a member. Its encoding is written.
+/// Returns the oldest release that may be a member. Keys are stored in that release's encoding.
 fn stored_release(view: &View<'_>) -> Release {
     let map = view.monmap();
     match map.epoch.0 {

@@ -43,7 +43,7 @@ const COMMANDS: &[Command] = &[
         || ConsensusCommand::StepDown,
         "leadership is handed over",
     ),
-    // As in Ceph, the answer is empty and the cluster log has the result.
+    // As in Ceph, the reply is empty and the result goes to the cluster log.
     order(
         "mon scrub",
         "compare the stores of the monitors; the result goes to the cluster log",
@@ -89,7 +89,7 @@ impl Service for Cluster {
     }
 }
 
-/// The versions of a map; 0 if it does not exist here.
+/// Returns the newest and oldest version of a map; 0 if this monitor has no such map.
 fn map_version(read: &Read<'_>, asked: &MMonGetVersion) -> MMonGetVersionReply {
     let versions = topic(&asked.what).and_then(|(_, topic)| (topic.versions)(read.maps)).unwrap_or_default();
     let (version, oldest_version) = (versions.last, versions.first);
@@ -141,7 +141,7 @@ fn feature_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &all)))
 }
 
-/// Hosts with their daemons.
+/// `node ls`: lists the daemons on each host.
 fn nodes(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, metadata) in last_metadata(read)? {
@@ -155,7 +155,7 @@ fn nodes(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         "mgr" => mgrs,
         "osd" => osds,
         "mds" => mdss,
-        // As in stock, there is a place for metadata servers once there is one.
+        // As in ceph-mon, the `mds` key appears only if there is an MDS.
         "all" if mdss == json!({}) => json!({ "mon": mons, "osd": osds, "mgr": mgrs }),
         "all" => json!({ "mon": mons, "osd": osds, "mds": mdss, "mgr": mgrs }),
         _ => json!({}),

@@ -1,7 +1,7 @@
-//! Commands: each has a row beside the function that runs it.
+//! Command dispatch: each command has a table entry next to the function that runs it.
 //!
-//! The signatures are data (`data/commands-*.txt`), and rows are matched to them by name. A name without a row is
-//! refused.
+//! The signatures are data (`data/commands-*.txt`), and entries are matched to them by name. A command without an
+//! entry is rejected.
 
 use super::request::{Call, Failure, Prepared};
 use super::{Read, Round, find};
@@ -22,37 +22,38 @@ pub(crate) struct Command {
     pub(crate) xml: Xml,
     /// Frequent commands get one line in the audit log instead of two, as in Ceph.
     pub(crate) is_frequent: bool,
-    /// The output has secrets, so the audit log has a line even though nothing changes.
+    /// Whether the output contains secrets. Such commands are written to the audit log even though they change
+    /// nothing.
     pub(crate) reveals: bool,
-    /// A read that peons forward, because only the leader knows the answer.
+    /// Whether peons forward this read, because only the leader has the data.
     pub(crate) needs_leader: bool,
 }
 
 /// Name of the root element when the output is XML.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Xml {
-    /// The one in `xml_names`, or else the command's name.
+    /// The name from `xml_names`, or else the command's name.
     Name,
-    /// Something else.
+    /// A fixed name.
     Root(&'static str),
-    /// The value of the first argument, or the second text without it.
+    /// The value of the named argument, or the second string if the argument is absent.
     Argument(&'static str, &'static str),
-    /// None: the output is returned unchanged, even if it is JSON.
+    /// No XML: the output is returned unchanged, even if it is JSON.
     Plain,
 }
 
-/// Where a command runs, and the function for it.
+/// Where a command runs, and its handler.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Run {
     /// On any member, from committed state.
     Read(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
-    /// A read whose answer is made by a job, as it grows with the cluster.
+    /// A read whose reply is built by a job, because it grows with the cluster.
     Long(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
-    /// On any member and without a quorum, as the answer never changes while the process lives.
+    /// On any member, even without a quorum: the reply is constant for the lifetime of the process.
     Fixed(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On the leader.
     Write(fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>),
-    /// On the leader, by the consensus. The answer is sent first, as this monitor may not lead afterwards.
+    /// On the leader, in the consensus layer. The reply is sent first, because this monitor may lose leadership.
     Consensus(fn() -> ConsensusCommand, &'static str),
 }
 
@@ -95,7 +96,7 @@ impl Command {
         self
     }
 
-    /// Whether every member may run it.
+    /// Whether the command is read-only, so that any member may run it.
     pub(crate) fn only_reads(&self) -> bool {
         match self.run {
             Run::Read(_) | Run::Long(_) | Run::Fixed(_) => true,
@@ -104,7 +105,7 @@ impl Command {
     }
 }
 
-/// A command that only reads committed state.
+/// Defines a command that only reads committed state.
 pub(crate) const fn read(
     name: &'static str,
     help: &'static str,
@@ -113,7 +114,7 @@ pub(crate) const fn read(
     Command::new(name, help, Run::Read(run))
 }
 
-/// A read that may take too long for the core's turn.
+/// Defines a read that may take too long to run on the core.
 pub(crate) const fn long(
     name: &'static str,
     help: &'static str,
@@ -122,7 +123,7 @@ pub(crate) const fn long(
     Command::new(name, help, Run::Long(run))
 }
 
-/// A command that needs no quorum.
+/// Defines a command that needs no quorum.
 pub(crate) const fn fixed(
     name: &'static str,
     help: &'static str,
@@ -131,7 +132,7 @@ pub(crate) const fn fixed(
     Command::new(name, help, Run::Fixed(run))
 }
 
-/// A command that may change something.
+/// Defines a command that may change state.
 pub(crate) const fn write(
     name: &'static str,
     help: &'static str,
@@ -140,7 +141,7 @@ pub(crate) const fn write(
     Command::new(name, help, Run::Write(run))
 }
 
-/// A command for the consensus, with the text that answers it.
+/// Defines a command for the consensus layer, with its reply text.
 pub(crate) const fn order(
     name: &'static str,
     help: &'static str,
@@ -150,7 +151,7 @@ pub(crate) const fn order(
     Command::new(name, help, Run::Consensus(order, answer))
 }
 
-/// The line of help for a command, also for those that are not served.
+/// Returns the help line of a command, including commands that this monitor does not serve.
 pub(crate) fn help(desc: &CommandDesc) -> String {
     let name = desc.signature.prefix();
     let told = || socket::find(&name).filter(|_| desc.flags.contains(Flags::TELL)).map(|told| told.help);
@@ -186,19 +187,19 @@ mod tests {
         for Command { name, help, .. } in commands() {
             let known = |release| Table::for_release(release).find(name).is_some();
             assert!([Release::Pacific, Release::Reef, Release::Tentacle].into_iter().any(known), "{name}");
-            assert!(names.insert(name), "{name} stands twice");
+            assert!(names.insert(name), "{name} is defined twice");
             assert!(!help.is_empty() && !help.ends_with('.'), "{name}");
         }
     }
 
-    /// What stock monitors answered in both formats. A line has the command, its JSON and its XML.
+    /// Replies of ceph-mon in both formats. Each line has the command, its JSON and its XML.
     const PAIRS: [(Release, &str); 2] = [
         (Release::Reef, include_str!("../../testdata/xml-18.jsonl")),
         (Release::Tentacle, include_str!("../../testdata/xml-20.jsonl")),
     ];
 
     #[test]
-    fn json_of_stock_becomes_its_xml() {
+    fn ceph_mon_json_converts_to_its_xml() {
         for (release, pairs) in PAIRS {
             for pair in pairs.lines() {
                 let (command, json, xml): (Value, String, String) = serde_json::from_str(pair).unwrap();
@@ -231,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_structure_stays_as_it_is() {
+    fn unstructured_output_is_not_converted() {
         let same = |prefix: &str, output: &'static str| {
             let command = format!(r#"{{"prefix":"{prefix}","key":"k","entity":"client.a","format":"xml"}}"#);
             let call = call(Release::Reef, &command);

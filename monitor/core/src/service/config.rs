@@ -5,8 +5,8 @@
 //! mon_config_key/config-history/N/...          what version N has changed
 //! config/last_committed                        N; the service stores nothing else for a version
 //! ```
-//! The first two are config keys and written through that service. The crate `mon-options` knows which options exist,
-//! which values they take, and for whom a setting applies.
+//! The first two are config keys and are written through that service. The crate `mon-options` defines the options,
+//! their valid values, and which entities a setting applies to.
 
 mod change;
 mod origin;
@@ -47,7 +47,7 @@ pub(crate) struct ConfigDb;
 #[derive(Debug, Default)]
 pub(crate) struct Committed {
     versions: Versions,
-    /// The version of the config keys that `stored` was read at; none before the first read.
+    /// The config-key version at which `stored` was read; `None` before the first read.
     keys: Option<Version>,
     /// Settings by key, without `config/`.
     stored: Arc<BTreeMap<String, String>>,
@@ -55,11 +55,11 @@ pub(crate) struct Committed {
     database: OnceLock<Arc<Database>>,
 }
 
-/// What a round changes.
+/// The pending changes of a round.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
     pending: Pending,
-    /// A reset makes a version of its own.
+    /// Whether the round has a reset, which needs a version of its own.
     is_reset: bool,
 }
 
@@ -68,7 +68,7 @@ impl Committed {
         self.database.get_or_init(|| Database::share(self.stored.clone(), &Schema::new(release)).into())
     }
 
-    /// The newest version. An empty database is at version 1.
+    /// Returns the newest version. An empty database is at version 1.
     fn last(&self) -> Version {
         self.versions.last.max(FIRST)
     }
@@ -116,7 +116,7 @@ impl Service for ConfigDb {
         let Changes { pending, .. } = std::mem::take(&mut round.next.config);
         let mut versions = round.maps.config.versions;
         if versions.last.0 == 0 {
-            // Stock monitors do not answer from a service without a version.
+            // ceph-mon does not serve reads from a service that has no version.
             let first = versions.advance(Self::NAME, value, VERSIONS_KEPT, VERSIONS_SLACK);
             versions = Versions { first, last: first };
         }
@@ -134,7 +134,7 @@ impl Service for ConfigDb {
     }
 }
 
-/// Updates the stored settings; none if nothing has changed.
+/// Returns the updated settings, or `None` if nothing has changed.
 fn stored_since(
     map: &Committed,
     store: &dyn KvRead,
@@ -159,7 +159,7 @@ fn stored_since(
     Ok(stored)
 }
 
-/// All stored settings by key.
+/// Reads all stored settings, by key.
 fn read_all(store: &dyn KvRead) -> Result<BTreeMap<String, String>, StoreError> {
     let mut stored = BTreeMap::new();
     kv::each(store, PREFIX, "", &mut |key, value| {
@@ -173,7 +173,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// The committed database.
+/// Returns the committed database.
 fn database<'a>(view: &View<'a>) -> &'a Database {
     view.maps.config.database(view.identity.release)
 }
@@ -197,5 +197,5 @@ impl From<Refused> for Failure {
 const FIRST: Version = Version(1);
 /// Versions that are kept besides the newest, as in Ceph.
 const VERSIONS_KEPT: u64 = 5;
-/// More versions than this are removed together (`paxos_service_trim_min`: 250).
+/// Old versions are trimmed in one batch once there are more than this (`paxos_service_trim_min`: 250).
 const VERSIONS_SLACK: u64 = 250;

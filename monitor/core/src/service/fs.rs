@@ -1,12 +1,13 @@
-//! File systems, Ceph's `MDSMonitor`: which there are, and which metadata server does what for them.
+//! The CephFS service, Ceph's `MDSMonitor`: file systems and the role of each MDS.
 //!
 //! ```text
 //! mdsmap/N                      the whole FSMap of epoch N
-//! mds_metadata/last_metadata    what daemons told of themselves when they booted, by global id
-//! mds_health/GID                what that daemon found wrong
+//! mds_metadata/last_metadata    metadata that each MDS reported at boot, by global ID
+//! mds_health/GID                health metrics of that MDS
 //! ```
-//! Metadata servers send beacons to any monitor every four seconds: what they do, or want to do. The leader gives ranks to those
-//! that stand by (`upkeep`), takes them from silent ones, and turns those away from the OSDs in the same Paxos value.
+//! Every four seconds, each MDS sends a beacon with its current or wanted state to any monitor. The leader assigns
+//! ranks to standbys (`upkeep`), takes ranks from daemons whose beacons time out, and blocklists those daemons in
+//! the same Paxos value.
 
 mod beacon;
 mod blocklist;
@@ -51,22 +52,22 @@ use crate::quorum::QuorumView;
 /// The service.
 pub(crate) struct Fs;
 
-/// The map as committed.
+/// The committed FSMap.
 #[derive(Debug, Default)]
 pub(crate) struct Committed {
     versions: Versions,
     pub(crate) map: FsMap,
-    /// What daemons find wrong.
+    /// Health metrics reported by each MDS.
     health: BTreeMap<Gid, MdsHealth>,
 }
 
-/// What a round changes.
+/// The pending changes of a round.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
     map: Option<FsMap>,
-    /// What daemons that boot tell of themselves.
+    /// Metadata reported by booting daemons.
     metadata: BTreeMap<Gid, Metadata>,
-    /// What daemons find wrong, where that is news.
+    /// Health metrics that differ from the committed ones.
     health: BTreeMap<Gid, MdsHealth>,
 }
 
@@ -118,13 +119,13 @@ impl Service for Fs {
 
     fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
-            // What follows from the change is the next one.
+            // Follow-up changes go into the next epoch.
             here.want_upkeep();
         }
         Ok(())
     }
 
-    /// Beacons that went to another leader are not known here.
+    /// Resets beacon tracking: beacons sent to another leader are unknown here.
     fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
         here.live.fs = upkeep::Live::default();
     }
@@ -170,7 +171,7 @@ impl Service for Fs {
     }
 }
 
-/// Those that serve clients keep the database of quiesced trees; the lowest rank leads.
+/// Sets the members of the quiesce database to the active daemons. The lowest rank leads.
 fn quiesce(fs: &mut MdsMap) {
     let active = fs.holders().filter(|info| info.state == MdsState::ACTIVE);
     fs.quiesce_members = active.map(|info| info.gid).collect();
@@ -178,5 +179,5 @@ fn quiesce(fs: &mut MdsMap) {
 }
 
 const HEALTH_PREFIX: &str = "mds_health";
-/// How many more may gather before they are removed together (`paxos_service_trim_min`).
+/// Number of surplus epochs that may accumulate before they are trimmed in one batch (`paxos_service_trim_min`).
 const EPOCHS_SLACK: u64 = 250;

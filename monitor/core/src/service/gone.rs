@@ -1,4 +1,4 @@
-//! What `mgr gone` and `mds gone` share: an orchestrator reports a process that has ended.
+//! Shared code of `mgr gone` and `mds gone`, with which an orchestrator reports that a process has exited.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::View;
 use super::request::{Call, Errno, Failure, Prepared};
 use crate::effect::CommandReply;
 
-/// The process that a report is about. The name alone could also mean its successor.
+/// Identifies the reported process. The name alone could also match its successor.
 pub(super) struct Gone<'a> {
     name: &'a str,
     ip: Option<IpAddr>,
@@ -38,13 +38,14 @@ impl<'a> Gone<'a> {
             && self.ip.is_none_or(|wanted| ips.any(|ip| ip == wanted))
     }
 
-    /// A report may be late, or be sent twice.
+    /// Returns success for an unknown daemon: a report may be late or duplicated.
     pub(super) fn not_found(&self) -> Prepared {
         Prepared::unchanged(CommandReply::done(format!("no matching daemon '{}' in the map", self.name)))
     }
 }
 
-/// Whether a daemon still counts as dead. A beacon that comes later than those in flight at its death refutes that.
+/// Whether a daemon still counts as dead. A beacon more than a second after its death refutes that; an earlier one
+/// may have been in flight.
 pub(super) fn is_unrefuted(dead_at: Duration, last_beacon: Option<&Duration>) -> bool {
     last_beacon.is_none_or(|beacon| *beacon <= dead_at + Duration::from_secs(1))
 }

@@ -1,6 +1,6 @@
-//! Messages of clients and daemons: each type has a row in `Service::MESSAGES`, with the function that handles it.
+//! Dispatch of client and daemon messages: each type has an entry with its handler in `Service::MESSAGES`.
 //!
-//! A type without a row is dropped with a warning and counted. The function checks the caps.
+//! A type without an entry is dropped with a warning and counted. The handler checks the caps.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -26,7 +26,8 @@ pub(crate) enum Handle {
     Update(fn(&mut Round<'_>, &Requester, &Message) -> Result<Prepared, Halt>),
 }
 
-/// Makes a row: `handler!(Update, OsdBoot, |round, requester, boot| ...)`. The function gets the variant's content.
+/// Defines an entry: `handler!(Update, OsdBoot, |round, requester, boot| ...)`. The closure gets the variant's
+/// payload.
 macro_rules! handler {
     ($how:ident, $variant:ident, |$state:pat_param, $requester:pat_param, $body:pat_param| $run:expr) => {
         $crate::service::handler::Handler {
@@ -43,7 +44,7 @@ pub(crate) fn misrouted(message: &Message) -> Halt {
     Halt::Invariant(format!("{} reached the handler of another message", message.name()))
 }
 
-/// How a message is handled; none if no service has a row for it.
+/// Returns the handler of a message, or `None` if no service handles it.
 pub(crate) fn handle_of(message: &Message) -> Option<Handle> {
     static BY_NAME: OnceLock<BTreeMap<&'static str, Handle>> = OnceLock::new();
     BY_NAME.get_or_init(|| handlers().map(|row| (row.name, row.run)).collect()).get(message.name()).copied()
@@ -56,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_message_has_two_rows() {
+    fn no_message_has_two_handlers() {
         let mut names = BTreeSet::new();
         handlers().for_each(|row| assert!(names.insert(row.name), "{}", row.name));
     }

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! health/quorum        each member's own checks, by rank
-//! health/leader        what only the leader can tell: who is down, whose clock is off
-//! health/<service>     checks of a service; those of services that a stock leader has and we lack are shown too
+//! health/leader        checks that only the leader runs: monitors down, clock skew
+//! health/<service>     checks of a service; also shown for services that only a ceph-mon leader has
 //! health/mutes         muted codes
 //! health/health        quorum and leader merged. ceph-mon shows this together with those of the services
 //! ```
-//! Members send their own checks to the leader. The leader commits health only if people would notice the change, so
-//! that an idle cluster commits nothing.
+//! Members send their local checks to the leader. The leader commits health only if the change is visible to users,
+//! so that an idle cluster commits nothing.
 
 mod changes;
 mod check;
@@ -72,10 +72,10 @@ pub(crate) struct Told {
     leader: Option<HealthCheckMap>,
     /// The overall status that this leader last wrote to the log.
     log: Option<String>,
-    /// A stock leader may have written checks of services without a new version of health.
+    /// Whether to reload: a ceph-mon leader may have written service checks without a new health version.
     is_stale: bool,
     pub(crate) disk: DiskUse,
-    /// How long syncs take, while the disk is slow.
+    /// Sync latency while the disk is slow.
     pub(crate) slow_sync: Option<std::time::Duration>,
     pub(crate) skews: ClockSkews,
     pub(crate) links: netsplit::Links,
@@ -95,9 +95,9 @@ impl Service for Health {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, told: &mut Told, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, live: &mut Told, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
-        if versions == map.versions && !std::mem::take(&mut told.is_stale) {
+        if versions == map.versions && !std::mem::take(&mut live.is_stale) {
             return Ok(false);
         }
         let mut services = BTreeMap::new();
@@ -120,11 +120,11 @@ impl Service for Health {
     }
 
     fn quorum_formed(here: &mut Here<'_>, _quorum: &QuorumView) {
-        let told = &mut here.live.health;
-        told.members.clear();
-        told.log = None;
-        told.leader = None;
-        told.is_stale = true;
+        let live = &mut here.live.health;
+        live.members.clear();
+        live.log = None;
+        live.leader = None;
+        live.is_stale = true;
         own::tell(here);
     }
 
@@ -133,11 +133,11 @@ impl Service for Health {
         own::tell(here);
     }
 
-    /// Takes a member's own checks.
+    /// Stores the local checks that a member sent.
     fn hear(here: &mut Here<'_>, from: &AddrVec, message: &Message) -> bool {
-        let Message::HealthChecks(told) = message else { return false };
+        let Message::HealthChecks(report) = message else { return false };
         if let (true, Some(rank)) = (here.we_lead(), here.monmap().rank_of_addrs(from)) {
-            here.live.health.members.insert(rank, told.health_checks.clone());
+            here.live.health.members.insert(rank, report.health_checks.clone());
             here.want_upkeep();
         }
         true
@@ -177,14 +177,14 @@ pub(crate) fn measured_disk(here: &mut Here<'_>, disk: DiskUse) {
     }
 }
 
-/// All checks, with the summaries of members' own checks filled in.
+/// Returns all checks, with the summaries of the members' local checks filled in.
 pub(crate) fn merged(view: &View<'_>) -> HealthCheckMap {
     let map = &view.maps.health;
     check::merge(view.monmap(), &map.quorum, &map.leader, &map.services)
 }
 
 impl Pending {
-    /// The committed checks, or those that this round has prepared.
+    /// Returns the checks that this round has prepared, or else the committed ones.
     fn of(round: &Round<'_>) -> Self {
         round.next.health.clone().unwrap_or_else(|| {
             let map = &round.maps.health;

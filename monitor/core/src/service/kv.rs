@@ -6,8 +6,9 @@
 //! moncluster/rev/<key>      le64 version that set the key | le32 crc32c of the value then
 //! ```
 //!
-//! Revisions exist only here, for compare-and-swap. A stock leader does not update them, which the checksum shows. The
-//! revision of such a key is then made from its content, so that compare-and-swap stays safe.
+//! Only moncluster has revisions; they are used for compare-and-swap. A ceph-mon leader does not update them, which
+//! the checksum reveals. The revision of such a key is derived from its content, so that compare-and-swap stays
+//! safe.
 
 mod commands;
 mod subscribe;
@@ -34,7 +35,7 @@ const DATA_PREFIX: &str = "mon_config_key";
 
 pub(crate) struct Kv;
 
-/// Which versions were loaded. The keys themselves stay in the store.
+/// The loaded versions. The keys themselves stay in the store.
 #[derive(Debug, Default)]
 pub(crate) struct Committed {
     versions: Versions,
@@ -85,7 +86,7 @@ impl Service for Kv {
             changes.pop_last();
         }
         let version = versions.advance(Self::NAME, value, DELTAS_KEPT, DELTAS_SLACK);
-        // Apart, because a store takes keys in order much faster.
+        // Collect revisions separately: the store writes sorted keys much faster.
         let mut revisions = Transaction::new();
         let mut records = BytesMut::with_capacity(12 * changes.len());
         for (key, change) in &changes {
@@ -115,7 +116,7 @@ pub(crate) fn versions(store: &dyn KvRead) -> Result<Versions, StoreError> {
     Versions::read(store, Kv::NAME)
 }
 
-/// The changes after a version, in order; none if some of them are no longer kept.
+/// Returns the changes after version `seen`, in order; `None` if some of them were trimmed.
 pub(crate) fn changes_since(
     store: &dyn KvRead,
     seen: Version,
@@ -140,7 +141,7 @@ fn stored_version(store: &dyn KvRead, version: Version) -> Result<KvVersion, Hal
     })
 }
 
-/// Changes of this round to keys with a prefix.
+/// Returns this round's changes to keys with `prefix`.
 pub(crate) fn pending<'a>(
     round: &'a Round<'_>,
     prefix: &'a str,
@@ -157,7 +158,7 @@ pub(crate) fn is_revision_returned(round: &Round<'_>, prefix: &str) -> bool {
     round.next.kv.returned_revisions.range::<str, _>(from).next().is_some_and(|key| key.starts_with(prefix))
 }
 
-/// A key's value, including changes of this round.
+/// Returns a key's value, including this round's changes.
 pub(crate) fn value(round: &Round<'_>, key: &str) -> Result<Option<Bytes>, StoreError> {
     match round.next.kv.values.get(key) {
         Some(change) => Ok(change.clone()),
@@ -165,7 +166,7 @@ pub(crate) fn value(round: &Round<'_>, key: &str) -> Result<Option<Bytes>, Store
     }
 }
 
-/// Sets a key, or removes it if `value` is none.
+/// Sets a key, or removes it if `value` is `None`.
 pub(crate) fn set(round: &mut Round<'_>, key: &str, value: Option<Bytes>) {
     round.next.kv.values.insert(key.into(), value);
 }
@@ -174,7 +175,7 @@ fn revision_key(key: &str) -> Key {
     Key::const_new("rev/") + key
 }
 
-/// The revision of a key with this value; 0 if there is none.
+/// Returns the revision of a key with this value; 0 if the key does not exist.
 fn revision(store: &dyn KvRead, key: &str, value: Option<&Bytes>) -> Result<u64, StoreError> {
     let Some(value) = value else { return Ok(0) };
     let checksum = crc32c::crc32c(value);
@@ -187,7 +188,7 @@ fn revision(store: &dyn KvRead, key: &str, value: Option<&Bytes>) -> Result<u64,
     Ok(UNTRACKED | u64::from(checksum))
 }
 
-/// Visits the keys with a prefix that come after another key, in order.
+/// Visits the keys with `prefix` that sort after `after`, in order.
 pub(crate) fn each(
     store: &dyn KvRead,
     prefix: &str,
@@ -213,9 +214,9 @@ pub(crate) fn each(
 
 /// Added to the checksum to make a revision. It is larger than any version, and exact in a JSON number.
 const UNTRACKED: u64 = 1 << 52;
-/// Versions whose changes are kept for subscribers that were away (`KVMonitor`: 50).
+/// Number of versions whose changes are kept for subscribers that reconnect (`KVMonitor`: 50).
 const DELTAS_KEPT: u64 = 50;
-/// More versions than this are removed together.
+/// Surplus versions are trimmed in one batch once there are more than this.
 const DELTAS_SLACK: u64 = 25;
 const SCAN_BATCH: usize = 256;
 

@@ -5,8 +5,8 @@
 //! logm/<channel>/<%08x>       each entry on its own, once the monmap's oldest release is 17
 //! logm/full_N                 the summary as of N, every few versions; logm/full_latest names the newest
 //! ```
-//! The summary holds the last entries of each channel (in 16) or only counters (from 17 on). It is not written with
-//! each version. Entries of the monitor itself wait for a change that is made anyway, so that an idle cluster commits
+//! The summary holds the last entries of each channel (Ceph 16) or only counters (since 17). It is not written with
+//! every version. The monitor's own entries wait for another change to commit with, so that an idle cluster commits
 //! nothing (`deferred.rs`).
 
 mod commands;
@@ -122,13 +122,14 @@ impl Service for Log {
         }
     }
 
-    /// The leader commits entries about elections that no value has taken; a peon sends its own to the leader.
+    /// On the leader, makes pending election entries due for their own proposal. On a peon, sends its entries to
+    /// the leader.
     fn tick(here: &mut Here<'_>) {
         if here.we_lead() {
             here.live.log.deferred.set_due(true);
             return;
         }
-        // All of them at once, because a stock leader acknowledges everything up to a number.
+        // Send all entries at once: a ceph-mon leader acknowledges everything up to a sequence number.
         let deferred = &mut here.live.log.deferred;
         deferred.set_due(true);
         if deferred.is_due(here.view.now.mono) {
@@ -137,7 +138,8 @@ impl Service for Log {
         }
     }
 
-    /// A stock leader acknowledges entries. One of ours need not, as they appear in the log.
+    /// Handles the log ack of a ceph-mon leader. A moncluster leader need not send one: the peon sees its entries
+    /// in the log.
     fn hear(here: &mut Here<'_>, _from: &AddrVec, message: &Message) -> bool {
         let Message::LogAck(ack) = message else { return false };
         here.live.log.deferred.acknowledged(ack.last.0);
@@ -146,7 +148,7 @@ impl Service for Log {
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         let deferred = &round.live.log.deferred;
-        // Entries that only wait for a value do not make one.
+        // Deferred entries alone do not trigger a proposal.
         let due = !round.next.log.is_empty()
             || deferred.is_due(round.now.mono)
             || (!deferred.is_empty() && !value.is_empty());
@@ -159,7 +161,7 @@ impl Service for Log {
     }
 }
 
-/// After a full sync: gives the log files the versions after `written` that the store still has.
+/// After a full sync, writes the stored versions after `written` to the log files.
 fn write_backlog(cx: &mut Cx<'_>, written: Version, versions: Versions) -> Result<(), Halt> {
     let (mut backlog, mut bytes, mut first) = (Vec::new(), 0, versions.last.next());
     while first > written.next().max(versions.first) && bytes < BACKLOG_BYTES_MAX {
@@ -184,7 +186,7 @@ fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
     stored_as(store, Log::NAME, &format_key!("{version}"), |bytes| StoredLog::new(&bytes))
 }
 
-/// Entries from the log of a daemon or client.
+/// Adds the entries of an `MLog` from a daemon or client, skipping duplicates.
 fn take_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let Some(last) = message.entries.last() else { return Prepared::Unchanged(Answer::Nothing) };
     let fsid = round.identity.fsid;
@@ -200,7 +202,7 @@ fn take_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     if pending.len() > before { Prepared::Changed(answer) } else { Prepared::Unchanged(answer) }
 }
 
-/// Adds an entry of this monitor to the present round.
+/// Adds an entry of this monitor to the current round.
 pub(crate) fn write(round: &mut Round<'_>, priority: Priority, channel: &str, text: String) {
     let entry = entry::own(&round.view, &mut round.live.log.seq, priority, channel, text);
     round.next.log.push(entry);
@@ -222,18 +224,18 @@ pub(crate) fn report_election(here: &mut Here<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_CLUSTER, text);
 }
 
-/// Adds an entry to the audit channel about a command for this monitor alone. It waits as entries about elections do.
+/// Adds an audit entry for a `ceph tell` or admin socket command. It is deferred like election entries.
 pub(crate) fn report_told(here: &mut Here<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_AUDIT, text);
 }
 
-/// Adds another entry that must not wait for long.
+/// Adds an entry that is committed with the next change, or soon without one.
 fn report(here: &mut Here<'_>, priority: Priority, channel: &str, text: String) {
     let entry = entry::own(&here.view, &mut here.live.log.seq, priority, channel, text);
     here.live.log.deferred.note_news(entry);
 }
 
-/// Adds an entry about a secret that was read: committed with the next change, or after a while without one.
+/// Adds an audit entry for a read of a secret: committed with the next change, or after a while without one.
 pub(crate) fn report_read(here: &mut Here<'_>, text: String) {
     let entry = entry::own(&here.view, &mut here.live.log.seq, Priority::INFO, CHANNEL_AUDIT, text);
     let now = here.view.now.mono;
@@ -255,7 +257,7 @@ pub(crate) fn report_audit(here: &mut Here<'_>, priority: Priority, text: String
     }
 }
 
-/// Worded as in Ceph (`Monitor::win_election`).
+/// Logs the election result in Ceph's wording (`Monitor::win_election`).
 fn report_leadership(here: &mut Here<'_>, quorum: &QuorumView) {
     let map = here.monmap();
     let names: Vec<&str> = quorum.members.iter().filter_map(|rank| map.name_of(*rank)).collect();
@@ -270,7 +272,7 @@ fn is_same(known: &LogEntry, entry: &LogEntry) -> bool {
 }
 
 impl Committed {
-    /// Whether an entry is in the log already. After a start only the full value tells this of older entries.
+    /// Whether an entry is already in the log. After a restart, older entries are known only from the full value.
     fn has(&self, entry: &LogEntry) -> bool {
         let keys = self.summary.counters.iter().flat_map(|counters| &counters.recent);
         let tail = self.summary.tails.get(&entry.channel);
@@ -281,7 +283,7 @@ impl Committed {
                 .any(|known| known.key == entry.key() && known.channel == entry.channel.as_bytes())
     }
 
-    /// The newest entries of all channels, the last one first.
+    /// Returns the most recent entries of all channels, newest first.
     fn recent(&self) -> impl Iterator<Item = StoredEntry<'_>> {
         self.recent.iter().flat_map(StoredLog::iter).rev().take(RECENT_MAX)
     }
@@ -315,7 +317,7 @@ impl Committed {
         }
     }
 
-    /// Starts again from the newest full value, and returns its version.
+    /// Reloads the summary from the newest full value, and returns its version.
     fn load(&mut self, store: &dyn KvRead, full: Version) -> Result<Version, Halt> {
         (self.recent, self.recent_count) = Default::default();
         if full.0 == 0 {
@@ -327,10 +329,11 @@ impl Committed {
     }
 }
 
-/// Of a larger backlog the newest part is written, as it is done in one turn.
+/// Maximum backlog written after a sync, in bytes, because it is written in one step of the core. The newest part
+/// is kept.
 const BACKLOG_BYTES_MAX: usize = 16 << 20;
 const KEY_FULL_LATEST: &str = "full_latest";
-/// Entries per channel in a summary of 16, and keys that duplicates are looked for among
-/// (`mon_log_max_summary`: 50).
+/// Entries per channel in a Ceph 16 summary, and the number of keys checked for duplicates (`mon_log_max_summary`:
+/// 50).
 const TAIL_MAX: usize = 50;
 const RECENT_MAX: usize = 2 * TAIL_MAX;

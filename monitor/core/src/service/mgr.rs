@@ -1,14 +1,14 @@
-//! The manager service, Ceph's `MgrMonitor`: which manager is active, who stands by, and what their modules offer.
+//! The manager service, Ceph's `MgrMonitor`: the active manager, the standbys and their modules.
 //!
 //! ```text
 //! mgr/N                      the whole map of epoch N
 //! mgr/ever_had_active_mgr    le64 1 once a manager was active
-//! mgr_metadata/NAME          what that manager tells of its host and version
-//! mgr_command_descs/         what the active manager serves
+//! mgr_metadata/NAME          that manager's metadata: host, version
+//! mgr_command_descs/         the commands that the active manager serves
 //! ```
-//! Managers send beacons to any monitor every two seconds. The leader makes the first one active. When its beacons
-//! stop, another takes over; before that the old one's addresses are blocklisted, so that it can change nothing any
-//! more.
+//! Managers send a beacon to any monitor every two seconds. The leader activates the first one. When its beacons
+//! stop, a standby takes over. The old manager's addresses are blocklisted first, so that it can no longer change
+//! anything.
 
 mod beacon;
 mod blocklist;
@@ -59,7 +59,7 @@ pub(crate) struct Mgr;
 pub(crate) struct Committed {
     versions: Versions,
     pub(crate) map: MgrMap,
-    /// The encoded map that every subscriber gets. OSDs are many.
+    /// The encoded map, cached because every subscriber gets it and there may be many OSDs.
     encoded: Bytes,
     /// Commands of the last available manager.
     commands: ManagerCommands,
@@ -67,16 +67,16 @@ pub(crate) struct Committed {
     options: OnceLock<Schema>,
 }
 
-/// What a round changes.
+/// The pending changes of a round.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
     map: Option<MgrMap>,
-    /// By name; none if the manager is gone.
+    /// Metadata by manager name; `None` if the manager was removed.
     metadata: BTreeMap<String, Option<Metadata>>,
     commands: Option<ManagerCommands>,
 }
 
-/// On the leader: what it has heard of managers.
+/// The leader's beacon tracking.
 #[derive(Debug, Default)]
 pub(crate) struct Heard {
     /// Time of the last beacon, by global id.
@@ -85,9 +85,10 @@ pub(crate) struct Heard {
     checked: Option<Duration>,
     /// When the last manager became unavailable.
     inactive_since: Option<Duration>,
-    /// The manager whose death is proven or reported, and since when.
+    /// The manager that is proven or reported dead, and when.
     dead: Option<(u64, Duration)>,
-    /// The manager that was active when the set of modules changed. It restarts itself for that, and keeps its place.
+    /// The manager that was active when the module set changed, and when. It respawns for that change and keeps its
+    /// role.
     respawning: Option<(u64, Duration)>,
 }
 
@@ -104,7 +105,7 @@ const TOPIC: Topic = Topic {
 };
 
 impl Committed {
-    /// Commands of the last available manager; empty if there was none.
+    /// Returns the commands of the last available manager; empty if there was none.
     pub(crate) fn commands(&self) -> &ManagerCommands {
         &self.commands
     }
@@ -129,7 +130,7 @@ impl Service for Mgr {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, heard: &mut Heard, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, tracker: &mut Heard, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions {
             return Ok(false);
@@ -140,7 +141,7 @@ impl Service for Mgr {
             != (&new.modules, &new.always_on, &new.force_disabled)
             && old.active_gid != 0
         {
-            heard.respawning = Some((old.active_gid, cx.now.mono));
+            tracker.respawning = Some((old.active_gid, cx.now.mono));
         }
         // The list is long, and only changes when a manager becomes available.
         let are_new = new.available && (!map.map.available || map.map.active_gid != new.active_gid);
@@ -153,7 +154,7 @@ impl Service for Mgr {
         Ok(true)
     }
 
-    /// This leader does not know beacons that went to another one.
+    /// Resets beacon tracking: beacons sent to another leader are unknown here.
     fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
         here.live.mgr = Heard { respawning: here.live.mgr.respawning, ..Heard::default() };
     }
@@ -167,7 +168,7 @@ impl Service for Mgr {
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         let versions = round.maps.mgr.versions;
         if versions.last.0 == 0 {
-            // Stock monitors do not answer from a service without a version.
+            // ceph-mon does not serve reads from a service that has no version.
             edit(round);
         }
         let Changes { map, metadata, commands } = std::mem::take(&mut round.next.mgr);
@@ -196,12 +197,12 @@ impl Service for Mgr {
     }
 }
 
-/// The map with the changes of this round.
+/// Returns the map, including this round's changes.
 fn current<'a>(round: &'a Round<'_>) -> &'a MgrMap {
     round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map)
 }
 
-/// The map of the next epoch, to be changed.
+/// Returns the next epoch's map for editing.
 fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
     let view = round.view;
     let release = view.identity.release;
@@ -225,5 +226,5 @@ fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
 
 const METADATA_PREFIX: &str = "mgr_metadata";
 const COMMANDS_PREFIX: &str = "mgr_command_descs";
-/// More epochs than this are removed together (`paxos_service_trim_min`).
+/// Surplus epochs are trimmed in one batch once there are more than this (`paxos_service_trim_min`).
 const EPOCHS_SLACK: u64 = 250;

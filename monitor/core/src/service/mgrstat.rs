@@ -1,11 +1,11 @@
-//! Reports of the active manager about the cluster, Ceph's `MgrStatMonitor`: the digest of placement groups and usage,
-//! the service map, the progress of long tasks, and health checks.
+//! The active manager's cluster reports, Ceph's `MgrStatMonitor`: the PG and usage digest, the service map,
+//! progress events and health checks.
 //!
 //! ```text
 //! mgrstat/N          all of it but the checks
 //! health/mgrstat     the checks, which the health service writes
 //! ```
-//! A report comes every few seconds and makes a version, as in Ceph.
+//! A report arrives every few seconds and creates a version, as in Ceph.
 
 mod availability;
 mod df;
@@ -55,7 +55,7 @@ pub(crate) struct Committed {
 #[derive(Debug, Default)]
 pub(crate) struct Found {
     checks: HealthCheckMap,
-    /// The health service has not seen them yet.
+    /// Whether the health service has yet to see the checks.
     are_new: bool,
 }
 
@@ -133,7 +133,7 @@ impl Service for Mgrstat {
     }
 }
 
-/// Versions that are kept besides the newest, as by stock monitors.
+/// Versions that are kept besides the newest, as in ceph-mon.
 const VERSIONS_KEPT: u64 = 5;
-/// How many more may gather before they are removed together (`paxos_service_trim_min`).
+/// Number of surplus versions that may accumulate before they are trimmed in one batch (`paxos_service_trim_min`).
 const VERSIONS_SLACK: u64 = 250;

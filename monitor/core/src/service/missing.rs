@@ -1,13 +1,13 @@
-//! Commands of stock monitors that are not served here, with the reasons.
+//! ceph-mon commands that moncluster does not support, with the reasons.
 
 use super::request::Errno;
 use crate::effect::CommandReply;
 
 /// First words of the command, and the reason.
 const MISSING: &[(&str, &str)] =
-    &[("nvme-gw", "gateways for NVMe are not known here"), ("tell", "the ceph command does this itself")];
+    &[("nvme-gw", "NVMe-oF gateways are not implemented"), ("tell", "the ceph command does this itself")];
 
-/// Refuses a command that is not served.
+/// Returns the error reply for an unsupported command.
 pub(crate) fn refusal(name: &str) -> CommandReply {
     let text = match reason(name) {
         Some(reason) => format!("'{name}' is not supported: {reason}"),
@@ -34,9 +34,9 @@ mod tests {
     use crate::command::table::{Flags, Table};
     use crate::service::find;
 
-    /// Every command that only stock monitors serve is in the list, and no other.
+    /// The list has exactly the commands that only ceph-mon serves.
     #[test]
-    fn every_command_of_stock_is_served_or_has_a_reason() {
+    fn every_ceph_mon_command_is_served_or_has_a_reason() {
         let mut used = BTreeSet::new();
         for release in Release::ALL {
             for desc in Table::for_release(release).commands() {

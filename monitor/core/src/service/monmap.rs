@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! monmap/N                  the whole map of epoch N
-//! moncluster/learners       map<string name, addrvec>: who follows without a vote
-//! monitor_store/last_metadata   what the members told of themselves when the quorum was last formed
+//! moncluster/learners       map<string name, addrvec>: the non-voting monitors
+//! monitor_store/last_metadata   the members' metadata as of the last election
 //! ```
 //!
-//! A round makes at most one new epoch, however many operations change the map.
+//! A round creates at most one epoch, however many operations change the map.
 
 mod address;
 mod change;
@@ -46,7 +46,7 @@ use crate::quorum::QuorumView;
 /// The service.
 pub(crate) struct Monmap;
 
-/// The committed map, or the one from the start of the process.
+/// The committed map, or the initial one while nothing is committed.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Committed {
     pub(crate) versions: Versions,
@@ -62,13 +62,13 @@ pub(crate) struct Changes {
     learners: Option<BTreeMap<String, AddrVec>>,
 }
 
-/// What only this process remembers of the members.
+/// In-memory state about the members; not replicated.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
     /// On the leader: how many committed values each following learner lacks, by name.
     pub(crate) followers: BTreeMap<String, u64>,
-    /// Whether the map has had the location that this monitor was started with. After that only the administrator
-    /// changes it.
+    /// Whether the map has ever had the CRUSH location that this monitor was started with. After that, only the
+    /// administrator changes it.
     is_located: bool,
     /// Whether new metadata of members must be stored.
     metadata_due: bool,
@@ -132,7 +132,7 @@ impl Service for Monmap {
             Arc::make_mut(map).learners = learners;
         }
         if versions.last.0 == 0 {
-            // Before the first commit: the map from mkfs, or one that a peer has shown since.
+            // Before the first commit: the map from mkfs, or one received from a peer since.
             return Ok(load_uncommitted(map, cx.store)? || has_other_learners);
         }
         if versions == map.versions {
@@ -173,7 +173,7 @@ impl Service for Monmap {
         }
         if round.maps.monmap.versions.last.0 == 0 {
             metadata::store_fingerprint(round, value);
-            // The first value of a cluster has the map that it was made with. `monmaptool` lists only msgr1 addresses.
+            // A cluster's first value has its initial map. `monmaptool` lists only msgr1 addresses.
             edit(round).enable_msgr2();
         }
         let changes = std::mem::take(&mut round.next.monmap);
@@ -192,12 +192,12 @@ impl Service for Monmap {
     }
 }
 
-/// Loads the map from mkfs or from peers, as there is no committed one: the cluster is new, or a sync has filled the
-/// store in part. Returns whether the map is another one.
+/// Loads the map from mkfs or from peers when none is committed: the cluster is new, or a sync is incomplete.
+/// Returns whether the map changed.
 pub(super) fn load_uncommitted(committed: &mut Arc<Committed>, store: &dyn KvRead) -> Result<bool, Halt> {
     let mkfs: Option<MonMap> = stored_optional(store, "mkfs", "monmap")?;
-    let told: Option<MonMap> = stored_optional(store, "mon_sync", "latest_monmap")?;
-    let mut map = [mkfs, told].into_iter().flatten().max_by_key(|map| map.epoch).unwrap_or_default();
+    let from_peer: Option<MonMap> = stored_optional(store, "mon_sync", "latest_monmap")?;
+    let mut map = [mkfs, from_peer].into_iter().flatten().max_by_key(|map| map.epoch).unwrap_or_default();
     if map.epoch == MapEpoch(0) {
         map.rank_by_address();
     }
@@ -210,19 +210,19 @@ pub(super) fn load_uncommitted(committed: &mut Arc<Committed>, store: &dyn KvRea
     Ok(changed)
 }
 
-/// Takes members that probing has found, as long as there is no committed map.
+/// Adopts the members that probing found, as long as no map is committed.
 pub(crate) fn learn(committed: &mut Arc<Committed>, map: &MonMap) {
     if committed.versions.last.0 == 0 && committed.map != *map {
         Arc::make_mut(committed).map = map.clone();
     }
 }
 
-/// The map with the changes of this round.
+/// Returns the map, including this round's changes.
 pub(crate) fn current<'a>(round: &'a Round<'_>) -> &'a MonMap {
     round.next.monmap.map.as_ref().unwrap_or(&round.view.maps.monmap.map)
 }
 
-/// The map of the next epoch, to be changed.
+/// Returns the next epoch's map for editing.
 pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MonMap {
     let view = round.view;
     round.next.monmap.map.get_or_insert_with(|| {
@@ -240,7 +240,7 @@ pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MonMap {
     })
 }
 
-/// Refuses the changes of this round if the present members could not continue with them.
+/// Rejects this round's changes if the current members could not keep a quorum with them.
 pub(crate) fn check(round: &Round<'_>) -> Result<(), Failure> {
     guard::check(&round.view, current(round))
 }

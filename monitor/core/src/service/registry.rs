@@ -1,25 +1,25 @@
-//! `services!` makes the three states of all services, and the loops over them.
+//! The `services!` macro, which generates the three state structs of all services and the loops over them.
 
 /// Takes a field name and a type for each service.
 macro_rules! services {
     ($($name:ident: $service:ty,)*) => {
-        /// Committed state. Copies are cheap.
+        /// Committed state. Cloning is cheap.
         #[derive(Debug, Clone, Default)]
         #[allow(dead_code, reason = "some services keep nothing there")]
         pub(crate) struct Maps {
             $(pub(crate) $name: Arc<<$service as Service>::Map>,)*
         }
 
-        /// What the leader changes in the present round.
+        /// The leader's pending changes in the current round.
         #[derive(Debug, Default, Clone)]
         #[allow(dead_code, reason = "some services keep nothing there")]
         pub(crate) struct Next {
             $(pub(crate) $name: <$service as Service>::Next,)*
-            /// Makes the part of the value that takes too long for `encode`.
+            /// Builds the part of the value that takes too long for `encode`.
             pub(crate) rest: Option<crate::job::Job>,
         }
 
-        /// What only this process remembers.
+        /// In-memory state of this process; not replicated.
         #[derive(Debug, Default)]
         #[allow(dead_code, reason = "some services keep nothing there")]
         pub(crate) struct Live {
@@ -27,7 +27,7 @@ macro_rules! services {
         }
 
         impl Maps {
-            /// Loads what was committed or synced. Returns the names of the services that have something new.
+            /// Loads committed or synced state. Returns the names of the services that changed.
             fn refresh(&mut self, live: &mut Live, cx: &mut Cx<'_>) -> Result<Changed, Halt> {
                 let mut changed = Vec::new();
                 $(if <$service>::refresh(&mut self.$name, &mut live.$name, cx)? {
@@ -36,7 +36,7 @@ macro_rules! services {
                 Ok(changed)
             }
 
-            /// Versions by service; 0 if it has none.
+            /// Returns the version of each service; 0 if it has none.
             pub(crate) fn versions(&self) -> BTreeMap<&'static str, Version> {
                 [$((<$service>::NAME, <$service>::version(&self.$name)),)*].into()
             }
@@ -72,7 +72,7 @@ macro_rules! services {
                 Ok(())
             }
 
-            /// Health checks by service.
+            /// Returns the health checks of each service.
             fn checks(&self) -> BTreeMap<&'static str, HealthCheckMap> {
                 [$((<$service>::NAME, <$service>::checks(self)),)*].into()
             }
@@ -86,7 +86,7 @@ macro_rules! services {
             [$(<$service>::COMMANDS,)*].into_iter().flatten().copied().flatten()
         }
 
-        /// Every topic, with the name of its service.
+        /// Returns every topic, with the name of its service.
         pub(crate) fn topics() -> impl Iterator<Item = (&'static str, &'static Topic)> {
             [$((<$service>::NAME, <$service>::TOPICS),)*]
                 .into_iter()

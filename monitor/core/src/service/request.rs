@@ -1,4 +1,4 @@
-//! Requests to services and their answers.
+//! Requests to services and their replies.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -42,12 +42,12 @@ pub(crate) struct Call {
     pub(crate) requester: Arc<Requester>,
 }
 
-/// The answer to a request.
+/// The reply to a request.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Answer {
     Command(CommandReply),
     Message(Box<Message>),
-    /// The OSD maps from this epoch on, up to the newest when the answer is sent.
+    /// The OSD maps from this epoch up to the newest at the time of sending.
     OsdMaps(MapEpoch),
     Nothing,
 }
@@ -55,7 +55,7 @@ pub(crate) enum Answer {
 /// Result of preparing a request on the leader.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Prepared {
-    /// Something was changed. The answer is sent when the change is committed.
+    /// State was changed. The reply is sent once the change is committed.
     Changed(Answer),
     /// Nothing was changed.
     Unchanged(Answer),
@@ -66,7 +66,7 @@ pub(crate) enum Prepared {
 /// Why a request was not carried out.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Failure {
-    /// Refused, with the reason for people.
+    /// Rejected, with a human-readable reason.
     Refused(Errno, String),
     /// The process must stop.
     Halt(Halt),
@@ -90,7 +90,7 @@ impl From<StoreError> for Failure {
     }
 }
 
-/// Makes a refusal an answer like any other. Only a halt remains an error.
+/// Converts a rejection into an ordinary reply. Only a halt remains an error.
 pub(crate) fn answered<T>(result: Result<T, Failure>, refused: fn(CommandReply) -> T) -> Result<T, Halt> {
     match result {
         Ok(answer) => Ok(answer),
@@ -110,7 +110,7 @@ impl Call {
         CommandReply { output: format::trim_compact(self.name(), &self.arguments, reply.output), ..reply }
     }
 
-    /// Name of the root element in XML; none if the output is returned unchanged.
+    /// Returns the name of the XML root element; `None` if the output is returned unchanged.
     pub(crate) fn xml_root(&self) -> Option<&str> {
         match self.command.xml {
             Xml::Plain => None,
@@ -124,12 +124,12 @@ impl Call {
 }
 
 impl Prepared {
-    /// Nothing was changed.
+    /// Returns a reply for a command that changed nothing.
     pub(crate) fn unchanged(reply: CommandReply) -> Self {
         Self::Unchanged(Answer::Command(reply))
     }
 
-    /// Something was changed. The answer is sent when the change is committed.
+    /// Returns a reply that is sent once the change is committed.
     pub(crate) fn changed(reply: CommandReply) -> Self {
         Self::Changed(Answer::Command(reply))
     }
@@ -148,14 +148,14 @@ impl CommandReply {
         Self { code: errno.code(), message: message.into(), output: Bytes::new() }
     }
 
-    /// Adds a line for people.
+    /// Sets the status message.
     pub(crate) fn saying(mut self, message: impl Into<String>) -> Self {
         self.message = message.into();
         self
     }
 }
 
-/// Linux' error numbers, which the CLI shows.
+/// Linux error numbers, which the CLI shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::upper_case_acronyms, reason = "Linux's names")]
 pub(crate) enum Errno {
@@ -207,13 +207,13 @@ impl Errno {
 }
 
 impl Requester {
-    /// The name with a number, as logs show it (`client.4123`).
+    /// Returns the entity type with the global ID, as logs show it (`client.4123`).
     pub(crate) fn instance(&self) -> EntityInstanceName {
         let number = i64::try_from(self.global_id.0).unwrap_or(-1);
         EntityInstanceName { kind: self.entity.kind as u8, number: if number == 0 { -1 } else { number } }
     }
 
-    /// This process itself, with full rights.
+    /// Returns a requester for this process itself, with full caps.
     pub(crate) fn own() -> Self {
         Self {
             entity: EntityName::new(EntityType::Client, "admin"),
@@ -227,7 +227,8 @@ impl Requester {
         }
     }
 
-    /// The features that choose encodings. This process has no connection, and decodes what a client of 16 does.
+    /// Returns the features that select the encoding. This process has no connection, and decodes like a Ceph 16
+    /// client.
     pub(crate) fn reader(&self) -> Features {
         if self.features == 0 { Features::all(Release::Pacific) } else { Features(self.features) }
     }
@@ -237,12 +238,12 @@ impl Requester {
         self.addrs.0.len() == 1 && self.addrs.legacy().is_some()
     }
 
-    /// The address that network clauses of caps are checked against.
+    /// Returns the address that network clauses of caps are checked against.
     pub(crate) fn ip(&self) -> Option<IpAddr> {
         self.socket.map(|socket| socket.ip())
     }
 
-    /// Whether the caps allow something that is not a command.
+    /// Whether the caps allow an operation that is not a command.
     pub(crate) fn may(&self, service: &str, need: Access) -> bool {
         self.may_run(service, "", &Default::default(), need)
     }

@@ -18,13 +18,13 @@ pub(crate) struct Session {
     pub(crate) subscriptions: BTreeMap<String, Subscription>,
     /// The last content that was sent, for topics that are sent only when they differ.
     pub(crate) told: BTreeMap<&'static str, Vec<Message>>,
-    /// The last epoch of the latest message with OSD maps that the client asked for.
+    /// The last epoch in the latest OSD map message that the client requested.
     pub(crate) osdmap_sent: MapEpoch,
     /// Number of unanswered operations.
     pub(crate) operations: usize,
-    /// When the client was last heard.
+    /// Time of the client's last message.
     pub(crate) alive: Duration,
-    /// The host name that the client gave.
+    /// The host name that the client reported.
     pub(crate) hostname: String,
     /// The CRUSH location that config masks are matched against.
     pub(crate) place: Place,
@@ -35,14 +35,15 @@ pub(crate) struct Session {
 pub(crate) struct Subscription {
     /// The first version that the client does not have.
     pub(crate) next: Version,
-    /// Whether the subscription ends with the first answer.
+    /// Whether the subscription ends after the first update.
     pub(crate) onetime: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
-    /// For each service, the sessions that have ever subscribed to it: a commit must not look at thousands of others.
+    /// For each service, the sessions that have ever subscribed to it, so that a commit need not scan thousands of
+    /// others.
     subscribers: BTreeMap<&'static str, BTreeSet<SessionId>>,
     /// The sessions over msgr1.
     msgr1: BTreeSet<SessionId>,
@@ -88,7 +89,7 @@ impl Sessions {
         self.subscribers.entry(service).or_default().insert(id);
     }
 
-    /// The sessions that may have a subscription to one of these services.
+    /// Returns the sessions that may have a subscription to one of these services.
     pub(crate) fn subscribers(
         &self,
         is_wanted: impl Fn(&str) -> bool,
@@ -98,7 +99,7 @@ impl Sessions {
         ids.into_iter().filter_map(|id| Some((id, self.find(id)?)))
     }
 
-    /// Updates the places after a change of the CRUSH map. A session that has moved is due for its configuration again.
+    /// Updates CRUSH locations after the CRUSH map changed. A session that moved gets its configuration again.
     pub(crate) fn relocate(&mut self, crush: &CrushIndex) {
         for session in self.by_id.values_mut() {
             let Some(subscription) = session.subscriptions.get_mut("config") else { continue };
@@ -118,7 +119,7 @@ impl Sessions {
         self.msgr1.len()
     }
 
-    /// Sessions that were silent for longer than `timeout`.
+    /// Returns the sessions that have been idle for longer than `timeout`.
     pub(crate) fn silent(&self, now: Duration, timeout: Duration) -> Vec<SessionId> {
         let late = |session: &Session| now.saturating_sub(session.alive) > timeout;
         self.iter().filter(|(_, session)| late(session)).map(|(id, _)| id).collect()

@@ -28,10 +28,10 @@ use crate::quorum::QuorumView;
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) identity: Identity,
-    /// The settings that apply: those at the start, changed by the configuration database.
+    /// The effective settings: the startup settings merged with the configuration database.
     pub(crate) settings: Settings,
     started_with: Settings,
-    /// What the store contributes to the settings.
+    /// The store's contribution to the settings.
     pub(crate) stored: Stored,
     pub(crate) origin: Origin,
     pub(crate) rng: ChaCha20Rng,
@@ -46,7 +46,7 @@ pub(crate) struct State {
     pub(crate) upkeep_due: bool,
 }
 
-/// Makes a [`View`]. A macro, so that only these fields are borrowed.
+/// Builds a [`View`]. A macro, so that only these fields are borrowed.
 macro_rules! view {
     ($state:ident, $cx:ident) => {
         View {
@@ -89,18 +89,18 @@ impl State {
         self.quorum.as_ref().is_some_and(|quorum| quorum.we_lead)
     }
 
-    /// The same as [`View::option`].
+    /// Returns this monitor's value of an option, like [`View::option`].
     pub(crate) fn option<T: Value>(&self, key: Key<T>) -> T {
         key.find(&self.settings.options).unwrap_or_else(|| key.default(self.identity.release))
     }
 
-    /// Whether this round makes an OSD map epoch so far.
+    /// Whether this round creates an OSD map epoch so far.
     pub(crate) fn changes_osdmap(&self) -> bool {
         self.next.osd.is_due
     }
 
-    /// Whether the cluster has its first maps. The leader makes them with its first value, and prepares nothing before
-    /// that.
+    /// Whether the cluster has its first maps. The leader creates them in its first value, and prepares no request
+    /// before that.
     pub(crate) fn is_founded(&self) -> bool {
         self.maps.osd.versions.last.0 > 0
     }
@@ -137,11 +137,10 @@ impl State {
         }
     }
 
-    /// Loads what was committed or synced.
+    /// Loads committed or synced state.
     pub(crate) fn load(&mut self, cx: &mut Cx<'_>) -> Result<Changed, Halt> {
         if SyncMarks::is_half_synced(cx.store)? && !bug::is_on(Bug::HalfSyncedLoaded) {
-            // A store that a sync has filled in part is only good for finding the other monitors. The sync continues
-            // from there.
+            // A partially synced store is only used to find the other monitors. The sync continues from there.
             let changed = monmap::load_uncommitted(&mut self.maps.monmap, cx.store)?;
             return Ok(if changed { vec![Monmap::NAME] } else { Vec::new() });
         }
@@ -160,8 +159,9 @@ impl State {
         Ok(changed)
     }
 
-    /// The store was filled again. Maps that are built from changes must start again, because the copied store may have
-    /// had other changes. Watchers of keys and log see no gap, unless what they saw is void.
+    /// Resets the maps after a full sync. Maps built from incrementals must be rebuilt, because the copied store
+    /// may have a different history. The key and log versions are kept so that watchers see no gap, unless `anew`
+    /// says that what they saw is invalid.
     pub(crate) fn forget_maps(&mut self, anew: bool) {
         self.origin = Origin::default();
         let before = std::mem::take(&mut self.maps);
@@ -170,7 +170,7 @@ impl State {
         }
     }
 
-    /// Loads what was committed or synced, and lets the services react.
+    /// Loads committed or synced state, and notifies the services.
     pub(crate) fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<Changed, Halt> {
         let changed = self.load(cx)?;
         self.here(cx).refreshed(&changed)?;
@@ -189,12 +189,12 @@ impl State {
         self.here(cx).tick();
     }
 
-    /// Handles a message of another monitor. Returns false if it is for no service.
+    /// Handles a message from another monitor. Returns false if no service handles it.
     pub(crate) fn hear(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) -> bool {
         self.here(cx).hear(from, message)
     }
 
-    /// Answers a question from committed state.
+    /// Answers a query from committed state.
     pub(crate) fn answer(
         &self,
         cx: &Cx<'_>,
@@ -207,12 +207,12 @@ impl State {
         }
     }
 
-    /// Forgets the changes of a round whose value will not be proposed.
+    /// Discards the changes of a round whose value will not be proposed.
     pub(crate) fn drop_changes(&mut self) {
         self.next = Next::default();
     }
 
-    /// On the leader: prepares a message that may change something.
+    /// On the leader: prepares a message that may change state.
     pub(crate) fn prepare(
         &mut self,
         cx: &Cx<'_>,
@@ -225,15 +225,15 @@ impl State {
         })
     }
 
-    /// On the leader: prepares a command that may change something. A refused command leaves the round as it was, however
-    /// far it got.
+    /// On the leader: prepares a command that may change state. A rejected command is rolled back, however far it
+    /// got.
     pub(crate) fn call(
         &mut self,
         cx: &Cx<'_>,
         run: fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>,
         call: &Call,
     ) -> Result<Prepared, Halt> {
-        // Those that come by the thousand check everything before they change anything.
+        // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
         let result = restore::guard(&mut self.round(cx), |round| run(round, call));
         let prepared = answered(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
@@ -243,19 +243,19 @@ impl State {
         Ok(prepared)
     }
 
-    /// What this round changes so far.
+    /// Returns this round's changes so far.
     #[cfg(test)]
     pub(crate) fn changes(&self) -> &Next {
         &self.next
     }
 
-    /// On the leader: makes the changes that nobody asks for.
+    /// On the leader: runs the upkeep of all services.
     pub(crate) fn upkeep(&mut self, cx: &Cx<'_>) -> Result<(), Halt> {
         self.upkeep_due = false;
         self.round(cx).upkeep()
     }
 
-    /// On the leader: writes all changes of this round into the value, or leaves some to a job.
+    /// On the leader: encodes this round's changes into the value. Returns a job if part of that is left to one.
     pub(crate) fn encode(&mut self, cx: &Cx<'_>, value: &mut Transaction) -> Result<Option<Job>, Halt> {
         self.round(cx).encode(value)?;
         Ok(std::mem::take(&mut self.next).rest)

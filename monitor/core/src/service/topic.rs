@@ -1,4 +1,4 @@
-//! What clients can subscribe to: a row for each name, or for a family of names.
+//! Subscription topics: one entry for each name or family of names.
 
 use mon_types::id::Version;
 use mon_types::message::Message;
@@ -11,17 +11,17 @@ use crate::effect::Halt;
 
 #[derive(Debug)]
 pub(crate) struct Topic {
-    /// The name. For a family it is what the names begin with, and ends with a colon, dash or dot.
+    /// The topic name. For a family, the common prefix, which ends with a colon, dash or dot.
     pub(crate) name: &'static str,
     /// Whether a client may subscribe to this name.
     pub(crate) allows: fn(&Requester, &str) -> bool,
-    /// The versions that exist; none if nothing can be sent yet.
+    /// Returns the available versions; `None` if nothing can be sent yet.
     pub(crate) versions: fn(&Maps) -> Option<Versions>,
-    /// Whether it is sent even without a quorum, because it helps to find one.
+    /// Whether the topic is sent even without a quorum, because it helps clients find one.
     pub(crate) is_always_sent: bool,
-    /// Whether a subscriber gets it only if it differs from what was sent last.
+    /// Whether an update is sent only if it differs from the previous one.
     pub(crate) only_news: bool,
-    /// The messages for a subscriber that lacks everything from this version on.
+    /// Builds the messages for a subscriber that needs everything from this version on.
     pub(crate) update: Update,
 }
 
@@ -43,5 +43,5 @@ impl Topic {
     }
 }
 
-/// The log has one subscription per level, and each level includes all graver ones.
+/// A session has one log subscription: each level includes all more severe ones.
 const EXCLUSIVE: &[&str] = &["log-"];

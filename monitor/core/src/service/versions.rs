@@ -7,7 +7,7 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::effect::Halt;
 
-/// Prefix of everything that Ceph does not have.
+/// Store prefix for all data that only moncluster has.
 pub(crate) const OWN_PREFIX: &str = "moncluster";
 pub(crate) const FIRST_COMMITTED: &str = "first_committed";
 pub(crate) const LAST_COMMITTED: &str = "last_committed";
@@ -27,8 +27,8 @@ impl Versions {
         })
     }
 
-    /// Writes the counters for the next version into a value. Once more than `keep` + `slack` versions are there,
-    /// removes all but the newest `keep`.
+    /// Writes the counters for the next version into a value. Once there are more than `keep` + `slack` versions,
+    /// trims all but the newest `keep`.
     pub(crate) fn advance(self, prefix: &str, value: &mut Transaction, keep: u64, slack: u64) -> Version {
         let next = self.last.next();
         value.put_u64(prefix, LAST_COMMITTED, next.0);
@@ -50,7 +50,7 @@ pub(crate) fn stored<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> 
     stored_as(store, prefix, key, |bytes| T::from_bytes(&bytes))
 }
 
-/// The same with another way of decoding.
+/// Reads a value that must exist, and decodes it with `decode`.
 pub(crate) fn stored_as<T>(
     store: &dyn KvRead,
     prefix: &str,
@@ -62,7 +62,7 @@ pub(crate) fn stored_as<T>(
     Ok(decode(bytes).map_err(|error| StoreError::undecodable(prefix, key, &error))?)
 }
 
-/// Reads and decodes a value.
+/// Reads and decodes a value; `None` if it does not exist.
 pub(crate) fn stored_optional<T: Decode>(
     store: &dyn KvRead,
     prefix: &str,

@@ -1,4 +1,4 @@
-//! `fs authorize`: an entity for a client of a file system, with all the caps that it needs.
+//! `fs authorize`: creates or updates a CephFS client entity with all the caps that it needs.
 
 use std::collections::BTreeMap;
 
@@ -105,7 +105,7 @@ fn grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<M
         grants.append(&mut parsed);
     }
     match grants.is_empty() {
-        true => Err(invalid("say what the client may do: a path, and r or rw")),
+        true => Err(invalid("no access specified: pass a path and r or rw")),
         false => Ok(grants),
     }
 }
@@ -125,7 +125,7 @@ fn check_access(release: Release, access: &str) -> Result<(), Failure> {
     }))
 }
 
-/// The caps of a new client.
+/// Returns the caps of a new client.
 fn new_caps(fs: Option<&String>, wanted: &[MdsGrant]) -> BTreeMap<String, String> {
     let osd = osd_grant(fs, wanted.iter().any(MdsGrant::writes));
     let all = [("mds", joined(wanted)), ("mon", mon_grant(fs)), ("osd", osd)];
@@ -144,7 +144,8 @@ fn joined(grants: &[impl ToString]) -> String {
     grants.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// The caps of an existing entity with the new grants added. Grants for other paths, pools and daemons stay as they are.
+/// Returns an existing entity's caps with the new grants added. Grants for other paths, pools and daemons are
+/// unchanged.
 fn merged(
     known: &EntityAuth,
     fs: Option<&String>,
@@ -221,7 +222,7 @@ fn merged_osd(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writ
     Some(joined(&all))
 }
 
-/// Adds the grant to see the file system. Returns `None` if it is there.
+/// Adds the grant to see the file system. Returns `None` if it already exists.
 fn merged_mon(before: &MonCap, fs: Option<&String>) -> Option<String> {
     let is_there = before.grants().iter().any(|grant| {
         let reads = matches!(&grant.scope, Scope::Blanket { access, fs_name }
@@ -239,7 +240,7 @@ fn merged_mon(before: &MonCap, fs: Option<&String>) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// The mds, mon and osd caps after `fs authorize a ENTITY WORDS`.
+    /// Returns the mds, mon and osd caps after `fs authorize a ENTITY WORDS`.
     fn authorized(before: [&str; 3], words: &[&str]) -> [String; 3] {
         let (fs, mut auth) = ("a".to_owned(), EntityAuth::default());
         let services = ["mds", "mon", "osd"];

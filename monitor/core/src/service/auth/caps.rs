@@ -1,8 +1,8 @@
-//! Checks whether a daemon will understand caps. `mon_types::caps` has the grammar.
+//! Validation of caps. `mon_types::caps` has the grammar.
 
 use mon_types::caps::CapError;
 
-/// Why caps were refused.
+/// Why caps were rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum BadCaps {
     #[error("caps come in pairs of a service and what it allows")]
@@ -15,7 +15,7 @@ pub(crate) enum BadCaps {
     TooLong { service: String, length: usize },
 }
 
-/// The longest caps of one entity for one service. They are part of each of its tickets.
+/// Maximum size of one entity's caps for one service, in bytes. Caps are part of each of its tickets.
 const BYTES_MAX: usize = 256 << 10;
 
 /// Rejects caps that are too long. Stored caps are not checked, so that an existing cluster keeps them.
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_with_its_place() {
+    fn malformed_caps_are_rejected_with_the_position() {
         for (service, text) in [
             ("mon", "allow bogus"),
             ("osd", "allow bogus"),

@@ -1,7 +1,7 @@
 //! Health checks of keys and caps.
 //!
-//! There may be tens of thousands of entities, and every change of one comes here. So findings are kept by entity, and
-//! only changed entities are checked again.
+//! There may be tens of thousands of entities, and the checks run on every change. Findings are therefore kept per
+//! entity, and only changed entities are checked again.
 
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
@@ -16,7 +16,7 @@ use super::caps::{self, BadCaps};
 use crate::service::health::DETAIL_MAX;
 use crate::service::{Round, View, monmap};
 
-/// Findings by entity. Copies share what they have in common.
+/// Findings per entity. Clones share unchanged data.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Findings {
     /// Caps that no daemon can parse, one line for each service.
@@ -70,7 +70,7 @@ fn is_insecure(kind: CryptoKind) -> bool {
     kind == CryptoKind::Aes
 }
 
-/// Caps that do not parse. They are from before caps were checked, or from a keyring file.
+/// Returns a line for each cap that does not parse. Such caps predate validation or come from a keyring file.
 fn bad_caps(name: &EntityName, auth: &EntityAuth) -> Vec<String> {
     let why = |(service, text): (&str, String)| match caps::check(service, &text) {
         Ok(()) => None,
@@ -94,7 +94,7 @@ pub(super) fn checks(
     if monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
         key_types(&mut checks, &round.view, policy, keys, findings);
     }
-    // Every release makes this check (`AuthMonitor::encode_pending`; measured with 16.2.15).
+    // Every release has this check (`AuthMonitor::encode_pending`; measured with 16.2.15).
     let bad = &findings.bad_caps;
     if !bad.is_empty() {
         let summary = format!("{} auth entities have invalid capabilities", bad.size());
@@ -105,7 +105,8 @@ pub(super) fn checks(
     checks
 }
 
-/// Key types in use that are below the standard of 19.2.6 and 20.2.4, once the cluster has their new key type.
+/// Adds checks for key types that Ceph 19.2.6 and 20.2.4 consider insecure. Called once the cluster supports their
+/// new key type.
 fn key_types(
     checks: &mut HealthCheckMap,
     view: &View<'_>,

@@ -1,5 +1,5 @@
-//! `mon set auth_*`: the key types that the cluster accepts and makes. The policy is stored in the monmap, but this
-//! service knows what it means for clients.
+//! `mon set auth_*`: the key types that the cluster accepts and creates. The policy is stored in the monmap, but
+//! only this service knows its effect on clients.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,12 @@ use crate::service::{Round, monmap};
 
 pub(super) const COMMANDS: &[Command] = &[write("mon set", "set a cipher policy of the cluster", set)];
 
-/// Ceph accepts `none`, and a list without the types of all keys in use. Both are refused here.
+/// Sets the cipher policy. Unlike Ceph, rejects `none` and a list that omits the type of a key in use.
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("name").unwrap_or_default();
     let value = call.arguments.text("value").unwrap_or_default();
     if !supports_policy(round) {
-        let text = "the quorum has members that know no cipher policy";
+        let text = "some monitors in the quorum do not support cipher policies";
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     if !monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
@@ -39,7 +39,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         ("auth_service_cipher", [cipher]) => policy.service = *cipher,
         ("auth_preferred_cipher", [cipher]) => policy.preferred = *cipher,
-        _ => return Err(Failure::refused(Errno::EINVAL, format!("'{value}' is no value for {name}"))),
+        _ => return Err(Failure::refused(Errno::EINVAL, format!("invalid value '{value}' for {name}"))),
     }
     if policy == before {
         return Ok(Prepared::unchanged(CommandReply::done("already set")));
@@ -53,7 +53,7 @@ fn read_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
     for word in value.split([',', ' ']).filter(|word| !word.is_empty()) {
         match word.parse::<CryptoKind>() {
             Ok(CryptoKind::None) => {
-                let text = "'none' would switch keys off: use aes or aes256k";
+                let text = "'none' would disable keys: use aes or aes256k";
                 return Err(Failure::refused(Errno::EINVAL, text));
             }
             Ok(kind) if ciphers.contains(&Cipher(kind)) => {}
@@ -64,7 +64,7 @@ fn read_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
     Ok(ciphers)
 }
 
-/// Refuses a list without the type of a key that must be able to log in. Changes of this round count.
+/// Rejects a list that omits the type of a key that must be able to log in. Includes this round's changes.
 fn may_allow(round: &Round<'_>, policy: &CipherPolicy, value: &str) -> Result<(), Failure> {
     let admin = EntityName::new(EntityType::Client, "admin");
     let mon = keys::find(round, &EntityName::mon()).unwrap_or_default().key.kind();

@@ -69,8 +69,8 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(CommandReply::done(said)))
 }
 
-/// The key and caps of an entity in a file that came with a command. As in Ceph, only caps on the command line are
-/// checked.
+/// Returns an entity's key and caps from the keyring passed with a command. As in Ceph, only caps on the command
+/// line are validated.
 fn from_keyring(input: &[u8], name: &EntityName) -> Result<(CryptoKey, BTreeMap<String, String>), Failure> {
     let keyring = read_keyring(input)?;
     let Some(auth) = keyring.entities.get(name).cloned() else {
@@ -80,7 +80,7 @@ fn from_keyring(input: &[u8], name: &EntityName) -> Result<(CryptoKey, BTreeMap<
     Ok((auth.key, given))
 }
 
-/// Adding an entity that exists succeeds if it is the same.
+/// Checks that an existing entity matches the request. Adding an identical entity succeeds.
 fn is_same(
     name: &EntityName,
     known: &EntityAuth,

@@ -1,4 +1,4 @@
-//! Keys that are created and removed together with a daemon, for the service that keeps its map.
+//! Keys that are created and removed together with a daemon. Used by the service that owns the daemon's map.
 
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
@@ -20,7 +20,7 @@ pub(crate) fn exists(round: &Round<'_>, name: &EntityName) -> bool {
     keys::find(round, name).is_some()
 }
 
-/// Refuses if an entity has another key.
+/// Fails if an entity already exists with a different key.
 pub(crate) fn check(round: &Round<'_>, daemons: &[Daemon]) -> Result<(), Failure> {
     let other = daemons.iter().find(|daemon| {
         keys::find(round, &daemon.name).is_some_and(|known| known.key.secret() != daemon.key.secret())
@@ -44,7 +44,7 @@ pub(crate) fn create(round: &mut Round<'_>, daemons: Vec<Daemon>) -> Result<(), 
     keys::change(round, changes.collect())
 }
 
-/// Removes those of the entities that exist.
+/// Removes the entities, skipping those that do not exist.
 pub(crate) fn remove(round: &mut Round<'_>, names: &[EntityName]) -> Result<(), Failure> {
     let known = names.iter().filter(|name| exists(round, name)).map(|name| (name.clone(), None));
     let known: Vec<_> = known.collect();

@@ -1,4 +1,4 @@
-//! Helpers of the commands for entities.
+//! Helpers for the commands that change entities.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::{caps, keys, mon_key, policy};
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure};
 
-/// The entity that a command names, with its present key and caps.
+/// Returns the entity that a command names, with its current key and caps if it exists.
 pub(super) fn named(round: &Round<'_>, call: &Call) -> Result<(EntityName, Option<EntityAuth>), Failure> {
     let text = call.arguments.text("entity").unwrap_or_default();
     let name: EntityName =
@@ -23,7 +23,7 @@ pub(super) fn named(round: &Round<'_>, call: &Call) -> Result<(EntityName, Optio
     Ok((name, known))
 }
 
-/// An entity that must exist.
+/// Returns the entity that a command names; fails with ENOENT if it does not exist.
 pub(super) fn existing(round: &Round<'_>, call: &Call) -> Result<(EntityName, EntityAuth), Failure> {
     let (name, known) = named(round, call)?;
     match known {
@@ -41,14 +41,14 @@ pub(super) fn changeable(round: &Round<'_>, name: EntityName) -> Result<EntityNa
     Ok(name)
 }
 
-/// Caps by service. If a service is given twice, the last counts.
+/// Returns the command's caps by service. If a service is listed twice, the last entry wins.
 pub(super) fn given_caps(round: &Round<'_>, call: &Call) -> Result<BTreeMap<String, String>, Failure> {
     caps::pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
         .map(|pairs| pairs.into_iter().collect())
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 
-/// The `key_type` argument.
+/// Parses the `key_type` argument.
 fn requested_kind(call: &Call) -> Result<Option<CryptoKind>, Failure> {
     let Some(word) = call.arguments.text("key_type").filter(|word| !word.is_empty()) else { return Ok(None) };
     match word.parse() {
@@ -59,7 +59,7 @@ fn requested_kind(call: &Call) -> Result<Option<CryptoKind>, Failure> {
     }
 }
 
-/// The type of a new key: the requested one, or the preferred one of the policy.
+/// Returns the type for a new key: the requested type, or the policy's preferred one.
 pub(super) fn key_kind(round: &Round<'_>, call: &Call) -> Result<CryptoKind, Failure> {
     let policy = policy(round);
     let kind = requested_kind(call)?.unwrap_or(policy.preferred.0);

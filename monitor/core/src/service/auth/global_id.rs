@@ -1,9 +1,9 @@
-//! Global ids. Handshakes get them without waiting for the quorum.
+//! Global ID allocation. Handshakes get IDs without waiting for the quorum.
 //!
-//! The service reserves blocks of ids through Paxos. Among n monitors, the one of rank r gives out the ids of a block
-//! that leave r when divided by n. Rank and n change with the monmap, so a monitor does not use ids that were reserved
-//! before such a change: another may have given them out. It does not use those reserved before it started either.
-//! After a power cut its store may lack the newest blocks, so it gives out ids only after a confirmed read.
+//! The service reserves blocks of IDs through Paxos. With n monitors, rank r allocates the IDs of a block for which
+//! `id % n == r`. Rank and n change with the monmap, so a monitor does not use IDs reserved before such a change:
+//! another monitor may have allocated them. It does not use IDs reserved before it started either. After a power
+//! failure its store may lack the newest blocks, so it allocates IDs only after a confirmed read.
 
 mod share;
 
@@ -18,19 +18,19 @@ use crate::effect::Effect;
 use crate::event::RequestId;
 use crate::service::{Here, Live, Round};
 
-/// The ids that this monitor may give out, and the handshakes that wait for one.
+/// The IDs that this monitor may allocate, and the handshakes that wait for one.
 #[derive(Debug, Default)]
 pub(super) struct Ids {
     share: GlobalIds,
     wanted: VecDeque<RequestId>,
-    /// On the leader: a member needs ids above this one.
+    /// On the leader: a member needs IDs above this value.
     short: Option<u64>,
 }
 
-/// Limit of handshakes that wait for a global id.
+/// Maximum number of handshakes waiting for a global ID.
 const WANTED_MAX: usize = 4096;
 
-/// A block was committed, or the rank has changed.
+/// Serves waiting handshakes after a block was committed or the rank changed.
 pub(super) fn refreshed(here: &mut Here<'_>) {
     let (map, max) = (here.monmap(), here.view.maps.auth.max_global_id);
     let rank = map.rank_of(&here.identity.name);
@@ -51,7 +51,7 @@ pub(crate) fn global_id_wanted(here: &mut Here<'_>, request: RequestId) {
     let within = here.quorum.is_some() || here.quorum_age < here.settings.quorum_wait;
     let ids = &mut here.live.auth.ids;
     let id = if within { ids.share.take() } else { None };
-    // Without a quorum it waits as long as a command would: clients take a refusal for a denial.
+    // Without a quorum, wait as long as a command would: clients treat a failure as access denied.
     if id.is_some() || !within || ids.wanted.len() >= WANTED_MAX {
         here.out.push(Effect::GlobalId { request, id });
     } else {
@@ -60,7 +60,7 @@ pub(crate) fn global_id_wanted(here: &mut Here<'_>, request: RequestId) {
     want(here);
 }
 
-/// Refuses handshakes that have waited too long for a quorum.
+/// Fails handshakes that have waited too long for a quorum.
 pub(super) fn tick(here: &mut Here<'_>) {
     if here.quorum.is_some() {
         want(here);
@@ -71,7 +71,7 @@ pub(super) fn tick(here: &mut Here<'_>) {
     }
 }
 
-/// Requests a new block before the present one is used up.
+/// Requests a new block before the current one is used up.
 pub(super) fn want(here: &mut Here<'_>) {
     if !here.live.auth.ids.share.runs_short(here.settings.global_id_block) {
         return;
@@ -85,7 +85,7 @@ pub(super) fn want(here: &mut Here<'_>) {
     }
 }
 
-/// A peon needs more ids.
+/// Handles a peon's request for more IDs.
 pub(super) fn asked(here: &mut Here<'_>, asked: &MMonGlobalID) {
     if here.we_lead() {
         let short = &mut here.live.auth.ids.short;
@@ -105,12 +105,12 @@ pub(super) fn reserve(round: &mut Round<'_>) {
     }
 }
 
-/// Whether a read must be confirmed before ids are given out.
+/// Whether a read must be confirmed before IDs are allocated.
 pub(crate) fn needs_read(live: &Live) -> bool {
     !live.auth.ids.share.is_sure()
 }
 
-/// A read was confirmed: the store has every block that was reserved before this process started.
+/// Handles a confirmed read: the store now has every block that was reserved before this process started.
 pub(crate) fn read_confirmed(here: &mut Here<'_>) {
     here.live.auth.ids.share.confirm(here.view.maps.auth.max_global_id);
 }

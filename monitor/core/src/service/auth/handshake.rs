@@ -34,7 +34,7 @@ struct Gist {
 
 /// Publishes the view if it has changed.
 pub(super) fn publish(here: &mut Here<'_>) {
-    // Handshakes continue for a short time without a quorum, so that a failover ends no client's session.
+    // Handshakes continue for a short time without a quorum, so that a failover closes no client session.
     let reachable = here.quorum.is_some() || here.quorum_age < here.settings.quorum_wait;
     let auth = here.maps.auth.versions.last;
     let gist = Gist {
@@ -78,7 +78,7 @@ fn view(from: &View<'_>, ready: bool) -> AuthView {
     }
 }
 
-/// New tickets and rotating secrets for an open session.
+/// Issues new tickets and rotating secrets for an open session.
 pub(crate) fn renew(
     live: &Live,
     rng: &mut ChaCha20Rng,

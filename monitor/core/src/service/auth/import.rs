@@ -14,10 +14,10 @@ pub(super) const COMMANDS: &[Command] =
     &[write("auth import", "create or update entities from a keyring given with -i", import)
         .xml(commands::XML)];
 
-/// The largest keyring that one command takes: about 50,000 entities.
+/// Maximum size of a keyring in one command, in bytes: about 50,000 entities.
 const KEYRING_BYTES_MAX: usize = 8 << 20;
 
-/// Entities of a keyring file that came with a command.
+/// Parses the keyring passed with a command.
 pub(super) fn read_keyring(input: &[u8]) -> Result<Keyring, Failure> {
     if input.len() > KEYRING_BYTES_MAX {
         let text =
@@ -29,8 +29,9 @@ pub(super) fn read_keyring(input: &[u8]) -> Result<Keyring, Failure> {
     text.parse().map_err(|error: BadKeyring| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 
-/// Entities are taken as they are in an export of another cluster, even with caps that do not parse (`AUTH_BAD_CAPS`
-/// reports them). But a client's own keyring file has no caps, and importing it would remove its owner's rights.
+/// Imports entities unchanged, as exported by another cluster, even with caps that do not parse (`AUTH_BAD_CAPS`
+/// reports them). Entities without caps are rejected: a client's own keyring file has none, and importing it would
+/// remove the client's caps.
 fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if call.input.is_empty() {
         return Err(Failure::refused(Errno::EINVAL, "auth import: no data supplied: give a keyring with -i"));

@@ -1,5 +1,5 @@
-//! The first content of a new cluster: the keys from mkfs, those that deployment tools expect, rotating secrets, and a
-//! first block of global ids.
+//! Initial auth state of a new cluster: the keys from mkfs, the bootstrap keys that deployment tools expect,
+//! rotating secrets, and a first block of global IDs.
 
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::key_server::AuthChange;

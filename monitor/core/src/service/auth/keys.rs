@@ -1,4 +1,4 @@
-//! Keys with the changes of the present round, and changing them.
+//! Reads and changes keys, including the pending changes of the current round.
 
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
@@ -9,18 +9,18 @@ use super::{caps, lockout, stored_release};
 use crate::service::Round;
 use crate::service::request::{Errno, Failure};
 
-/// The keys as of this round.
+/// Returns the keys as of this round.
 pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a KeyServerData {
     round.next.auth.keys.as_ref().map_or(&round.view.maps.auth.keys, |(keys, _)| keys)
 }
 
-/// An entity as of this round. `mon.` is in the keyring file until a command changes it.
+/// Returns an entity as of this round. `mon.` comes from the keyring file until a command changes it.
 pub(super) fn find(round: &Round<'_>, name: &EntityName) -> Option<EntityAuth> {
     let of_file = (*name == EntityName::mon()).then_some(&round.settings.mon_key);
     current(round).secrets.get(name).or(of_file).cloned()
 }
 
-/// Makes the changes of one command, all or none.
+/// Applies the changes of one command atomically.
 pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Result<(), Failure> {
     for (name, auth) in &changes {
         auth.iter().try_for_each(|auth| check_size(round, name, auth))?;
@@ -39,7 +39,7 @@ pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Re
     Ok(())
 }
 
-/// The longest name of a new entity, without its type.
+/// Maximum length of a new entity's name in bytes, without its type.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// Rejects a new name or new caps that are too long.
@@ -56,7 +56,7 @@ fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result
     checked.map_err(|error| Failure::refused(Errno::EINVAL, format!("{name}: {error}")))
 }
 
-/// Sets an entity without checking who could still log in.
+/// Sets an entity without the lockout check.
 pub(super) fn set(round: &mut Round<'_>, name: EntityName, mut auth: EntityAuth) {
     auth.shape_for(stored_release(&round.view));
     apply(round, KeyServerChange::Add { name, auth });
@@ -71,7 +71,7 @@ pub(super) fn apply(round: &mut Round<'_>, change: KeyServerChange) {
     round.next.auth.list.push(AuthChange::Keys(change));
 }
 
-/// A new key without caps.
+/// Generates a key without caps.
 pub(super) fn generate(round: &mut Round<'_>, kind: CryptoKind) -> EntityAuth {
     let key = mon_cephx::rotating::generate_key(kind, round.view.now.wall, round.rng);
     EntityAuth::new(key, stored_release(&round.view))

@@ -1,8 +1,8 @@
-//! Refuses changes of keys, caps or key types that would lock out all administrators.
+//! Rejects changes of keys, caps or key types that would lock out all administrators.
 //!
-//! An administrator is a client with full rights (`mon 'allow *'`) and a key of an accepted type. While there is one,
-//! any other mistake can be corrected with commands. Every change of entities goes through [`check`] as a whole, so
-//! that rights can pass from one client to another in one step.
+//! An administrator is a client with full caps (`mon 'allow *'`) and a key of an accepted type. As long as one
+//! exists, any other mistake can be corrected with commands. [`check`] sees all entity changes of a command
+//! together, so that caps can move from one client to another in one step.
 
 use mon_types::auth::EntityAuth;
 use mon_types::caps::MonCap;
@@ -15,10 +15,10 @@ use super::{keys, policy};
 use crate::service::request::{Errno, Failure};
 use crate::service::{Round, View};
 
-/// The new state of an entity; none if it is removed.
+/// The new state of an entity; `None` if it is removed.
 pub(super) type Change = (EntityName, Option<EntityAuth>);
 
-/// Refuses changes that would leave no administrator, and keys that a member could not read.
+/// Rejects changes that would leave no administrator, and keys that a member could not read.
 pub(super) fn check(round: &Round<'_>, changes: &[Change]) -> Result<(), Failure> {
     let (policy, keys) = (policy(round), keys::current(round));
     let newer = |auth: &EntityAuth| {
@@ -63,7 +63,7 @@ fn administers(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> b
         && caps().is_some_and(|caps| caps.is_unlimited())
 }
 
-/// Whether every member can read keys of the newer type. Stock monitors before 20.2.4 end when they see one.
+/// Whether every member can read aes256k keys. ceph-mon before 20.2.4 crashes on one.
 fn reads_aes256k(view: &View<'_>) -> bool {
     view.quorum
         .is_none_or(|quorum| quorum.all_ours || quorum.mon_features.contains(MonFeatures::CEPHX_AUTH_AES256K))

@@ -17,13 +17,13 @@ pub(super) fn can_rotate(view: &View<'_>) -> bool {
     view.monmap().persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K)
 }
 
-/// The key that is accepted from other monitors, and offered to them first.
+/// Returns the key that is accepted from other monitors, and offered to them first.
 pub(super) fn current<'a>(view: &'a View<'_>) -> &'a EntityAuth {
     stored(view).filter(|_| can_rotate(view)).unwrap_or(&view.settings.mon_key)
 }
 
-/// The key that is offered to a monitor that rejects [`current`]. A member of a quorum has none: it knows the right key, and
-/// must not trust a peer that has only a revoked one.
+/// Returns the key to offer to a monitor that rejects [`current`]. A quorum member has none: it knows the right
+/// key, and must not trust a peer that has only a revoked one.
 pub(super) fn fallback<'a>(view: &'a View<'_>) -> Option<&'a CryptoKey> {
     if view.quorum.is_some() {
         return None;

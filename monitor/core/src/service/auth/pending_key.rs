@@ -1,7 +1,7 @@
 //! The pending key of an entity, for a rotation in which one of two keys is always accepted.
 //!
-//! It replaces the present key when its entity first logs in with it, as in Ceph from 17 on. There the members tell the
-//! leader at each tick; here at once, and again until it is done.
+//! The pending key replaces the current key when the entity first logs in with it, as in Ceph since 17. ceph-mon
+//! notifies the leader on each tick; moncluster does so at once, and repeats it until the change is committed.
 
 use std::collections::BTreeMap;
 
@@ -31,11 +31,11 @@ pub(super) const COMMANDS: &[Command] = &[
     write("auth clear-pending", "remove an entity's pending key", clear).xml(commands::XML),
 ];
 
-/// Pending keys that were used, and have not replaced the present ones yet.
+/// Pending keys that were used to log in and have not replaced the current keys yet.
 #[derive(Debug, Default)]
 pub(super) struct Used(BTreeMap<EntityName, CryptoKey>);
 
-/// Limit of such keys. Others are noticed at a later login.
+/// Maximum number of tracked pending keys. Others are picked up at a later login.
 const WAITING_MAX: usize = 1024;
 
 fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -79,14 +79,14 @@ fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(CommandReply::default()))
 }
 
-/// An entity has logged in with its pending key.
+/// Records that an entity logged in with its pending key.
 pub(crate) fn used_pending_key(here: &mut Here<'_>, entity: EntityName, key: CryptoKey) {
     if note(here, entity, key) {
         want(here);
     }
 }
 
-/// A member has reported pending keys that were used.
+/// Handles a member's report of used pending keys.
 pub(super) fn told(here: &mut Here<'_>, told: &MMonUsedPendingKeys) {
     if here.we_lead() {
         for (entity, key) in &told.keys {
@@ -97,7 +97,7 @@ pub(super) fn told(here: &mut Here<'_>, told: &MMonUsedPendingKeys) {
     }
 }
 
-/// Tells the leader, or asks for upkeep on the leader.
+/// Sends the used keys to the leader, or schedules upkeep on the leader.
 pub(super) fn want(here: &mut Here<'_>) {
     let used = &here.live.auth.pending_keys.0;
     if used.is_empty() {
@@ -110,14 +110,14 @@ pub(super) fn want(here: &mut Here<'_>) {
     }
 }
 
-/// Drops keys that have replaced the present ones, or are no longer pending.
+/// Drops keys that have replaced the current ones, or are no longer pending.
 pub(super) fn forget_settled(here: &mut Here<'_>) {
     let keys = &here.view.maps.auth.keys;
     here.live.auth.pending_keys.0.retain(|entity, key| is_pending(keys, entity, key));
 }
 
-/// Replaces the present keys, unless they were changed meanwhile. The keys stay in the list until this is committed, as
-/// the value may be lost.
+/// Promotes used pending keys, unless they were changed in the meantime. They stay in the list until the commit,
+/// because the proposal may be lost.
 pub(super) fn take_over(round: &mut Round<'_>) {
     for (name, key) in round.live.auth.pending_keys.0.clone() {
         let Some(auth) = keys::current(round).secrets.get(&name).cloned() else { continue };

@@ -31,12 +31,12 @@ pub(super) const COMMANDS: &[Command] = &[
         .xml(XML),
 ];
 
-/// Releases before 17 tell more on the second output.
+/// Releases before 17 print more on stderr.
 fn is_talkative(read: &Read<'_>) -> bool {
     read.identity.release < Release::Quincy
 }
 
-/// The entity that a command names, or a refusal with this text.
+/// Returns the entity that a command names, or fails with the message from `missing`.
 fn find(
     read: &Read<'_>,
     call: &Call,
@@ -86,7 +86,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn dump_keys(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     match call.arguments.format() {
-        Format::Plain => Err(Failure::refused(Errno::EINVAL, "this has no plain form: add -f json")),
+        Format::Plain => Err(Failure::refused(Errno::EINVAL, "plain output is not supported: add -f json")),
         form => Ok(CommandReply::output(format::json(form, &dump(&read.maps.auth.keys)))),
     }
 }
@@ -106,7 +106,7 @@ fn listing(keys: &KeyServerData) -> String {
     out
 }
 
-/// Key types and times, without secrets.
+/// Dumps key types and timestamps, without secrets.
 fn dump(keys: &KeyServerData) -> Value {
     let about = |key: &CryptoKey| {
         json!({

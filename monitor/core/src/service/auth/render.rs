@@ -10,19 +10,19 @@ use serde_json::{Map, Value, json};
 use crate::command::arguments::Format;
 use crate::command::format;
 
-/// A key alone.
+/// Formats a key without its entity.
 pub(super) fn key(form: Format, key: &CryptoKey, end: &str) -> Bytes {
     let text = key.to_base64();
     format::text_or_json(form, || format!("{}{end}", text.as_str()), || json!({ "key": text.as_str() }))
 }
 
-/// An entity as keyring text or JSON.
+/// Formats an entity as keyring text or JSON.
 pub(super) fn keyring(form: Format, name: &EntityName, auth: &EntityAuth) -> Bytes {
     let text = || Keyring::of(name.clone(), auth.clone()).to_text().to_string();
     format::text_or_json(form, text, || json!([entity(name, auth)]))
 }
 
-/// The same, but without caps in text, as `get-or-create` prints it.
+/// Formats an entity as `get-or-create` prints it: the text form omits caps.
 pub(super) fn keyring_without_caps(form: Format, name: &EntityName, auth: &EntityAuth) -> Bytes {
     let bare = EntityAuth { caps: Default::default(), ..auth.clone() };
     let text = || Keyring::of(name.clone(), bare).to_text().to_string();

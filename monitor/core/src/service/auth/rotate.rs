@@ -19,7 +19,7 @@ pub(super) const COMMANDS: &[Command] = &[write(
 )
 .xml(commands::XML)];
 
-/// Makes new secrets where one expires soon.
+/// Creates new secrets for services whose secret expires soon.
 pub(super) fn rotate_if_due(round: &mut Round<'_>) {
     let wall = round.now.wall;
     let mut rotating = keys::current(round).rotating.clone();

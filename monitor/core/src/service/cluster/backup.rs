@@ -6,7 +6,7 @@ use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Failure};
 use crate::service::versions::LAST_COMMITTED;
 
-/// As a read it waits for the quorum, and as it is revealing the audit log shows who took a backup.
+/// A read, so it waits for the quorum. It is marked as revealing secrets, so the audit log shows who took a backup.
 pub(super) const COMMANDS: &[Command] =
     &[read("mon backup-version", "print the Paxos version that a backup taken now must include", version)
         .xml(Xml::Plain)

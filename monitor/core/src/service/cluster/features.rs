@@ -1,7 +1,7 @@
 //! `ceph features`: the features of connected peers.
 //!
-//! Each peon reports its sessions to the leader, which adds them up. Beside ceph-mon the report is part of the lease
-//! acknowledgement. A quorum without ceph-mon has no leases, and uses a message of its own.
+//! Each peon reports its sessions to the leader, which adds them up. In a quorum with ceph-mon, the report is part
+//! of the lease acknowledgement. A quorum without ceph-mon has no leases and uses a separate message.
 
 use std::collections::BTreeMap;
 
@@ -17,19 +17,19 @@ use crate::config::Identity;
 use crate::service::session::Sessions;
 use crate::service::{Here, View};
 
-/// The reports of the present quorum.
+/// The feature reports of the current quorum.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     /// On the leader: the last report of each peon.
     peons: BTreeMap<Rank, FeatureMap>,
     /// On a peon: its last report.
     own: FeatureMap,
-    /// The consensus does not have `own` yet.
+    /// Whether `own` has yet to be passed to the consensus layer.
     is_new: bool,
 }
 
 impl Reports {
-    /// On the leader: the sessions of the whole quorum.
+    /// On the leader: returns the features of all sessions in the quorum.
     pub(crate) fn combined(&self, view: &View<'_>, sessions: &Sessions) -> FeatureMap {
         let mut all = local(view.identity, sessions);
         let own = view.monmap().rank_of(&view.identity.name);
@@ -42,13 +42,13 @@ impl Reports {
         all
     }
 
-    /// This peon's report for lease acknowledgements, if it has changed.
+    /// Returns this peon's report for lease acknowledgements, if it has changed.
     pub(crate) fn take_changed(&mut self) -> Option<&FeatureMap> {
         std::mem::take(&mut self.is_new).then_some(&self.own)
     }
 }
 
-/// This monitor and its sessions.
+/// Returns the features of this monitor and its sessions.
 pub(crate) fn local(identity: &Identity, sessions: &Sessions) -> FeatureMap {
     let mut map = FeatureMap::default();
     map.add(EntityType::Mon, identity.features);
@@ -78,14 +78,14 @@ pub(crate) fn session_opened(here: &mut Here<'_>, kind: EntityType, features: Fe
     }
 }
 
-/// On the leader: takes the report of a peon.
+/// On the leader: stores a peon's report.
 pub(crate) fn take_report(here: &mut Here<'_>, from: &AddrVec, features: FeatureMap) {
     if let (true, Some(rank)) = (here.we_lead(), here.monmap().rank_of_addrs(from)) {
         here.live.cluster.peons.insert(rank, features);
     }
 }
 
-/// Counts by type and features, as `ceph features` shows them.
+/// Returns counts by entity type and features, as `ceph features` prints them.
 pub(crate) fn json(identity: &Identity, map: &FeatureMap) -> Value {
     let mut out: Map<String, Value> = Map::new();
     for (kind, features, count) in map.groups() {

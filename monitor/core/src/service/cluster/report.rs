@@ -1,4 +1,4 @@
-//! `ceph report`: everything at once, for whoever has to find out from afar what is wrong.
+//! `ceph report`: a dump of the whole cluster state, for remote diagnosis.
 
 use mon_types::encode::Decode;
 use mon_types::id::Fsid;
@@ -15,7 +15,7 @@ use crate::service::request::{Call, Failure};
 use crate::service::versions::Versions;
 use crate::service::{Read, fs, mgrstat, monmap, osd};
 
-/// The checksum in the answer begins with a monitor's old port.
+/// Seed of the checksum in the reply: the legacy monitor port.
 const CHECKSUM_SEED: u32 = 6789;
 
 pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
@@ -36,7 +36,7 @@ pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     }))
 }
 
-/// With places for the two large maps.
+/// Builds the report, with placeholders for the OSD map and the CRUSH map, which are large.
 fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     let (maps, release) = (read.maps, read.identity.release);
     let mut out = Map::new();

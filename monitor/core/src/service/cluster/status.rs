@@ -36,10 +36,10 @@ fn text(read: &Read<'_>) -> String {
     let age = render::age(read.quorum_age.as_secs());
     let stat = &read.maps.mgrstat.stat;
     let services: Vec<(&str, String)> = mgrstat::summaries(&stat.service_map).collect();
-    // Names are on the left, with their texts below each other.
+    // Align the summaries to the right of the service names.
     let width = stat.service_map.services.keys().map(String::len).max().unwrap_or(0).max("mon".len());
     let space = " ".repeat(width - "mon".len());
-    // Also of a single one, as Ceph says it.
+    // "daemons" is plural even for one monitor, as in Ceph.
     let _ = write!(
         out,
         " \n  services:\n    mon: {space}{} daemons, quorum {} (age {age})",
@@ -78,7 +78,7 @@ fn text(read: &Read<'_>) -> String {
     out
 }
 
-/// A heading with lines below it; nothing without lines.
+/// Appends a heading and its lines; nothing if there are no lines.
 fn section(out: &mut String, heading: &str, lines: &str) {
     if !lines.is_empty() {
         let _ = write!(out, " \n  {heading}:\n{lines}");

@@ -1,4 +1,4 @@
-//! Commands whose answer never changes while the process lives.
+//! Commands whose reply is constant for the lifetime of the process.
 
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ fn shown(call: &Call, key: &str, text: &str) -> CommandReply {
     ))
 }
 
-/// The version in the form of the admin socket.
+/// Returns the version in the admin socket's format.
 pub(crate) fn tell_version(identity: &Identity) -> Value {
     let short = identity.metadata.get("ceph_version_short").cloned().unwrap_or_default();
     json!({
@@ -40,7 +40,7 @@ pub(crate) fn tell_version(identity: &Identity) -> Value {
     })
 }
 
-/// The commit in the version text: what is in parentheses.
+/// Returns the git commit: the part of the version string in parentheses.
 pub(crate) fn git_version(identity: &Identity) -> String {
     let version = identity.metadata.get("ceph_version").map(String::as_str).unwrap_or_default();
     let inside = version.split_once('(').and_then(|(_, rest)| rest.split_once(')'));

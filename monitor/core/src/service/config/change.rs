@@ -23,7 +23,7 @@ pub(super) const COMMANDS: &[Command] = &[
     .xml(Xml::Plain),
 ];
 
-/// Changes settings whose keys have a prefix. Returns none if this must wait for the next round.
+/// Edits the settings whose keys start with `keys`. Returns `None` if the edit must wait for the next round.
 pub(super) fn change<T>(
     round: &mut Round<'_>,
     keys: &str,

@@ -1,7 +1,7 @@
-//! Where a daemon or client is in the CRUSH map, for masks such as `osd/host:X` and `osd/class:ssd`.
+//! The CRUSH location of a daemon or client, for masks such as `osd/host:X` and `osd/class:ssd`.
 //!
-//! As in ceph-mon, an OSD is where its own CRUSH item is. Every other entity is where the bucket with its host name is:
-//! masks for the buckets above that one match, but `host:NAME` itself does not.
+//! As in ceph-mon, an OSD has the location of its own CRUSH item. Any other entity has the location of the bucket
+//! with its host name: masks for the buckets above that one match, but `host:NAME` itself does not.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) struct CrushIndex {
 }
 
 impl CrushIndex {
-    /// Rebuilds the index if the CRUSH map is another one. Returns whether it was.
+    /// Rebuilds the index if the CRUSH map changed. Returns whether it did.
     pub(crate) fn update(&mut self, crush: &Arc<CrushMap>) -> bool {
         if self.crush.as_ref().is_some_and(|known| Arc::ptr_eq(known, crush)) {
             return false;
@@ -41,7 +41,7 @@ impl CrushIndex {
         true
     }
 
-    /// The place of an entity that runs on `host`.
+    /// Returns the location of an entity that runs on `host`.
     pub(crate) fn place(&self, entity: &EntityName, host: &str) -> Place {
         let osd = entity.id.parse().ok().filter(|id| entity.kind == EntityType::Osd && *id >= 0);
         let class = osd.and_then(|osd| self.crush.as_ref()?.class_of(osd));

@@ -75,7 +75,7 @@ fn log(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     )))
 }
 
-/// The changes of a version; empty if its history was removed.
+/// Returns the changes of a version; empty if its history was removed.
 pub(super) fn change_set(store: &dyn KvRead, version: Version) -> Result<ChangeSet, StoreError> {
     let mut keys = Vec::new();
     kv::each(store, &history_prefix(version), "", &mut |key, value| {

@@ -1,4 +1,4 @@
-//! The options that apply to this monitor: the config database between the local defaults and the local values.
+//! This monitor's effective options: the config database overrides local defaults, and local values override both.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub fn stored_options(store: &dyn KvRead, name: &str, release: Release) -> Resul
     Ok(Stored { values, is_taken_over: Origin::read(store)?.is_taken_over() })
 }
 
-/// The values that the config database has for this monitor.
+/// Returns the config database's values for this monitor.
 pub(crate) fn own_values(identity: &Identity, maps: &Maps, crush: &CrushIndex) -> BTreeMap<String, String> {
     let name = EntityName::new(EntityType::Mon, &identity.name);
     let place = crush.place(&name, identity.metadata.get("hostname").map_or("", String::as_str));
@@ -37,7 +37,8 @@ pub(crate) fn settings(local: &Settings, stored: &Stored, release: Release) -> S
         options.insert(opt::AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM.name().to_owned(), "true".to_owned());
     }
     options.extend(local.option_defaults.clone());
-    // The stored public_network never moves the monitor, but OSD_UNREACHABLE goes by it: cephadm sets it only there.
+    // The stored public_network never changes the monitor's address, but OSD_UNREACHABLE uses it: cephadm sets it
+    // only in the database.
     let applies = |row: &&Row| row.update == Update::Runtime || row.name == opt::PUBLIC_NETWORK.name();
     // `config set --force` stores any text.
     options.extend(stored.values.iter().filter_map(|(name, text)| {
@@ -51,7 +52,7 @@ pub(crate) fn settings(local: &Settings, stored: &Stored, release: Release) -> S
 }
 
 impl View<'_> {
-    /// The value of an option at this monitor.
+    /// Returns this monitor's value of an option.
     pub(crate) fn option<T: Value>(&self, key: Key<T>) -> T {
         key.find(&self.settings.options).unwrap_or_else(|| key.default(self.identity.release))
     }

@@ -1,4 +1,4 @@
-//! `config`: clients and daemons get their options at once, and again when they change.
+//! The `config` subscription: clients and daemons get their options at once, and again on every change.
 
 use mon_options::Entity;
 use mon_types::entity::EntityName;
@@ -18,7 +18,7 @@ pub(super) const TOPIC: Topic = Topic {
     update: |view, session, _, _| Ok(vec![config(view, &session.requester.entity, &session.place).into()]),
 };
 
-/// The options for the entity that asks.
+/// Returns the options of the entity named in an `MGetConfig`.
 pub(crate) fn answer(read: &Read<'_>, asked: &MGetConfig) -> MConfig {
     let location = read.live.config.host_location(&asked.host);
     config(read, &asked.name, &Place { location, device_class: asked.device_class.clone() })

@@ -1,7 +1,8 @@
-//! What beacons of metadata servers change in the map, and how they are answered.
+//! MDS beacons: the FSMap changes that they cause, and the replies.
 //!
-//! A daemon says by which epoch it goes: that of its file system, or the one in which it came to stand by. What it wants is
-//! heeded only if it knows the newest, so that a daemon that was given a rank a moment ago is not taken at its old word.
+//! A beacon carries the epoch that the MDS has seen: that of its file system, or the one in which it became a
+//! standby. Its wanted state is applied only if that epoch is current, so that a stale beacon cannot undo a rank
+//! assignment.
 
 use mon_options::opt;
 use mon_types::caps::Access;
@@ -18,7 +19,7 @@ use super::ranks;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
-/// Whether a client may speak for metadata servers, and for this one.
+/// Whether the sender may send this beacon: it needs mds caps, the right FSID and an address with a port.
 fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> bool {
     let has_port = requester.addrs.0.iter().any(|addr| addr.socket.is_some_and(|socket| socket.port() != 0));
     requester.may("mds", Access::EXECUTE) && beacon.fsid == round.identity.fsid && has_port
@@ -49,13 +50,13 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
     }
     let join_fs = committed.named(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
     let said = round.view.maps.fs.health.get(&gid);
-    let is_well_known =
+    let is_health_unchanged =
         said.map_or(beacon.health.metrics.is_empty(), |said| said.says_the_same(&beacon.health));
     let is_same = known.state == beacon.state && known.join_fs == join_fs && !known.is_laggy();
-    if is_same && is_well_known {
+    if is_same && is_health_unchanged {
         return ignored;
     }
-    // Somebody else has changed what it does in this round: it will be told, and speak again.
+    // Another operation changed its state in this round. The MDS will get the new map and send another beacon.
     if current(round).daemon(gid).is_none_or(|info| info.state != known.state) {
         return Prepared::NextRound;
     }
@@ -63,7 +64,7 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
         fail(round, gid);
         return Prepared::Changed(removed(&round.view));
     }
-    if !is_well_known {
+    if !is_health_unchanged {
         let earlier = said.iter().flat_map(|said| &said.metrics);
         for old in earlier.filter(|old| beacon.health.metrics.iter().all(|new| new.kind != old.kind)) {
             let text = format!("MDS health message cleared (mds.{}): {}", known.name, old.message);
@@ -74,14 +75,15 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
     change(round, known, beacon, join_fs)
 }
 
-/// A daemon changes what it does, or what is known of it.
+/// Applies the state, `join_fs` and laggy status that a beacon reports.
 fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: FsId) -> Prepared {
     let (gid, now) = (known.gid, round.now.wall);
     let answered = |round: &Round<'_>| Prepared::Changed(answer(beacon, current(round).epoch));
     match beacon.state {
         MdsState::DNE => {
             fail(round, gid);
-            // It waits a moment for this before it exits. Older ones wait for a map without them.
+            // The MDS briefly waits for this reply before it exits. Older releases wait for a map that no longer
+            // lists them.
             match round.identity.release {
                 Release::Tentacle => answered(round),
                 Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => {
@@ -138,7 +140,7 @@ fn mark_damaged(round: &mut Round<'_>, reporter: &MdsInfo) {
     log::write(round, Priority::ERROR, CHANNEL_CLUSTER, text);
 }
 
-/// What a daemon may do after what it does.
+/// Whether an MDS state transition is valid.
 fn may_become(from: MdsState, to: MdsState) -> bool {
     let next: &[MdsState] = match from {
         MdsState::CREATING | MdsState::STARTING | MdsState::CLIENTREPLAY => &[MdsState::ACTIVE],
@@ -153,7 +155,8 @@ fn may_become(from: MdsState, to: MdsState) -> bool {
     next.contains(&to)
 }
 
-/// A daemon that has started stands by. One of the same name is gone, though nobody may have noticed.
+/// Adds a booting MDS as a standby. An MDS with the same name is failed, even if its beacons have not timed out
+/// yet.
 fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
     let is_unique = round.option(opt::MDS_ENFORCE_UNIQUE_NAME);
     let namesakes = current(round).daemons().filter(|info| is_unique && info.name == beacon.name);
@@ -190,7 +193,7 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
     Prepared::Changed(answer(beacon, epoch))
 }
 
-/// The ranks that a daemon hands directories over to. Nobody waits for an answer.
+/// Records the ranks to which an MDS exports directories. No reply is sent.
 pub(super) fn load_targets(round: &mut Round<'_>, requester: &Requester, told: &MMDSLoadTargets) -> Prepared {
     let known = current(round).daemon(told.gid);
     let is_news = known.is_some_and(|info| info.state.holds_rank() && info.export_targets != told.targets);
@@ -204,7 +207,7 @@ pub(super) fn load_targets(round: &mut Round<'_>, requester: &Requester, told: &
     Prepared::Changed(Answer::Nothing)
 }
 
-/// What the map says of a daemon, to be changed: whoever goes by it hears of it.
+/// Returns a daemon's entry for editing, and bumps its epoch so that subscribers get the change.
 pub(super) fn edit_daemon(map: &mut FsMap, gid: Gid, now: UTime) -> Option<&mut MdsInfo> {
     let (epoch, id) = (map.epoch, map.roles.get(&gid).copied()?);
     match map.standbys.contains_key(&gid) {
@@ -216,7 +219,7 @@ pub(super) fn edit_daemon(map: &mut FsMap, gid: Gid, now: UTime) -> Option<&mut 
     }
 }
 
-/// The epoch that a daemon is to go by.
+/// Returns the epoch that a daemon must have seen: its file system's, or its standby epoch.
 fn epoch_of(map: &FsMap, gid: Gid) -> MapEpoch {
     let fs = map.roles.get(&gid).and_then(|id| map.filesystems.get(id));
     let stands_by = || map.standby_epochs.get(&gid).copied().unwrap_or_default();
@@ -228,7 +231,7 @@ fn fs_name(map: &FsMap, gid: Gid) -> String {
     fs.map_or_else(String::new, |fs| format!("filesystem {}", fs.mds_map.fs_name))
 }
 
-/// The beacon itself comes back, with the epoch from which on it is heeded.
+/// Builds the ack: the beacon itself, with the epoch in which it takes effect.
 fn answer(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
     let paxos = PaxosServiceMessage::at(Version(epoch.0.into()));
     let answer =
@@ -236,19 +239,19 @@ fn answer(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
     Answer::Message(Box::new(Message::from(answer)))
 }
 
-/// Tells a daemon that it is not in the map: it starts anew under another global id.
+/// Builds the reply for an MDS that is not in the map. The MDS then respawns with a new global ID.
 fn removed(view: &View<'_>) -> Answer {
     let map = MdsMap { epoch: MapEpoch(u32::MAX), ..nobody(view) };
     Answer::Message(Box::new(message(view, &map, mon_types::features::Features::all(Release::Tentacle))))
 }
 
-/// A map without file system and daemons.
+/// Returns an MDS map without a file system or daemons.
 pub(super) fn nobody(view: &View<'_>) -> MdsMap {
     let version = MdsMap::version_of(view.identity.release);
     MdsMap { version, compat: view.maps.fs.map.default_compat.clone(), ..MdsMap::default() }
 }
 
-/// A file system's map for somebody with these features.
+/// Encodes a file system's map for a peer with the features `reader`.
 pub(super) fn message(view: &View<'_>, map: &MdsMap, reader: mon_types::features::Features) -> Message {
     let named = view.identity.release < Release::Reef;
     MMDSMap {

@@ -1,4 +1,4 @@
-//! Keeps a daemon that lost its rank from the OSDs: it may still run, and write.
+//! Blocklisting of an MDS that lost its rank: it may still be running and writing to the OSDs.
 
 use mon_options::opt;
 use mon_types::fsmap::{Gid, MdsInfo};
@@ -9,7 +9,7 @@ use super::ranks;
 use crate::bug::{self, Bug};
 use crate::service::{Round, osd};
 
-/// Takes a daemon out of the map, and turns it away where it held a rank: both become true at once.
+/// Removes a daemon from the map and, if it held a rank, blocklists it. Both changes commit atomically.
 pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
     let info = current(round).daemon(gid)?.clone();
     let is_spared = bug::is_on(Bug::RecoveringMdsNotBlocklisted) && info.state.is_recovering();
@@ -19,7 +19,7 @@ pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
     ranks::drop_daemon(edit(round), gid, blocklisted, now)
 }
 
-/// The OSD map's epoch in which a daemon is turned away.
+/// Blocklists a daemon. Returns the OSD map epoch in which that takes effect.
 fn turn_away(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
     let interval = round.option(opt::MON_MDS_BLOCKLIST_INTERVAL);
     let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(interval));

@@ -1,20 +1,21 @@
-//! The choice of the daemon that takes over a rank.
+//! Selection of the standby that takes over a rank.
 
 use mon_types::fsmap::{FsFlags, FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
 
-/// The daemon that a rank gets: whoever follows its journal, or else one that stands by.
+/// Returns the replacement for a rank: its standby-replay MDS, or else a standby.
 pub(super) fn substitute(map: &FsMap, id: FsId, rank: MdsRank) -> Option<Gid> {
     let fs = &map.filesystems.get(&id)?.mds_map;
     match fs.follower(rank) {
-        // It knows the rank best, and was frozen to keep others away from it, too.
+        // The standby-replay MDS is the best replacement. Freezing it also keeps other standbys from taking the
+        // rank.
         Some(follower) if follower.is_frozen() => None,
         Some(follower) if !follower.is_laggy() => Some(follower.gid),
         _ => standby(map, id),
     }
 }
 
-/// A daemon that stands by and can work for a file system: one that belongs to it, else one that belongs to none, else one
-/// that belongs to another.
+/// Returns a usable standby for a file system. Prefers one whose `mds_join_fs` names it, then one without affinity,
+/// then one with affinity for another file system.
 pub(super) fn standby(map: &FsMap, id: FsId) -> Option<Gid> {
     let fs = &map.filesystems.get(&id)?.mds_map;
     let free = || {
@@ -22,14 +23,14 @@ pub(super) fn standby(map: &FsMap, id: FsId) -> Option<Gid> {
         map.standbys.values().filter(able)
     };
     let own = free().find(|info| info.join_fs == id);
-    // The last of them, as in stock: those that have stood by for longest stay in reserve.
-    let anybodys = || free().filter(|info| info.join_fs == FsId::NONE).last();
+    // Take the last one, as ceph-mon does: the oldest standbys stay in reserve.
+    let unassigned = || free().filter(|info| info.join_fs == FsId::NONE).last();
     let others = || free().next().filter(|_| !fs.flags.contains(FsFlags::REFUSE_STANDBY_FOR_ANOTHER_FS));
-    own.or_else(anybodys).or_else(others).map(|info| info.gid)
+    own.or_else(unassigned).or_else(others).map(|info| info.gid)
 }
 
-/// Whether a daemon understands what a file system needs. One that knows more may write what the others cannot read: it
-/// comes only where there are no others.
+/// Whether a daemon supports a file system's incompat features. A daemon with additional features may write data
+/// that others cannot read, so it is compatible only if it would be the only daemon.
 pub(super) fn fits(fs: &MdsMap, info: &MdsInfo) -> bool {
     let (has, needed) = (&info.compat.incompat, &fs.compat.incompat);
     let followed = fs.daemons.values().any(|info| info.state == MdsState::STANDBY_REPLAY);

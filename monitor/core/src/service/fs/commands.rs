@@ -1,4 +1,4 @@
-//! Commands that change file systems and what daemons do for them.
+//! Commands that change file systems and the roles of MDS daemons.
 
 mod compat;
 mod daemons;
@@ -38,7 +38,7 @@ fn refused(errno: Errno, text: impl Into<String>) -> Failure {
     Failure::refused(errno, text)
 }
 
-/// The file system that an argument names, if whoever asks may change it.
+/// Returns the file system that an argument names, if the client may change it.
 fn named<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = text(call, argument);
     let found = current(round).named(name);
@@ -47,7 +47,7 @@ fn named<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId,
     Ok(found)
 }
 
-/// Refuses what was not confirmed.
+/// Fails with `why` unless `--yes-i-really-mean-it` was passed.
 fn confirmed(call: &Call, why: &str) -> Result<(), Failure> {
     match call.arguments.switch("yes_i_really_mean_it") {
         true => Ok(()),
@@ -55,7 +55,7 @@ fn confirmed(call: &Call, why: &str) -> Result<(), Failure> {
     }
 }
 
-/// Yes or no, in the words that stock takes.
+/// Parses a boolean in the spellings that ceph-mon accepts.
 fn switch(text: &str) -> Result<bool, Failure> {
     match text {
         "false" | "no" | "0" => Ok(false),
@@ -64,10 +64,10 @@ fn switch(text: &str) -> Result<bool, Failure> {
     }
 }
 
-/// A role: `RANK` of the default file system, or `NAME:RANK`.
+/// Parses a role: `RANK` of the default file system, or `NAME:RANK`.
 fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
     let (id, rank) = match text.rsplit_once(':') {
-        // A number may be a name, and stands for the file system of that number first.
+        // A number may be an FSCID or a name; the FSCID takes precedence.
         Some((fs, rank)) => {
             let by_id = fs.parse().ok().map(FsId).filter(|id| map.filesystems.contains_key(id));
             let id = by_id.or_else(|| map.named(fs).map(|(id, _)| id));
@@ -88,7 +88,7 @@ fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
     }
 }
 
-/// The daemon that somebody means: by its role, if a daemon has it; by its global id; or by its name.
+/// Finds a daemon by its role if a daemon holds that role, otherwise by global ID or name.
 pub(super) fn daemon<'a>(map: &'a FsMap, text: &str) -> Option<&'a MdsInfo> {
     let by_role = role(map, text).ok().and_then(|(id, rank)| map.filesystems.get(&id)?.mds_map.holder(rank));
     by_role.or_else(|| match text.parse() {
@@ -104,7 +104,7 @@ pub(super) fn no_daemon(text: &str) -> String {
     }
 }
 
-/// Whether one of these daemons says that it is slow to write down what it has: whoever takes over then takes long.
+/// Whether any of these daemons reports slow journal trimming or an oversized cache, which makes a failover slow.
 fn is_behind<'a>(round: &Round<'_>, mut daemons: impl Iterator<Item = &'a MdsInfo>) -> bool {
     const BEHIND: [MdsMetricKind; 2] = [MdsMetricKind::TRIM, MdsMetricKind::CACHE_OVERSIZED];
     round.identity.release >= Release::Reef

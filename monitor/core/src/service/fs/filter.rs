@@ -1,4 +1,4 @@
-//! The file systems that a client sees: caps may name some (`mon 'allow r fsname=a'`).
+//! Filtering of the FSMap by caps, which may restrict a client to some file systems (`mon 'allow r fsname=a'`).
 
 use std::borrow::Cow;
 
@@ -7,17 +7,17 @@ use mon_types::fsmap::{FsId, FsMap};
 use crate::service::View;
 use crate::service::request::{Errno, Failure, Requester};
 
-/// The committed map as somebody may see it.
+/// Returns the committed map, filtered by the requester's caps.
 pub(super) fn visible<'a>(view: &View<'a>, requester: &Requester) -> Cow<'a, FsMap> {
     filtered(&view.maps.fs.map, requester)
 }
 
-/// A map without the file systems that somebody may not see, and their daemons.
+/// Returns the map without the file systems that the requester may not see, and without their daemons.
 pub(super) fn filtered<'a>(map: &'a FsMap, requester: &Requester) -> Cow<'a, FsMap> {
     let Some(names) = requester.caps.confined_to_fs() else { return Cow::Borrowed(map) };
     let mut map = map.clone();
     map.filesystems.retain(|_, fs| names.contains(&fs.mds_map.fs_name.as_str()));
-    // As stock has it, those that stand by are there, and have no role.
+    // As in ceph-mon, standbys stay visible but have no role.
     let shown: Vec<FsId> = map.filesystems.keys().copied().collect();
     map.roles.retain(|_, id| shown.contains(id));
     Cow::Owned(map)
@@ -31,7 +31,7 @@ pub(super) fn may_change(requester: &Requester, name: &str) -> Result<(), Failur
     }
 }
 
-/// The same for a file system by id. A standby MDS has none, and needs caps that name no file system.
+/// Like `may_change`, by FSCID. A standby MDS has no file system, and needs caps that name none.
 pub(super) fn may_change_id(requester: &Requester, map: &FsMap, id: FsId) -> Result<(), Failure> {
     may_change(requester, map.filesystems.get(&id).map_or("", |fs| &fs.mds_map.fs_name))
 }

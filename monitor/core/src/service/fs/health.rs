@@ -1,4 +1,4 @@
-//! What is wrong with file systems.
+//! Health checks of file systems.
 
 use mon_types::fsmap::{FsFlags, FsId, FsMap, MdsMap, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
@@ -16,7 +16,8 @@ pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     checks
 }
 
-/// A check: its code, how bad it is, its words for one and for several, and what it says of a file system that has it.
+/// A health check: code, severity, singular and plural summary, and a function that returns an affected file
+/// system's detail.
 type Row = (&'static str, Severity, &'static str, &'static str, fn(&FsMap, FsId, &MdsMap) -> Option<String>);
 
 const ROWS: &[Row] = &[

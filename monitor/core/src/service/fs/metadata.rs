@@ -1,4 +1,4 @@
-//! What metadata servers tell of themselves: host, version, addresses.
+//! MDS metadata: host, version, addresses.
 
 use std::collections::BTreeMap;
 
@@ -34,16 +34,16 @@ fn all(view: &View<'_>) -> Result<All, Halt> {
     Ok(stored_optional(view.store, PREFIX, KEY)?.unwrap_or_default())
 }
 
-/// Writes what daemons that boot have told, and forgets those that are gone.
+/// Stores the metadata of booting daemons, and drops that of daemons no longer in the map.
 pub(super) fn store(
     round: &Round<'_>,
     map: &FsMap,
-    told: BTreeMap<Gid, Metadata>,
+    reported: BTreeMap<Gid, Metadata>,
     value: &mut Transaction,
 ) -> Result<(), Halt> {
     let before = all(&round.view)?;
     let mut after = before.clone();
-    after.extend(told);
+    after.extend(reported);
     after.retain(|gid, _| map.daemon(*gid).is_some());
     if before != after {
         value.put(PREFIX, KEY, after.to_bytes());
@@ -51,7 +51,7 @@ pub(super) fn store(
     Ok(())
 }
 
-/// How many daemons have which value of a property.
+/// Counts daemons by the value of a metadata property.
 pub(crate) fn count(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let all = all(view)?;
     let mut counts = BTreeMap::new();
@@ -62,7 +62,7 @@ pub(crate) fn count(view: &View<'_>, property: &str) -> Result<BTreeMap<String, 
     Ok(counts)
 }
 
-/// The names of daemons by the host that they run on.
+/// Returns daemon names by host.
 pub(crate) fn by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<String>>, Halt> {
     let all = all(view)?;
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -93,7 +93,7 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         return Ok(CommandReply::output(format::json(form, &each.collect())));
     };
     let Some(info) = super::commands::daemon(&map, who) else {
-        // Programs read an object, whatever the result.
+        // Programs expect a JSON object even on failure.
         let output = format::json(form, &json!({}));
         return Ok(CommandReply {
             output,
@@ -107,7 +107,7 @@ fn counted(read: &Read<'_>, call: &Call, property: &str) -> Result<CommandReply,
     Ok(CommandReply::output(format::json(call.arguments.format(), &json!(count(&read.view, property)?))))
 }
 
-/// The metadata of every MDS in the map, with its name.
+/// Returns the name and metadata of every MDS in the map.
 pub(crate) fn by_name(view: &View<'_>) -> Result<Vec<(String, Metadata)>, Halt> {
     let mut all = all(view)?;
     let daemons = view.maps.fs.map.daemons();

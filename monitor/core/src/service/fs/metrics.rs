@@ -1,4 +1,4 @@
-//! What metadata servers find wrong, as health says it.
+//! Health checks derived from the metrics that MDS daemons report.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use super::pending::current;
 use crate::service::Round;
 use crate::service::health::DETAIL_MAX;
 
-/// A kind of metric: its number, since when health has it, its code, and what follows the count of those concerned.
+/// A metric type: its ID, the first release that has its check, the check's code, and the summary text after the
+/// count.
 type Kind = (u16, Release, &'static str, &'static str);
 
 const KINDS: &[Kind] = &[
@@ -52,8 +53,8 @@ const KINDS: &[Kind] = &[
     (16, Release::Tentacle, "MDS_ESTIMATED_REPLAY_TIME", "estimated journal replay time"),
 ];
 
-/// A kind that a newer daemon knows.
-const UNKNOWN: (&str, &str) = ("MDS_OTHER", "MDSs report something that this monitor has no words for");
+/// The check for a metric type that only a newer MDS knows.
+const UNKNOWN: (&str, &str) = ("MDS_OTHER", "MDSs report an unknown health metric");
 
 /// Adds a check for each kind of metric, with a line for each daemon that has it.
 pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
@@ -80,7 +81,7 @@ pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
         let count = lines.len();
         lines.truncate(DETAIL_MAX);
         match checks.0.get_mut(code) {
-            // A damaged rank, and damage that a daemon can live with, have the same code.
+            // A damaged rank and non-fatal metadata damage share one code.
             Some(check) => check.detail.append(&mut lines),
             None => {
                 let check = checks.add(code, severity, format!("{count} {words}"));

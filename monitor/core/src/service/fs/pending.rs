@@ -1,4 +1,4 @@
-//! The next map, as operations of this round see and change it.
+//! The pending FSMap, which the operations of a round read and change.
 
 use mon_types::fsmap::{Filesystem, FsId, FsMap, MdsMap};
 use mon_types::osd::PoolId;
@@ -10,18 +10,18 @@ use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::request::Prepared;
 
-/// The map as operations of this round see it.
+/// Returns the map, including this round's changes.
 pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a FsMap {
     round.next.fs.map.as_ref().unwrap_or(&round.view.maps.fs.map)
 }
 
-/// The next epoch's map, to be changed.
+/// Returns the next epoch's map for editing.
 pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
     let view = round.view;
     round.next.fs.map.get_or_insert_with(|| {
         let mut map = view.maps.fs.map.clone();
         map.epoch = if bug::is_on(Bug::FsEpochSkipped) { map.epoch.next().next() } else { map.epoch.next() };
-        // What an older release wrote lacks it.
+        // Maps written by older releases lack `btime`.
         if view.identity.release >= Release::Squid {
             map.btime.get_or_insert_default();
         }
@@ -29,7 +29,7 @@ pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
     })
 }
 
-/// Marks a file system as changed, so that its daemons and clients hear of it.
+/// Bumps a file system's epoch, so that its daemons and clients get the change.
 pub(super) fn touch(map: &mut FsMap, id: FsId, now: UTime) -> Option<&mut Filesystem> {
     let epoch = map.epoch;
     let fs = map.filesystems.get_mut(&id)?;
@@ -40,13 +40,13 @@ pub(super) fn touch(map: &mut FsMap, id: FsId, now: UTime) -> Option<&mut Filesy
     Some(fs)
 }
 
-/// The same in the next map.
+/// Bumps a file system's epoch in the pending map, and returns its MDS map for editing.
 pub(super) fn edit_fs<'a>(round: &'a mut Round<'_>, id: FsId) -> Option<&'a mut MdsMap> {
     let now = round.now.wall;
     touch(edit(round), id, now).map(|fs| &mut fs.mds_map)
 }
 
-/// Stock makes a new epoch for each command that is not refused, changed or not.
+/// Completes a command. As in ceph-mon, every accepted command creates an epoch, even if it changed nothing.
 pub(super) fn done(round: &mut Round<'_>, text: impl Into<String>) -> Prepared {
     edit(round);
     Prepared::changed(CommandReply::done(text))

@@ -33,7 +33,7 @@ pub(super) const COMMANDS: &[Command] = &[
     read("mds last-seen", "print how long ago an MDS was last in the FSMap", last_seen),
 ];
 
-/// The file system that an argument names, if whoever asks may see it.
+/// Returns the file system that the `fs_name` argument names, from a map already filtered for the client.
 fn named<'a>(map: &'a FsMap, call: &Call) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = call.arguments.text("fs_name").unwrap_or_default();
     map.named(name).ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
@@ -76,7 +76,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let newest = visible(&read.view, &call.requester);
     let map = match epoch.map(Version).filter(|epoch| *epoch != read.maps.fs.versions.last) {
         None => newest,
-        // An earlier one as whoever asks would have seen it then.
+        // Filter an earlier epoch by the client's caps, too.
         Some(epoch) => {
             let old = at(read, epoch)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
             Cow::Owned(filtered(&old, &call.requester).into_owned())
@@ -88,7 +88,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(output).saying(format!("dumped fsmap epoch {}", map.epoch)))
 }
 
-/// The map of an epoch that is kept.
+/// Loads the map of an epoch; `None` if it is not stored.
 fn at(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Halt> {
     let mut map: Option<FsMap> = stored_optional(read.store, Fs::NAME, &epoch.to_string())?;
     map.iter_mut().for_each(FsMap::complete);
@@ -151,7 +151,7 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, value)))
 }
 
-/// Looks back through the epochs that are kept.
+/// `mds last-seen`: searches the stored epochs, newest first.
 fn last_seen(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = call.arguments.text("id").unwrap_or_default();
     let versions = read.maps.fs.versions;

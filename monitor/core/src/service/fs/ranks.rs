@@ -1,4 +1,4 @@
-//! Daemons get ranks, follow them and lose them: what each of these changes in the map.
+//! FSMap changes that assign, follow and release MDS ranks.
 
 use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsRank, MdsState};
 use mon_types::time::UTime;
@@ -6,7 +6,8 @@ use mon_types::time::UTime;
 use super::pending::touch;
 use crate::bug::{self, Bug};
 
-/// A daemon that stands by, or follows a journal, gets a rank. What it does first depends on what became of the rank.
+/// Assigns a rank to a standby or standby-replay MDS. Its first state depends on whether the rank is stopped,
+/// failed or new.
 pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
     let epoch = map.epoch;
     let Some(mut info) = take(map, gid) else { return };
@@ -26,13 +27,13 @@ pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: U
     fs.up.insert(rank, gid);
     info.rank = rank;
     info.incarnation = epoch.0.try_into().unwrap_or(i32::MAX);
-    // A daemon that knows more than the file system asked for so far: see `choose::fits`.
+    // The daemon may have more features than the file system required so far: see `standby::is_compatible`.
     info.compat.incompat.iter().for_each(|(feature, name)| fs.compat.incompat.insert(feature, name));
     fs.daemons.insert(gid, info);
     map.roles.insert(gid, id);
 }
 
-/// A daemon that stands by follows a rank's journal.
+/// Makes a standby the standby-replay MDS of a rank.
 pub(super) fn follow(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
     let Some(mut info) = take(map, gid) else { return };
     let Some(fs) = touch(map, id, now) else { return };
@@ -43,9 +44,9 @@ pub(super) fn follow(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UT
     map.roles.insert(gid, id);
 }
 
-/// Takes a daemon out of the map. The rank that it held waits for another; one that it was still making is forgotten.
+/// Removes a daemon from the map. Its rank is marked failed, or is dropped if it was still being created.
 ///
-/// `blocklisted` is the OSD map's epoch in which it is turned away, if it is: its successor waits for that one.
+/// `blocklisted` is the OSD map epoch that blocklists the daemon, if any. Its successor waits for that epoch.
 pub(super) fn drop_daemon(
     map: &mut FsMap,
     gid: Gid,
@@ -55,7 +56,7 @@ pub(super) fn drop_daemon(
     let id = map.roles.get(&gid).copied().unwrap_or_default();
     let info = take(map, gid)?;
     if let Some(fs) = touch(map, id, now).map(|fs| &mut fs.mds_map) {
-        // Stock sets it to 0 where nobody is turned away. A successor elsewhere would then not wait.
+        // ceph-mon resets this to 0 if no daemon is blocklisted. The successor of another rank would then not wait.
         fs.last_failure_osd_epoch = blocklisted.unwrap_or(fs.last_failure_osd_epoch);
         if info.state.holds_rank() {
             fs.up.remove(&info.rank);
@@ -77,7 +78,7 @@ pub(super) fn damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
     }
 }
 
-/// A daemon left its rank in good order. Whoever followed it has nothing to follow any more.
+/// Marks a daemon's rank as cleanly stopped. Removes the daemon and its standby-replay MDS.
 pub(super) fn stopped(map: &mut FsMap, gid: Gid, now: UTime) {
     let id = map.roles.get(&gid).copied().unwrap_or_default();
     let Some(info) = take(map, gid) else { return };
@@ -93,7 +94,7 @@ pub(super) fn stopped(map: &mut FsMap, gid: Gid, now: UTime) {
     followers.into_iter().for_each(|gid| drop(take(map, gid)));
 }
 
-/// Takes what the map says of a daemon out of it, and nothing else.
+/// Removes a daemon's entries from the map, without changing its rank.
 fn take(map: &mut FsMap, gid: Gid) -> Option<MdsInfo> {
     map.standby_epochs.remove(&gid);
     let id = map.roles.remove(&gid)?;

@@ -1,4 +1,4 @@
-//! The map of file systems in text and JSON.
+//! The FSMap as text and JSON.
 
 mod json;
 mod summary;
@@ -21,7 +21,7 @@ fn list<T: ToString>(all: impl IntoIterator<Item = T>) -> String {
     all.into_iter().map(|one| one.to_string()).collect::<Vec<_>>().join(",")
 }
 
-/// `ceph fs dump` for people.
+/// Formats the plain output of `ceph fs dump`.
 pub(super) fn text(map: &FsMap, release: Release) -> String {
     let mut out = format!("e{}\n", map.epoch);
     // Writing to a string cannot fail.
@@ -46,7 +46,7 @@ pub(super) fn text(map: &FsMap, release: Release) -> String {
     out
 }
 
-/// One file system for people.
+/// Formats one file system as text.
 pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String {
     let Filesystem { mds_map: map, mirror } = fs;
     let mut out = format!("Filesystem '{}' ({id})\n", map.fs_name);
@@ -106,7 +106,7 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
     out
 }
 
-/// Flags by their names, each after a blank.
+/// Returns the flag names, each preceded by a space.
 pub(super) fn flag_names(flags: FsFlags) -> String {
     let joinable = Some("joinable").filter(|_| !flags.contains(FsFlags::NOT_JOINABLE));
     let others = FsFlags::NAMES.iter().filter(|(flag, _)| flags.contains(*flag)).map(|(_, name)| *name);
@@ -135,7 +135,7 @@ fn daemon(info: &MdsInfo) -> String {
         let _ = write!(out, " join_fscid={}", info.join_fs);
     }
     let CompatSet { compat, ro_compat, incompat } = &info.compat;
-    // The lowest bit says that a set was written in this form at all.
+    // The lowest bit only marks the encoding of the set.
     let [c, r, i] = [compat, ro_compat, incompat].map(|set| set.mask() | 1);
     let _ = writeln!(out, " addr {} compat {{c=[{c:x}],r=[{r:x}],i=[{i:x}]}}]", info.addrs);
     out
@@ -148,7 +148,7 @@ mod tests {
 
     use super::*;
 
-    /// Maps as stock monitors stored them, with what `ceph fs dump` printed of them.
+    /// Maps as ceph-mon stored them, each with its `ceph fs dump` output.
     macro_rules! stored {
         ($($release:ident $folder:literal: $($name:literal)*;)*) => {
             [$($((
@@ -162,18 +162,18 @@ mod tests {
     }
 
     #[test]
-    fn maps_are_printed_as_by_stock_monitors() {
+    fn output_matches_ceph_mon() {
         let all = stored! {
             Pacific "16": "30" "102" "132" "138" "147" "b82" "b109";
             Reef "18": "28" "101" "133" "139" "148" "b95" "b129";
             Tentacle "20": "30" "106" "122" "143" "151" "b94";
         };
-        for (release, name, bytes, plain, programs) in all {
+        for (release, name, bytes, plain, expected_json) in all {
             let mut map = FsMap::from_bytes(bytes).unwrap();
             map.complete();
             assert_eq!(text(&map, release).trim_end(), plain.trim_end(), "{release} {name}");
-            let programs: Value = serde_json::from_str(programs).unwrap();
-            assert_eq!(json(&map, release).to_string(), programs.to_string(), "{release} {name}");
+            let expected_json: Value = serde_json::from_str(expected_json).unwrap();
+            assert_eq!(json(&map, release).to_string(), expected_json.to_string(), "{release} {name}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Subscriptions: metadata servers and clients get the map of their file system, managers the whole.
+//! Subscriptions: MDS daemons and clients get the map of their file system, managers the whole FSMap.
 
 use mon_types::caps::Access;
 use mon_types::encode::Encode;
@@ -16,7 +16,7 @@ use crate::service::View;
 use crate::service::session::Session;
 use crate::service::topic::{Topic, Update};
 
-/// A topic of this service; they differ in what is sent.
+/// Defines a topic of this service. The topics differ only in what they send.
 const fn topic(name: &'static str, update: Update) -> Topic {
     Topic {
         name,
@@ -39,13 +39,14 @@ pub(super) const TOPICS: &[Topic] = &[
         let fsmap = Rest(FsMapUser::from(&*map).to_bytes());
         Ok(vec![MFSMapUser { epoch: map.epoch.0, fsmap }.into()])
     }),
-    // The default file system's, or that of the metadata server that asks.
+    // The map of the default file system, or of the subscribing MDS.
     topic("mdsmap", mdsmap),
-    // That of the file system with this number.
+    // The map of the file system with this FSCID.
     topic("mdsmap.", mdsmap),
 ];
 
-/// A file system's map, if it is newer than what somebody has. One that is not there, or not to be seen, is not answered.
+/// Returns a file system's map if it is newer than the subscriber's. Sends nothing for a missing or hidden file
+/// system.
 fn mdsmap(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let requester = &session.requester;
     let reader = Features(requester.features);
@@ -64,7 +65,8 @@ fn mdsmap(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     Ok(map.filesystems.get(&id).map(|fs| sent(&fs.mds_map)).unwrap_or_default())
 }
 
-/// What a metadata server goes by: its file system's map; one that has only itself, while it stands by; or one without it.
+/// Returns the map for an MDS: its file system's map, a map with only itself if it is a standby, or an empty map if
+/// it is unknown.
 fn own(view: &View<'_>, session: &Session) -> MdsMap {
     let map = &view.maps.fs.map;
     let Some(info) = map.daemons().find(|info| info.addrs == session.requester.addrs) else {

@@ -1,7 +1,7 @@
-//! What the leader changes by itself: silent daemons lose what they have, and ranks get daemons.
+//! MDS failover on the leader: replaces daemons whose beacons time out, and assigns ranks to standbys.
 //!
-//! What somebody asked for and what follows from it are two epochs, so that every daemon and client sees both: `mds fail` ends
-//! one, and the daemon that takes over begins the next, right after.
+//! A requested change and its consequence get separate epochs, so that every daemon and client sees both: `mds
+//! fail` commits one epoch, and the standby takes over in the next, right after.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,27 +18,27 @@ use super::ranks;
 use crate::service::gone::is_unrefuted;
 use crate::service::{Here, Round, log};
 
-/// What the leader has heard of metadata servers.
+/// The leader's beacon tracking.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
-    /// When each spoke last.
+    /// Time of each daemon's last beacon.
     pub(super) heard: BTreeMap<Gid, Duration>,
-    /// Those whose death is proven or reported, and since when.
+    /// Daemons proven or reported dead, and when.
     dead: BTreeMap<Gid, Duration>,
-    /// Since when this leader looks.
+    /// Time of this leader's first upkeep.
     since: Option<Duration>,
-    /// When it looked last.
+    /// Time of the last upkeep.
     looked: Option<Duration>,
 }
 
-/// Where the leader has not looked for so long, it may not have listened either.
+/// If upkeep has not run for this long, the leader may have missed beacons too, and restarts their grace period.
 const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(11);
 
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let now = round.now.mono;
     let live = &mut round.live.fs;
     let is_late = live.looked.is_some_and(|looked| now.saturating_sub(looked) > LOOK_INTERVAL_MAX);
-    // A cluster whose map changes all the time gets its turn, too.
+    // Wait for a round without map changes, but not forever: the map may change continuously.
     if round.next.fs.map.is_some() && !is_late {
         return;
     }
@@ -59,19 +59,20 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     ids.into_iter().for_each(|id| follow(round, id));
 }
 
-/// On the leader: the process with this global id has ended.
+/// On the leader: records that the process with this global ID has exited.
 pub(crate) fn proven_dead(here: &mut Here<'_>, gid: Gid) {
     here.live.fs.dead.insert(gid, here.view.now.mono);
     here.want_upkeep();
 }
 
-/// The same for a report, in this round.
+/// Records a daemon that was reported dead, and handles it in this round.
 pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
     round.live.fs.dead.insert(gid, round.view.now.mono);
     silent(round);
 }
 
-/// Once there was a daemon to spare, one should stay. Nobody who reads the file system's map cares.
+/// Defaults `standby_count_wanted` to 1 once a standby exists. Subscribers do not need this, so the file system's
+/// epoch stays.
 fn want_standbys(round: &mut Round<'_>) {
     let map = current(round);
     let is_served = |fs: &MdsMap| fs.holders().any(|info| info.state == MdsState::ACTIVE);
@@ -91,22 +92,22 @@ fn silent(round: &mut Round<'_>) {
     let mut grace = round.option(opt::MDS_BEACON_GRACE);
     // Without any beacon in this time, it is more likely that this monitor is cut off than that all daemons have died.
     let recent = round.option(opt::MDS_BEACON_INTERVAL).max(grace / 2);
-    let patience = seconds_of_patience(round);
+    let down_grace = seconds_of_patience(round);
     let live = &mut round.live.fs;
     live.heard.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
     live.dead
         .retain(|gid, at| all.iter().any(|info| info.gid == *gid) && is_unrefuted(*at, live.heard.get(gid)));
-    // Daemons whose monitor is gone have to find another first.
+    // Daemons whose monitor is down must first reconnect to another.
     let since = live.since.map_or(Duration::ZERO, |since| now.saturating_sub(since));
     let is_whole = round.view.quorum.is_some_and(|quorum| quorum.members.len() >= round.view.monmap().size());
-    if !is_whole || since < patience {
-        grace = grace.max(patience);
+    if !is_whole || since < down_grace {
+        grace = grace.max(down_grace);
     }
-    // One that this leader has not heard of yet gets the whole grace.
+    // A daemon that has sent this leader no beacon yet gets the full grace period.
     let mut late = |info: &MdsInfo| now.saturating_sub(*live.heard.entry(info.gid).or_insert(now)) >= grace;
     let silent: Vec<MdsInfo> =
         all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
-    let hears_somebody = live.heard.values().any(|heard| now.saturating_sub(*heard) < recent);
+    let has_recent_beacon = live.heard.values().any(|heard| now.saturating_sub(*heard) < recent);
     for info in silent {
         if !info.is_laggy() {
             let wall = round.now.wall;
@@ -114,7 +115,7 @@ fn silent(round: &mut Round<'_>) {
                 info.laggy_since = wall;
             }
         }
-        if hears_somebody && !info.is_frozen() {
+        if has_recent_beacon && !info.is_frozen() {
             replace_silent(round, &info);
         }
     }
@@ -135,7 +136,7 @@ fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
     let map = current(round);
     let id = map.roles.get(&info.gid).copied().unwrap_or_default();
     let may_join = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.is_joinable());
-    // A silent daemon is better than none: it may be the network that is silent.
+    // Without a replacement, keep the laggy daemon: the network may be at fault.
     let Some(other) = substitute(map, id, info.rank).filter(|_| may_join) else {
         return;
     };
@@ -148,7 +149,7 @@ fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
     log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
 }
 
-/// Whether a file system is as it is to be, now and once this round is committed.
+/// Whether a file system is neither degraded nor resizing, in both the committed and the pending map.
 fn is_calm(round: &Round<'_>, id: FsId) -> bool {
     let calm = |map: &FsMap| {
         map.filesystems.get(&id).is_none_or(|fs| {
@@ -172,8 +173,8 @@ fn prefer_own(round: &mut Round<'_>, id: FsId) {
             other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE)
         })
     };
-    let mut strangers = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
-    let Some(gid) = strangers.find(has_better).map(|info| info.gid) else { return };
+    let mut low_affinity = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
+    let Some(gid) = low_affinity.find(has_better).map(|info| info.gid) else { return };
     if let Some(info) = fail(round, gid) {
         let role = if info.state.holds_rank() { "active" } else { "standby-replay" };
         let text = format!(
@@ -184,7 +185,7 @@ fn prefer_own(round: &mut Round<'_>, id: FsId) {
     }
 }
 
-/// One rank more or less, until there are as many as wanted.
+/// Adds or stops one rank, until the file system has `max_mds` ranks.
 pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = current(round).filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
     let (count, wanted) = (fs.inside.len(), usize::try_from(fs.max_mds).unwrap_or_default());
@@ -217,7 +218,7 @@ fn replace_failed(round: &mut Round<'_>, id: FsId) {
     }
 }
 
-/// Gives a rank to whoever can take it.
+/// Assigns a rank to a replacement, if there is one.
 fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) {
     let Some(gid) = substitute(current(round), id, rank) else { return };
     let now = round.now.wall;
@@ -229,7 +230,7 @@ fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
 }
 
-/// Daemons that nobody needs follow the ranks' journals, where that is wanted.
+/// Turns spare standbys into standby-replay daemons, if the file system allows that.
 fn follow(round: &mut Round<'_>, id: FsId) {
     loop {
         let map = current(round);
@@ -245,7 +246,7 @@ fn follow(round: &mut Round<'_>, id: FsId) {
     }
 }
 
-/// Takes away all who follow journals of a file system: that is no longer wanted.
+/// Removes all standby-replay daemons of a file system, after `allow_standby_replay` was disabled.
 pub(super) fn drop_followers(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = edit_fs(round, id) else { return };
     let followers = fs.daemons.values().filter(|info| info.state == MdsState::STANDBY_REPLAY);

@@ -18,7 +18,7 @@ pub(super) struct Logged(BTreeMap<String, Line>);
 #[derive(Debug)]
 struct Line {
     at: Duration,
-    /// A later summary waits for `mon_health_log_update_period`.
+    /// Whether a newer summary is waiting for `mon_health_log_update_period` to pass.
     is_outdated: bool,
 }
 

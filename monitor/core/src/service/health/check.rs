@@ -18,13 +18,13 @@ pub(crate) struct ClockSkews {
     pub(crate) skews: BTreeMap<Rank, f64>,
     /// Round-trip seconds by rank.
     pub(crate) latencies: BTreeMap<Rank, f64>,
-    /// Skew in seconds that is a warning.
+    /// Skew in seconds above which a warning is raised.
     pub(crate) allowed: f64,
-    /// Number of the measurement; even when it is complete.
+    /// Timecheck round; even when the round is complete.
     pub(crate) round: u64,
 }
 
-/// At most this many lines of detail (`mon_health_max_detail`).
+/// Maximum number of detail lines (`mon_health_max_detail`).
 pub(crate) const DETAIL_MAX: usize = 50;
 
 /// Merges all checks.
@@ -64,7 +64,7 @@ fn merge_members(members: &QuorumChecks, map: &MonMap) -> HealthCheckMap {
     all
 }
 
-/// Checks that only the leader can make.
+/// Returns the checks that only the leader can run.
 pub(super) fn leader_checks(view: &View<'_>, quorum: &QuorumView, skews: &ClockSkews) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     let map = view.monmap();
@@ -114,7 +114,7 @@ fn check_msgr2(checks: &mut HealthCheckMap, view: &View<'_>) {
     }
 }
 
-/// Adds a warning that counts its lines of detail, if there are any.
+/// Adds a warning whose count is the number of detail lines, unless there are none.
 pub(super) fn warn_of_each(checks: &mut HealthCheckMap, code: &str, summary: String, detail: Vec<String>) {
     if !detail.is_empty() {
         let check = checks.add(code, Severity::Warning, summary);
@@ -123,7 +123,7 @@ pub(super) fn warn_of_each(checks: &mut HealthCheckMap, code: &str, summary: Str
     }
 }
 
-/// Level of the log line about a change of status.
+/// Returns the cluster log priority for a health severity.
 pub(super) fn priority(severity: Severity) -> Priority {
     match severity {
         Severity::Error => Priority::ERROR,

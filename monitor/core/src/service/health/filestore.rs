@@ -12,7 +12,7 @@ use mon_types::release::Release;
 use crate::effect::Halt;
 use crate::service::{Round, osd};
 
-/// What the leader has read of the OSDs' metadata, which changes only when they boot.
+/// The leader's cache of OSD backends. An OSD's metadata changes only when it boots.
 #[derive(Debug, Default)]
 pub(super) struct Backends {
     epoch: MapEpoch,

@@ -54,9 +54,9 @@ fn take_over(round: &mut Round<'_>, pending: Pending) -> Prepared {
     Prepared::changed(CommandReply::default())
 }
 
-/// Ends mutes that have expired, and those (not sticky) of checks that have cleared or got worse. Returns a line for the
-/// cluster log about each. A check without a count is worse when its summary changes. When the count of a muted check
-/// falls, the limit falls with it, so that the check is shown when it gets worse again. Ceph does the same.
+/// Removes expired mutes, and non-sticky mutes whose check has cleared or worsened. Returns a cluster log line for
+/// each. A check without a count has worsened when its summary changes. When the count of a muted check falls, the
+/// limit falls with it, so that the check reappears when it worsens again. Ceph does the same.
 pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTime) -> Vec<String> {
     let mut lines = Vec::new();
     mutes.0.retain(|code, mute| {

@@ -17,14 +17,14 @@ use crate::service::{Round, View};
 /// The links between monitors that are down.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
-    /// Pairs of ranks, the lower first, of which each reports the other as unreachable.
+    /// Pairs of ranks, the lower first, that report each other as unreachable.
     cut: BTreeSet<(Rank, Rank)>,
-    /// When each line of detail was first true.
+    /// When each detail line first applied.
     since: BTreeMap<String, Duration>,
 }
 
 impl Links {
-    /// Takes over the connection reports of the elector.
+    /// Updates the links from the elector's connection reports.
     pub(crate) fn update(&mut self, scores: &ConnectionTracker) {
         let is_cut = |from: &i32, to: &i32| {
             scores.reports.get(from).is_some_and(|report| report.current.get(to) == Some(&false))
@@ -53,7 +53,7 @@ pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut Hea
     warn_of_each(checks, "MON_NETSPLIT", summary, detail);
 }
 
-/// One line for two sites if all links between them are cut, and one for each other pair of monitors.
+/// Returns one line per pair of sites whose links are all cut, and one for each other cut pair of monitors.
 fn partitions(view: &View<'_>, quorum: &QuorumView, cut: &BTreeSet<(Rank, Rank)>) -> BTreeSet<String> {
     let (monmap, crush) = (view.monmap(), &view.maps.osd.map.crush);
     let site = |rank: Rank| {

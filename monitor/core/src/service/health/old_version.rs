@@ -1,4 +1,4 @@
-//! `DAEMON_OLD_VERSION`: daemons that stay behind for longer than `mon_warn_older_version_delay`.
+//! `DAEMON_OLD_VERSION`: daemons that run an older version for longer than `mon_warn_older_version_delay`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -64,7 +64,7 @@ fn add(checks: &mut HealthCheckMap, older: &Versions) {
     }
 }
 
-/// All running daemons but those with the newest version.
+/// Returns all running daemons except those with the newest version.
 fn older(view: &View<'_>) -> Result<Versions, Halt> {
     let mut versions = Versions::new();
     let mut note = |name: String, version: Option<&str>| {
@@ -105,7 +105,7 @@ fn older(view: &View<'_>) -> Result<Versions, Halt> {
     Ok(versions)
 }
 
-/// The leading numbers of a version, so that 16.2.15 is newer than 16.2.9.
+/// Returns the numeric components of a version, so that 16.2.15 sorts after 16.2.9.
 fn numbers(version: &str) -> Vec<u64> {
     version.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
 }

@@ -1,4 +1,4 @@
-//! Checks of this member about itself, sent to the leader.
+//! This member's local health checks, which it sends to the leader.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::event::IdOrigin;
 use crate::service::Here;
 use crate::service::request::Requester;
 
-/// Sends them if the leader does not have them yet.
+/// Sends the local checks to the leader, unless it already has them.
 pub(super) fn tell(here: &mut Here<'_>) {
     let Some(quorum) = here.view.quorum else { return };
     let checks = own_checks(here);
@@ -29,7 +29,7 @@ pub(super) fn tell(here: &mut Here<'_>) {
     }
 }
 
-/// Runs them.
+/// Runs the local checks.
 fn own_checks(here: &Here<'_>) -> HealthCheckMap {
     let (name, settings, disk) = (&here.identity.name, here.settings, here.live.health.disk);
     let mut checks = HealthCheckMap::default();
@@ -115,7 +115,7 @@ fn check_openness(checks: &mut HealthCheckMap, name: &str, settings: &Settings) 
     }
 }
 
-/// Whether this monitor listens at its address in the monmap.
+/// Warns if this monitor does not listen on its address in the monmap.
 fn check_address(checks: &mut HealthCheckMap, here: &Here<'_>) {
     let (name, addrs) = (&here.identity.name, &here.identity.addrs);
     let Some(listed) = here.monmap().mons.get(name) else { return };

@@ -31,7 +31,7 @@ pub(crate) fn unmuted<'a>(
     checks.0.iter().filter(|(code, _)| !mutes.0.contains_key(*code))
 }
 
-/// `(muted: CODE(59m))`; empty if no raised check is muted.
+/// Returns `(muted: CODE(59m))`; empty if no raised check is muted.
 pub(crate) fn muted_note(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTime) -> String {
     let notes: Vec<_> = mutes
         .0
@@ -49,7 +49,7 @@ fn left(ttl: UTime, wall: UTime) -> Option<String> {
     (!ttl.is_zero()).then(|| age(ttl.to_duration().saturating_sub(wall.to_duration()).as_secs()))
 }
 
-/// A duration in the largest unit that gives enough digits, as Ceph shows ages.
+/// Formats a duration in the largest unit that keeps enough digits, as Ceph prints ages.
 pub(crate) fn age(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds}s"),

@@ -1,4 +1,4 @@
-//! The leader computes health, and commits it if people would notice the difference.
+//! Health evaluation on the leader. The result is committed only if the change is visible to users.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
     let mut members = QuorumChecks::default();
     for rank in &quorum.members {
         let Ok(number) = i32::try_from(rank.0) else { continue };
-        // Members that have not reported yet count as before.
+        // A member that has not reported yet keeps its committed checks.
         let checks = round.live.health.members.get(rank).or_else(|| committed.quorum.0.get(&number));
         if let Some(checks) = checks {
             members.0.insert(number, checks.clone());
@@ -52,8 +52,9 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
     Ok(())
 }
 
-/// A new leader logs the overall status, and so does one that sees it change (`Monitor::do_health_to_clog`). The entry
-/// waits for another change. Ceph repeats it every ten minutes; that is left out, as an idle cluster commits nothing.
+/// Logs the overall status on a new leader and whenever it changes (`Monitor::do_health_to_clog`). The entry is
+/// committed with the next change. Unlike Ceph, it is not repeated every ten minutes, so that an idle cluster
+/// commits nothing.
 fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes) {
     if !round.option(opt::MON_HEALTH_TO_CLOG) {
         return;
@@ -92,7 +93,8 @@ impl Pending {
     }
 }
 
-/// Checks of services, compared in all details: they are about others, such as an OSD or a module.
+/// Returns the non-empty service checks. These are compared in full, because their details name an OSD, a module or
+/// the like.
 fn found(services: &BTreeMap<String, HealthCheckMap>) -> impl Iterator<Item = (&String, &HealthCheckMap)> {
     services.iter().filter(|(_, checks)| !checks.0.is_empty())
 }

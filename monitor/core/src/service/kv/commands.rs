@@ -80,7 +80,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &Value::Object(all))))
 }
 
-/// Not in Ceph. For lists that are too long for one answer: a number of keys after a given one.
+/// Lists up to `limit` keys after a given key, for listings too long for one reply. Not in Ceph.
 fn page(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (after, limit) = (call.arguments.text("after"), call.arguments.int("limit"));
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
@@ -105,7 +105,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &Value::Array(keys))))
 }
 
-/// Refuses a setting with which nobody could log in any more. `config set` has a switch for those who want it.
+/// Rejects a setting that would lock out all clients. `config set --force` overrides this.
 fn check_setting(round: &Round<'_>, key: &str, value: &Bytes) -> Result<(), Failure> {
     let options = Schema::new(round.identity.release);
     let text = std::str::from_utf8(value).unwrap_or_default();
@@ -159,7 +159,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(reply))
 }
 
-/// Sets a key, or removes it without a value, if it has the expected revision.
+/// Sets a key if it has the expected revision. Without a value, removes it.
 fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if must_wait(round, call)? {
         return Ok(Prepared::NextRound);
@@ -196,7 +196,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(CommandReply::output(outcome(revision, true))))
 }
 
-/// A value as `config-key dump` shows it: as text where it is text.
+/// Formats a value for `config-key dump`: as a string if it is printable text.
 fn shown(value: &Bytes) -> Value {
     let printable = |c: char| !c.is_control() || matches!(c, '\n' | '\t' | '\r');
     match std::str::from_utf8(value) {

@@ -1,4 +1,5 @@
-//! `kv:PREFIX`: all keys with a prefix, and then every change of them. Managers keep the state of their modules there.
+//! The `kv:PREFIX` subscription: all keys with a prefix, then every change to them. Managers keep their modules'
+//! state there.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -22,7 +22,7 @@ fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let count = call.arguments.int("num").and_then(|num| usize::try_from(num).ok()).unwrap_or(LAST_DEFAULT);
     let word = call.arguments.text("level").unwrap_or("info");
     let Some(level) = Priority::from_word(word) else {
-        return Err(Failure::refused(Errno::EINVAL, format!("'{word}' is no level of the log")));
+        return Err(Failure::refused(Errno::EINVAL, format!("invalid log level '{word}'")));
     };
     let channel = call.arguments.text("channel").unwrap_or(CHANNEL_CLUSTER);
     let entries = newest(read, count, level, channel)?;
@@ -37,7 +37,7 @@ fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::text_or_json(call.arguments.format(), text, list)))
 }
 
-/// The newest entries of a channel (`*`: of all) from a level up, oldest first.
+/// Returns the newest entries of a channel (`*` for all) at or above `level`, oldest first.
 fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Result<Vec<LogEntry>, Halt> {
     let summary = &read.maps.log.summary;
     let wanted = |name: &str| channel == "*" || channel == name;
@@ -65,7 +65,7 @@ fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Resu
     Ok(entries.split_off(surplus))
 }
 
-/// `log TEXT`: an entry in the client's name.
+/// `log TEXT`: adds an entry in the client's name.
 fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let requester = &call.requester;
     let message = call.arguments.texts("logtext").join(" ");
@@ -89,5 +89,5 @@ fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 /// Number of entries that `log last` shows by default.
 const LAST_DEFAULT: usize = 20;
-/// Number of entries that `log last` searches for enough of a level.
+/// Maximum number of entries per channel that `log last` scans for the requested level.
 const READ_BACK_MAX: usize = 10_000;

@@ -1,14 +1,14 @@
-//! Entries of this monitor that wait for a value to go into.
+//! This monitor's log entries that wait for a Paxos value to commit with.
 //!
-//! * Notes: the leader's entries about commands and health. They go into the next change, whoever makes it, and are
-//!   lost with the process. So an idle cluster commits nothing.
-//! * News: elections, which each member reports for itself, as in Ceph, and results of scrubs. They wait, too. But if
-//!   no value has taken them by the leader's next tick, the leader commits all of them in one value; peons send theirs
-//!   to the leader at their tick. So the first value after a failover belongs to waiting clients, and many elections
-//!   make few values. News are kept until they are seen committed.
-//! * Reads of secrets, which any member may answer. They are kept like news, but make a value of their own only after a
-//!   minute, or when there are many. Repeated reads by the same client make one entry.
-//!   Denied commands are kept with them, but wait only as long as news do.
+//! * Notes: the leader's entries about commands and health. They go into the next value, whatever triggers it, and
+//!   are lost if the process exits. An idle cluster therefore commits nothing.
+//! * Events: elections, which each member reports itself as in Ceph, and scrub results. If no value has included
+//!   them by the leader's next tick, the leader commits all of them in one value; peons send theirs to the leader
+//!   on their tick. The first value after a failover thus serves waiting clients, and many elections cause few
+//!   values. Events are kept until they are seen committed.
+//! * Reads of secrets, which any member may serve. They are kept like events, but trigger a value of their own only
+//!   after a minute, or when there are many. Repeated reads by the same client produce one entry. Denied commands
+//!   are kept with them, but wait only as long as events do.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -19,13 +19,13 @@ use mon_types::log::{LogEntry, StoredLog};
 pub(crate) struct Deferred {
     notes: VecDeque<LogEntry>,
     news: VecDeque<LogEntry>,
-    /// The news have waited long enough.
+    /// Whether the events have waited long enough.
     due: bool,
     reads: VecDeque<LogEntry>,
     read: BTreeSet<String>,
-    /// When the first of them was added.
+    /// When the first of `reads` was added.
     reads_since: Duration,
-    /// The reads are due together with the news.
+    /// Whether the reads are due together with the events.
     are_reads_urgent: bool,
 }
 
@@ -38,7 +38,7 @@ impl Deferred {
         push(&mut self.news, entry, NEWS_MAX);
     }
 
-    /// Turns the newest note into news.
+    /// Turns the newest note into an event.
     pub(super) fn keep_last_note(&mut self) {
         let newest = self.news.back().map(|entry| entry.seq);
         if let Some(entry) = self.notes.pop_back_if(|entry| Some(entry.seq) > newest) {
@@ -69,12 +69,12 @@ impl Deferred {
         self.notes.is_empty() && self.news.is_empty() && self.reads.is_empty()
     }
 
-    /// Sets whether news may make a value of their own.
+    /// Sets whether events may trigger a value of their own.
     pub(super) fn set_due(&mut self, due: bool) {
         self.due = due;
     }
 
-    /// Whether there are entries that should make a value of their own.
+    /// Whether any entries should trigger a value of their own.
     pub(super) fn is_due(&self, now: Duration) -> bool {
         let reads_are = self.has_many_reads()
             || (self.due && self.are_reads_urgent)
@@ -82,13 +82,13 @@ impl Deferred {
         (self.due && !self.news.is_empty()) || (reads_are && !self.reads.is_empty())
     }
 
-    /// Entries for the next value.
+    /// Returns the entries for the next value.
     pub(super) fn take(&mut self) -> Vec<LogEntry> {
         self.due = false;
         self.news.iter().chain(&self.reads).cloned().chain(self.notes.drain(..)).collect()
     }
 
-    /// Entries that are kept until they are seen committed.
+    /// Returns the entries that are kept until they are seen committed.
     pub(super) fn kept(&self) -> impl Iterator<Item = &LogEntry> {
         self.news.iter().chain(&self.reads)
     }
@@ -121,13 +121,13 @@ fn push(entries: &mut VecDeque<LogEntry>, entry: LogEntry, max: usize) {
     entries.push_back(entry);
 }
 
-/// Enough for two per operation of a value.
+/// Maximum number of notes: enough for two per operation of a value.
 const NOTES_MAX: usize = 4096;
-/// Of a member that was alone for long, only the latest are kept.
+/// Maximum number of events. A member that is out of quorum for long keeps only the latest.
 const NEWS_MAX: usize = 16;
-/// So many reads of secrets are written without further waiting.
+/// Number of reads of secrets that triggers a commit without further waiting.
 const READS_MANY: usize = 256;
-/// Without a quorum, only so many are kept.
+/// Maximum number of reads kept while there is no quorum.
 const READS_MAX: usize = 4096;
 /// How long reads of secrets wait for another change.
 const READS_WAIT: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Encodes a version of the log for the store, in the form of the oldest member.
+//! Encodes a version of the log for the store, in the format of the oldest member.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,7 @@ pub(super) fn encode(
     Ok(())
 }
 
-/// Gives each entry a key of its own, and returns the version.
+/// Stores each entry under its own key, and returns the encoded version.
 fn keyed(
     entries: Vec<LogEntry>,
     mut channels: BTreeMap<String, (u64, u64)>,
@@ -107,7 +107,7 @@ fn prune(
 
 /// Number of surplus entries that are removed together.
 const PRUNE_BATCH: u64 = 256;
-/// More than the commands of one value add, or the log would grow under load.
+/// Maximum entries pruned per value. Must exceed what one value's commands add, or the log would grow under load.
 const PRUNE_MAX: u64 = 8192;
 /// Versions between full values (`mon_log_full_interval`: 50).
 const FULL_INTERVAL: u64 = 50;

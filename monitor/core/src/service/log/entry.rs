@@ -1,4 +1,4 @@
-//! Makes entries of this monitor, and prints entries for people and programs.
+//! Creates this monitor's log entries, and formats entries as text and JSON.
 
 use mon_types::addr::AddrVec;
 use mon_types::entity::{EntityInstanceName, EntityName, EntityType};
@@ -33,7 +33,7 @@ pub(super) fn own(
     }
 }
 
-/// The longest message of a log entry.
+/// Maximum length of a log message, in bytes.
 pub(super) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 /// Copies a daemon's entry, and truncates a message that is too long: `MLog` has no way to return an error.

@@ -1,4 +1,4 @@
-//! Reports the comparison of the monitors' stores in Ceph's words, by which people search the log (`Monitor::scrub`).
+//! Logs scrub results in Ceph's wording, which administrators search for (`Monitor::scrub`).
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,4 +1,4 @@
-//! `log-LEVEL`: entries of the cluster log from a level up, for `ceph -w`.
+//! The `log-LEVEL` subscription: cluster log entries at or above a level, for `ceph -w`.
 
 use mon_types::id::Version;
 use mon_types::log::{LogEntry, Priority, StoredEntry};

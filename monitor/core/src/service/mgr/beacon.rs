@@ -16,11 +16,11 @@ use crate::service::{Round, log};
 
 /// Whether a client may be a manager of this cluster.
 pub(super) fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMgrBeacon) -> bool {
-    // The number 0 stands for no manager.
+    // Global ID 0 means no manager.
     requester.may("mgr", Access::EXECUTE) && beacon.fsid == round.identity.fsid && beacon.gid != 0
 }
 
-/// Handles a beacon. The manager learns from the map what became of it.
+/// Handles a beacon. The manager learns the outcome from the map.
 pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
     if beacon.available && current(round).active_gid != beacon.gid {
         // This manager was dropped and is on the blocklist, so it must not become active again. An empty map with the
@@ -44,7 +44,7 @@ pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
     }
 }
 
-/// The same name with another global id is a process that was restarted.
+/// Drops an entry with the same name and another global ID: that manager has restarted.
 fn forget_earlier(round: &mut Round<'_>, beacon: &MMgrBeacon) {
     let map = current(round);
     if map.active_name == beacon.name && map.active_gid != beacon.gid {
@@ -81,7 +81,7 @@ fn update_active(round: &mut Round<'_>, beacon: &MMgrBeacon) {
     }
 }
 
-/// Marked as commands of the manager, so that clients send them there.
+/// Returns the commands with `FLAG_MGR` set, so that clients send them to the manager.
 fn marked(commands: &ManagerCommands) -> ManagerCommands {
     let mut commands = commands.clone();
     commands.0.iter_mut().for_each(|command| command.flags |= CommandDesc::FLAG_MGR);

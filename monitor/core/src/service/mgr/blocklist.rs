@@ -1,4 +1,4 @@
-//! Blocks a replaced manager at the OSDs. It may still run, and believe that it is active.
+//! Blocklisting of a replaced manager, which may still be running and consider itself active.
 
 use mon_types::addr::AddrVec;
 use mon_types::time::UTime;

@@ -11,7 +11,7 @@ use mon_types::mgrmap::MgrMap;
 
 pub(super) const COMMANDS: &[Command] = &[
     write("mgr fail", "mark a manager (default: the active one) failed, so that a standby takes over", fail),
-    write("mgr gone", "report that the process of a manager has ended: a standby takes over", gone),
+    write("mgr gone", "report that a manager process has exited, so that a standby takes over", gone),
     write("mgr set", "set 'down' to true to keep all managers from becoming active", set),
 ];
 
@@ -63,7 +63,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(Failure::refused(Errno::EINVAL, text));
         }
         (name, _) => {
-            return Err(Failure::refused(Errno::EINVAL, format!("'{name}' cannot be set: 'down' can")));
+            return Err(Failure::refused(Errno::EINVAL, format!("'{name}' cannot be set: only 'down' can")));
         }
     };
     let flags = edit(round).flags.get_or_insert_default();
@@ -79,7 +79,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, ""))
 }
 
-/// Makes a new epoch of the map in any case, as Ceph does.
+/// Completes a command. Always creates a new epoch, as Ceph does.
 fn done(round: &mut Round<'_>, text: impl Into<String>) -> Prepared {
     edit(round);
     Prepared::changed(CommandReply::done(text))

@@ -11,7 +11,7 @@ use crate::bug::{self, Bug};
 use crate::service::gone::is_unrefuted;
 use crate::service::{Here, Round, log};
 
-/// Checks which managers are silent.
+/// Drops or replaces managers whose beacons have timed out.
 pub(super) fn review(round: &mut Round<'_>) {
     let (now, grace) = (round.now.mono, round.settings.manager.beacon_grace);
     let map = round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map);
@@ -23,25 +23,25 @@ pub(super) fn review(round: &mut Round<'_>) {
     } else {
         inactive_since.get_or_insert(now);
     }
-    // If the last check was too long ago, managers may have sent beacons that nobody heard.
+    // If the last check was too long ago, this monitor may have missed beacons.
     let is_late = checked.is_some_and(|checked| now.saturating_sub(checked) + period > grace);
     *checked = Some(now);
     if is_late {
-        beacons.values_mut().for_each(|heard| *heard = now);
+        beacons.values_mut().for_each(|last_beacon| *last_beacon = now);
     }
-    let mut silent = Vec::new();
+    let mut timed_out = Vec::new();
     for gid in known.filter(|gid| *gid != 0) {
-        // A manager that this leader has not heard yet gets the whole grace period.
-        let heard = *beacons.entry(gid).or_insert(now);
-        if now.saturating_sub(heard) > grace {
-            silent.push(gid);
+        // A manager that has sent this leader no beacon yet gets the full grace period.
+        let last_beacon = *beacons.entry(gid).or_insert(now);
+        if now.saturating_sub(last_beacon) > grace {
+            timed_out.push(gid);
         }
     }
-    // Standbys first, so that none of the silent ones takes over.
-    for gid in silent.iter().filter(|gid| **gid != active) {
+    // Drop standbys first, so that no unresponsive one takes over.
+    for gid in timed_out.iter().filter(|gid| **gid != active) {
         drop_standby(round, *gid);
     }
-    if silent.contains(&active) || is_dead_with_standby(round, active) {
+    if timed_out.contains(&active) || is_dead_with_standby(round, active) {
         replace_silent(round);
     } else if active == 0
         && let Some(name) = promote(round)
@@ -51,7 +51,7 @@ pub(super) fn review(round: &mut Round<'_>) {
     }
 }
 
-/// On the leader: the process with this global id has ended.
+/// On the leader: records that the process with this global ID has exited.
 pub(crate) fn proven_dead(here: &mut Here<'_>, gid: u64) {
     let (now, grace) = (here.now.mono, here.settings.manager.beacon_grace);
     let respawns = here.live.mgr.respawning.is_some_and(|(known, since)| known == gid && now < since + grace);
@@ -61,12 +61,13 @@ pub(crate) fn proven_dead(here: &mut Here<'_>, gid: u64) {
     }
 }
 
-/// The standby must be sending beacons: one that has died, too, would keep the place from a manager that is restarted.
+/// Whether the active manager is dead and the next standby is sending beacons. Promoting a dead standby would keep
+/// a restarted manager from becoming active.
 fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
     let Heard { beacons, dead, .. } = &round.live.mgr;
-    let heard = current(round).standbys.keys().next().and_then(|standby| beacons.get(standby));
+    let last_beacon = current(round).standbys.keys().next().and_then(|standby| beacons.get(standby));
     dead.is_some_and(|(gid, at)| gid == active && is_unrefuted(at, beacons.get(&gid)))
-        && heard.is_some_and(|heard| round.now.mono < *heard + round.option(opt::MGR_TICK_PERIOD) * 5 / 2)
+        && last_beacon.is_some_and(|last_beacon| round.now.mono < *last_beacon + round.option(opt::MGR_TICK_PERIOD) * 5 / 2)
 }
 
 fn replace_silent(round: &mut Round<'_>) {
@@ -81,7 +82,7 @@ fn replace_silent(round: &mut Round<'_>) {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
 }
 
-/// Leaves no manager active. The map then names the OSD epoch that blocks the old one.
+/// Drops and blocklists the active manager. The map records the OSD epoch of the blocklist entry.
 pub(super) fn drop_active(round: &mut Round<'_>) {
     let now = round.now.wall;
     let until = now.to_duration().saturating_add(round.settings.manager.blocklist_interval);
@@ -112,7 +113,8 @@ pub(super) fn drop_standby(round: &mut Round<'_>, gid: u64) {
     }
 }
 
-/// Activates the manager that has stood by for longest. Returns its name, if there is one and managers are wanted.
+/// Activates the oldest standby and returns its name. Returns `None` if there is none, one is active, or the `down`
+/// flag is set.
 pub(super) fn promote(round: &mut Round<'_>) -> Option<String> {
     let now = round.now.wall;
     let map = current(round);

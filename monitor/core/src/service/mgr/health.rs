@@ -7,7 +7,7 @@ use mon_types::health::{HealthCheckMap, Severity};
 use super::current;
 use crate::service::Round;
 
-/// Only if there are OSDs, of which nobody reports then.
+/// Raises `MGR_DOWN` only if there are OSDs, whose statistics then go unreported.
 pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     let times = &round.settings.manager;

@@ -34,7 +34,7 @@ pub(crate) fn count(view: &View<'_>, property: &str) -> Result<BTreeMap<String, 
     Ok(counts)
 }
 
-/// Names of managers by host.
+/// Returns manager names by host.
 pub(crate) fn by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<String>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for name in view.maps.mgr.map.names() {
@@ -80,7 +80,7 @@ fn counted(read: &Read<'_>, call: &Call, property: &str) -> Result<CommandReply,
     Ok(CommandReply::output(format::json(call.arguments.format(), &json!(count(read, property)?))))
 }
 
-/// The metadata of every manager in the map, with its name.
+/// Returns the name and metadata of every manager in the map.
 pub(crate) fn by_name(view: &View<'_>) -> Result<Vec<(String, Metadata)>, Halt> {
     let mut all = Vec::new();
     for name in view.maps.mgr.map.names() {

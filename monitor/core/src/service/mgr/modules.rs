@@ -37,7 +37,7 @@ const ALWAYS_ON_NAUTILUS: [&str; 8] =
 const NAUTILUS: u32 = 14;
 const OCTOPUS: u32 = 15;
 
-/// Modules that are always on, by release.
+/// Returns the always-on modules, by release.
 pub(super) fn always_on(release: Release) -> BTreeMap<u32, BTreeSet<String>> {
     let set = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
     let mut all: BTreeMap<_, _> =
@@ -48,7 +48,7 @@ pub(super) fn always_on(release: Release) -> BTreeMap<u32, BTreeSet<String>> {
     all
 }
 
-/// Modules that are enabled in a new cluster (`mgr_initial_modules`).
+/// Returns the modules that are enabled in a new cluster (`mgr_initial_modules`).
 pub(super) fn initial(view: &View<'_>) -> BTreeSet<String> {
     let modules = view.option(opt::MGR_INITIAL_MODULES);
     modules.split([' ', '\t', ',', ';']).filter(|name| !name.is_empty()).map(String::from).collect()
@@ -62,13 +62,13 @@ pub(super) fn keep_always_on(round: &mut Round<'_>) {
     }
 }
 
-/// Modules that are always on with managers of the presented release.
+/// Returns the always-on modules of the release that this monitor presents.
 pub(super) fn always_on_here(map: &MgrMap, release: Release) -> &BTreeSet<String> {
     static NONE: BTreeSet<String> = BTreeSet::new();
     map.always_on.get(&(release as u32)).unwrap_or(&NONE)
 }
 
-/// All options of the configuration database: those of the release, and those of the active manager's modules.
+/// Returns the schema of the config database: the release's options and those of the active manager's modules.
 pub(crate) fn options<'a>(view: &View<'a>) -> &'a Schema {
     let (release, Committed { map, options, .. }) = (view.identity.release, &*view.maps.mgr);
     options.get_or_init(|| {
@@ -81,7 +81,7 @@ pub(crate) fn options<'a>(view: &View<'a>) -> &'a Schema {
     })
 }
 
-/// None for a type of values that only newer managers have.
+/// Converts a module option. Returns `None` for a value type that only newer managers have.
 fn module_option(option: &mgrmap::ModuleOption) -> Option<ModuleOption> {
     let list = |words: &BTreeSet<String>| words.iter().cloned().collect();
     Some(ModuleOption {
@@ -99,7 +99,7 @@ fn module_option(option: &mgrmap::ModuleOption) -> Option<ModuleOption> {
     })
 }
 
-/// Makes a new epoch of the map for each command that is not refused, changed or not, as Ceph does.
+/// Completes a command. As in Ceph, every accepted command creates an epoch, even if it changed nothing.
 fn done(round: &mut Round<'_>, text: impl Into<String>) -> Prepared {
     edit(round);
     Prepared::changed(CommandReply::done(text))
@@ -171,7 +171,7 @@ fn force_disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
         return Ok(done(round, format!("Module \"{module}\" is already disabled")));
     }
     if !call.arguments.switch("yes_i_really_mean_it") {
-        let text = "other tools of Ceph count on this module and its commands: disable it only while it does harm; \
+        let text = "other Ceph tools depend on this module and its commands: disable it only while it causes problems; \
                     to do so, add --yes-i-really-mean-it";
         return Err(Failure::refused(Errno::EPERM, text));
     }

@@ -90,7 +90,7 @@ pub(super) fn dump(map: &MgrMap) -> Dump<'_> {
     }
 }
 
-/// The address in the form for old tools, with Ceph's text for none.
+/// Returns the address in the legacy format, or Ceph's placeholder for a blank address.
 pub(crate) fn legacy_or_blank(addrs: &AddrVec) -> String {
     if addrs.is_blank() { "(unrecognized address family 0)/0".into() } else { legacy(addrs) }
 }
@@ -123,7 +123,7 @@ fn option(option: &ModuleOption) -> Value {
     })
 }
 
-/// The line of `ceph -s` in text.
+/// Returns the `mgr:` line of `ceph -s`.
 pub(crate) fn summary(map: &MgrMap, now: UTime) -> String {
     let since = || age(now.to_duration().saturating_sub(map.active_change.to_duration()).as_secs());
     let mut out = match (map.active_gid, map.active_change.is_zero()) {
@@ -142,7 +142,7 @@ pub(crate) fn summary(map: &MgrMap, now: UTime) -> String {
     out
 }
 
-/// The part of `ceph -s` in JSON.
+/// Builds the `mgrmap` object of `ceph -s -f json`.
 pub(crate) fn summary_json(map: &MgrMap) -> Value {
     json!({
         "available": map.available,

@@ -1,5 +1,5 @@
-//! For how long each pool could be read and written, counted at every report of the manager. New in 20, and off unless
-//! `enable_availability_tracking` is on.
+//! Pool availability tracking, updated on every manager report. New in Ceph 20, and off unless
+//! `enable_availability_tracking` is set.
 
 use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
@@ -29,7 +29,8 @@ pub(super) const COMMANDS: &[Command] = &[
     write("osd pool clear-availability-status", "reset the availability statistics of a pool", clear),
 ];
 
-/// What is counted so far. A newer release may write it in a way that we don't know; it is then kept, and not counted.
+/// Decodes the stored statistics. Returns `None` for an unknown encoding of a newer release; the data is then kept
+/// but not updated.
 fn counted(stored: &Rest) -> Option<PoolAvailabilities> {
     if stored.0.is_empty() { Some(PoolAvailabilities::new()) } else { Decode::from_bytes(&stored.0).ok() }
 }
@@ -55,14 +56,14 @@ pub(super) fn count(round: &Round<'_>, digest: &PgMapDigest) -> Rest {
     let Some(mut pools) = counted(before) else { return before.clone() };
     let (now, map) = (round.now.wall, &round.view.maps.osd.map);
     if !is_on(&round.view) {
-        // What passes now is nobody's time.
+        // While tracking is off, time counts as neither uptime nor downtime.
         pools.values_mut().for_each(|pool| (pool.last_uptime, pool.last_downtime) = (now, now));
         return if pools.is_empty() { before.clone() } else { Rest(pools.to_bytes()) };
     }
-    let told = digest.unavailable.iter().flatten();
-    let there = told.filter_map(|(id, groups)| {
+    let reported = digest.unavailable.iter().flatten();
+    let there = reported.filter_map(|(id, pgs)| {
         let name = map.pool_name(PoolId(i64::try_from(*id).ok()?))?.to_string();
-        Some((*id, name, groups.is_empty()))
+        Some((*id, name, pgs.is_empty()))
     });
     let next: PoolAvailabilities = there
         .map(|(id, name, is_available)| {
@@ -73,7 +74,8 @@ pub(super) fn count(round: &Round<'_>, digest: &PgMapDigest) -> Rest {
     Rest(next.to_bytes())
 }
 
-/// Only time between two reports that both find a pool unavailable counts as such, as in stock.
+/// Adds the time since the last report. As in ceph-mon, it is downtime only if both reports show the pool
+/// unavailable.
 fn advance(mut pool: PoolAvailability, is_available: bool, now: UTime) -> PoolAvailability {
     let seconds = now.sec.saturating_sub(pool.last_uptime.max(pool.last_downtime).sec);
     if pool.is_available || is_available {
@@ -93,7 +95,7 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
                     enable_availability_tracking";
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
-    let unreadable = "what is stored of it is of a newer release, or damaged";
+    let unreadable = "the stored availability data is from a newer release, or damaged";
     let stored = &read.maps.mgrstat.stat.pool_availability;
     let pools = counted(stored).ok_or_else(|| Failure::refused(Errno::EIO, unreadable))?;
     let headings = ["UPTIME", "DOWNTIME", "NUMFAILURES", "MTBF", "MTTR", "SCORE", "AVAILABLE"];
@@ -155,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_counts_for_what_both_reports_say() {
+    fn downtime_needs_two_unavailable_reports() {
         let at = |sec| UTime { sec, nsec: 0 };
         let mut pool = fresh("rbd".into(), at(100));
         for (is_available, now) in [(true, 110), (false, 115), (false, 135), (true, 140), (true, 150)] {

@@ -1,4 +1,4 @@
-//! `ceph df`, and librados' questions about the usage of the cluster and its pools.
+//! `ceph df`, and librados requests for cluster and pool usage.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     }))
 }
 
-/// The pools that the manager has reported, with their usage.
+/// Returns the pools that the manager has reported, with their usage.
 fn used<'a>(digest: &'a PgMapDigest, pools: &'a [Pool]) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
     pools.iter().filter_map(|pool| Some((pool, Usage::of(digest, pool)?)))
 }
@@ -83,7 +83,7 @@ fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
     format!("--- RAW STORAGE ---\n{} \n--- POOLS ---\n{}", raw.to_text(), by_pool.to_text())
 }
 
-/// Answers librados' question about the usage of the cluster or a pool; none if the pool does not exist.
+/// Handles a librados statfs request for the cluster or a pool. Returns `None` if the pool does not exist.
 pub(crate) fn statfs(view: &View<'_>, asked: &MStatfs) -> Option<MStatfsReply> {
     let digest = &view.maps.mgrstat.stat.digest;
     let (fsid, version) = (asked.fsid, view.maps.mgrstat.versions.last);
@@ -113,7 +113,7 @@ pub(crate) fn statfs(view: &View<'_>, asked: &MStatfs) -> Option<MStatfsReply> {
     })
 }
 
-/// Answers librados' question for statistics of pools. Pools that do not exist are left out.
+/// Handles a librados request for pool statistics. Pools that do not exist are omitted.
 pub(crate) fn pool_stats(view: &View<'_>, asked: &MGetPoolStats) -> Result<MGetPoolStatsReply, Halt> {
     let digest = &view.maps.mgrstat.stat.digest;
     let all = pools(view).into_iter().filter(|pool| asked.pools.contains(&pool.name));

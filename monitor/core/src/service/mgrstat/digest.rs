@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::pg_state;
 
-/// The sections, in Ceph's order.
+/// Returns the sections in Ceph's order.
 pub(crate) fn json(digest: &PgMapDigest, release: Release) -> Vec<(&'static str, Value)> {
     let by_class = digest.osd_sum_by_class.iter().map(|(class, sum)| (class.clone(), osd_stats(sum)));
     let pools = digest.pools.iter().map(|(id, stats)| {
@@ -134,7 +134,7 @@ fn statfs(store: &StoreStatfs) -> Value {
     })
 }
 
-/// A sum of OSDs. Alerts and ping times belong to single OSDs, and are empty in it.
+/// Dumps a sum over OSDs. Alerts and ping times are per OSD, and so are empty here.
 fn osd_stats(sum: &OsdStats) -> Value {
     let ages = &sum.op_queue_age_hist.0;
     let (commit, apply) = (u64::from(sum.perf.commit), u64::from(sum.perf.apply));

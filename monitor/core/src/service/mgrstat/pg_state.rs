@@ -1,4 +1,4 @@
-//! Names of the states of placement groups.
+//! Names of PG states.
 
 /// Bits and their names, in the order in which they are written.
 const WORDS: [(u64, &str); 33] = [
@@ -37,7 +37,7 @@ const WORDS: [(u64, &str); 33] = [
     (1 << 34, "wait"),
 ];
 
-/// `active+clean`
+/// Formats a PG state, such as `active+clean`.
 pub(super) fn text(state: u64) -> String {
     let words: Vec<&str> = WORDS.iter().filter(|(bit, _)| state & bit != 0).map(|(_, word)| *word).collect();
     if words.is_empty() { "unknown".into() } else { words.join("+") }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn states_are_written_as_stock_writes_them() {
+    fn state_names_match_ceph_mon() {
         assert_eq!(text(0), "unknown");
         assert_eq!(text(0b110), "active+clean");
         assert_eq!(text(1 << 1 | 1 << 5 | 1 << 10 | 1 << 18), "active+recovery_unfound+degraded+remapped");

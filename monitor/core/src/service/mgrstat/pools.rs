@@ -12,17 +12,17 @@ pub(super) struct Pool {
     pub(super) name: String,
     pub(super) pg_num: u32,
     pub(super) crush_rule: i32,
-    /// Bytes on OSDs for each byte of data: the number of copies, or (k + m) / k.
+    /// Raw bytes per byte of data: the replica count, or (k + m) / k.
     pub(super) raw_used_rate: f32,
-    /// 0 for no limit.
+    /// Object quota; 0 for no limit.
     pub(super) quota_objects: u64,
-    /// 0 for no limit.
+    /// Quota in bytes; 0 for no limit.
     pub(super) quota_bytes: u64,
     /// Whether it is a cache tier.
     pub(super) is_tier: bool,
 }
 
-/// All pools by id.
+/// Returns all pools, ordered by ID.
 pub(super) fn pools(view: &View<'_>) -> Vec<Pool> {
     let map = &view.maps.osd.map;
     let pools = map.pools.iter().map(|(id, pool)| Pool {

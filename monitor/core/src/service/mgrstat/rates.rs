@@ -1,24 +1,24 @@
-//! Reads, writes and recovery per second, from the last changes of the statistics.
+//! Client, recovery and cache I/O rates, from the latest delta of the PG statistics.
 
 use mon_types::pgmap::{ObjectSum, PgMapDigest};
 use serde_json::{Map, Value};
 
 use crate::command::units;
 
-/// Changes of the statistics within a number of seconds.
+/// A delta of the statistics, and its duration in seconds.
 pub(super) struct Rates {
     sum: ObjectSum,
     seconds: f64,
 }
 
 impl Rates {
-    /// If OSDs report less than before, the rate is 0.
+    /// Takes the delta from a digest. A counter that decreased has a rate of 0.
     pub(super) fn of(digest: &PgMapDigest) -> Self {
         let sum = digest.pg_sum_delta.stats.sum.not_negative();
         Self { sum, seconds: digest.stamp_delta.to_duration().as_secs_f64() }
     }
 
-    /// A rate per second; 0 if no time has passed.
+    /// Returns a rate per second; 0 if no time has passed.
     fn each_second(&self, number: i64) -> u64 {
         if self.seconds > 0.0 { (number as f64 / self.seconds) as u64 } else { 0 }
     }
@@ -35,7 +35,7 @@ impl Rates {
         self.sum.rd > 0 || self.sum.wr > 0
     }
 
-    /// The keys of `ceph -s` in JSON; only while something happens.
+    /// Adds the rate keys of `ceph -s -f json`; only while there is activity.
     pub(super) fn add_to(&self, out: &mut Map<String, Value>) {
         let sum = &self.sum;
         let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
@@ -66,12 +66,12 @@ impl Rates {
         if sum.promote > 0 {
             put("promote_op_per_sec", self.each_second(sum.promote).into());
         }
-        for (key, groups, _) in self.cache_modes() {
-            put(key, groups.into());
+        for (key, pgs, _) in self.cache_modes() {
+            put(key, pgs.into());
         }
     }
 
-    /// The lines of `ceph -s` in text; none while nothing happens.
+    /// Returns the `io:` lines of `ceph -s`; empty while there is no activity.
     pub(super) fn lines(&self) -> String {
         let named =
             [("client:   ", self.clients()), ("recovery: ", self.recovery()), ("cache:    ", self.cache())];
@@ -121,11 +121,11 @@ impl Rates {
             parts.push(format!("{} op/s promote", units::count(self.each_second(sum.promote))));
         }
         let modes = self.cache_modes();
-        parts.extend(modes.map(|(_, groups, words)| format!("{} PGs {words}", units::count(groups))));
+        parts.extend(modes.map(|(_, pgs, words)| format!("{} PGs {words}", units::count(pgs))));
         parts.join(", ")
     }
 
-    /// Placement groups whose caches flush or evict objects.
+    /// Returns the number of PGs in each cache flush or evict mode.
     fn cache_modes(&self) -> impl Iterator<Item = (&'static str, u64, &'static str)> {
         let sum = &self.sum;
         let all = [
@@ -134,7 +134,7 @@ impl Rates {
             ("num_evict_mode_some", sum.evict_mode_some, "evicting"),
             ("num_evict_mode_full", sum.evict_mode_full, "evicting (full)"),
         ];
-        let groups = |count: i32| u64::try_from(count).ok().filter(|count| *count > 0);
-        all.into_iter().filter_map(move |(key, count, words)| Some((key, groups(count)?, words)))
+        let pgs = |count: i32| u64::try_from(count).ok().filter(|count| *count > 0);
+        all.into_iter().filter_map(move |(key, count, words)| Some((key, pgs(count)?, words)))
     }
 }

@@ -23,11 +23,11 @@ pub(crate) struct Report {
     digest: Bytes,
     service_map: ServiceMap,
     progress_events: BTreeMap<String, ProgressEvent>,
-    /// How long pools were available, from 20 on.
+    /// Pool availability statistics, since Ceph 20.
     availability: Rest,
 }
 
-/// Only the active manager may report. A message of a replaced one is late.
+/// Whether the report is from the active manager. A report from a replaced manager is stale.
 pub(super) fn is_allowed(round: &Round<'_>, requester: &Requester, report: &MMonMgrReport) -> bool {
     requester.may("mgr", Access::EXECUTE) && report.gid != 0 && report.gid == round.maps.mgr.map.active_gid
 }
@@ -43,7 +43,7 @@ pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared
     {
         Ok(both) => both,
         Err(error) => {
-            let text = format!("the report of mgr.{} is not taken: {error}", round.maps.mgr.map.active_name);
+            let text = format!("the report of mgr.{} was rejected: {error}", round.maps.mgr.map.active_name);
             log::write_lazily(round, Priority::WARN, CHANNEL_CLUSTER, text);
             return Prepared::Unchanged(Answer::Nothing);
         }
@@ -59,7 +59,7 @@ pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared
     Prepared::Changed(Answer::Nothing)
 }
 
-/// The present service map, or a newer one of this round. The manager sends it only when it changes.
+/// Returns the service map, including this round's changes. The manager sends it only when it changes.
 fn current_service_map(round: &Round<'_>) -> ServiceMap {
     match &round.next.mgrstat {
         Some(report) => report.service_map.clone(),
@@ -67,7 +67,7 @@ fn current_service_map(round: &Round<'_>) -> ServiceMap {
     }
 }
 
-/// How long pools were available, as of this round.
+/// Returns the pool availability statistics as of this round.
 pub(super) fn availability<'a>(round: &'a Round<'_>) -> &'a Rest {
     let committed = &round.view.maps.mgrstat.stat.pool_availability;
     round.next.mgrstat.as_ref().map_or(committed, |report| &report.availability)
@@ -85,7 +85,7 @@ pub(super) fn set_availability(round: &mut Round<'_>, availability: Rest) {
     report.availability = availability;
 }
 
-/// The service map before the first manager.
+/// Returns the initial report, used until a manager sends one.
 pub(super) fn first(view: &View<'_>) -> Report {
     let unavailable = (view.identity.release >= Release::Tentacle).then(Vec::new);
     Report {
@@ -97,7 +97,7 @@ pub(super) fn first(view: &View<'_>) -> Report {
 }
 
 impl Report {
-    /// Encodes it for the store. Before 20 the progress of long tasks is the last part.
+    /// Encodes the report for the store. Before Ceph 20, the progress events are the last part.
     pub(super) fn encoded(self, view: &View<'_>) -> Bytes {
         let mut out = Vec::from(self.digest);
         self.service_map.encode(&mut out);

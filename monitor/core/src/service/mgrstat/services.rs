@@ -1,4 +1,4 @@
-//! The service map: services beside Ceph's own daemons that have registered with the manager.
+//! The service map: daemons other than Ceph's core daemons that have registered with the manager.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -23,7 +23,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &value)))
 }
 
-/// The map as Ceph prints it. A service's summary is an entry among its daemons.
+/// Dumps the map as Ceph does. A service's summary is an entry among its daemons.
 pub(crate) fn json(map: &ServiceMap) -> Value {
     let services: Map<String, Value> = map
         .services
@@ -48,13 +48,13 @@ fn daemon(daemon: &ServiceDaemon) -> Value {
     })
 }
 
-/// The lines of `ceph -s` about services.
+/// Returns the service lines of `ceph -s`.
 pub(crate) fn summaries(map: &ServiceMap) -> impl Iterator<Item = (&str, String)> {
     let others = map.services.iter().filter(|(name, _)| !OWN.contains(&name.as_str()));
     others.map(|(name, service)| (name.as_str(), summary(service)))
 }
 
-/// Ceph's own kinds of daemons. They have other lines.
+/// Ceph's core daemon types, which have their own lines in `ceph -s`.
 const OWN: [&str; 5] = ["osd", "client", "mon", "mds", "mgr"];
 
 fn summary(service: &Service) -> String {
@@ -64,13 +64,13 @@ fn summary(service: &Service) -> String {
     if service.daemons.is_empty() {
         return "no daemons active".into();
     }
-    let told = |key: &str| service.daemons.values().filter_map(|daemon| daemon.metadata.get(key)).collect();
-    let kind: Vec<&String> = told("daemon_type");
+    let values_of = |key: &str| service.daemons.values().filter_map(|daemon| daemon.metadata.get(key)).collect();
+    let kind: Vec<&String> = values_of("daemon_type");
     let kind = kind.last().map_or("daemon", |kind| kind.as_str());
     let plural = if service.daemons.len() > 1 { "s" } else { "" };
     let mut out = format!("{} {kind}{plural} active", service.daemons.len());
     let places = [("hostname", "hosts"), ("zone_id", "zones")].map(|(key, words)| {
-        let different: BTreeSet<&String> = told(key).into_iter().collect();
+        let different: BTreeSet<&String> = values_of(key).into_iter().collect();
         (different.len(), words)
     });
     let places: Vec<_> =
@@ -81,7 +81,7 @@ fn summary(service: &Service) -> String {
     out
 }
 
-/// Running tasks of services' daemons, for `ceph -s`; empty if there are none.
+/// Returns the running tasks of service daemons for `ceph -s`; empty if there are none.
 pub(crate) fn task_status(map: &ServiceMap) -> String {
     let mut out = String::new();
     for (name, service) in &map.services {

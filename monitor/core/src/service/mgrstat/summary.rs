@@ -1,4 +1,4 @@
-//! The part of `ceph -s` about placement groups, usage and rates.
+//! The PG, usage and I/O sections of `ceph -s`.
 
 use mon_types::pgmap::{ObjectSum, PgMapDigest};
 use serde_json::{Map, Value, json};
@@ -7,7 +7,7 @@ use super::pg_state;
 use super::rates::Rates;
 use crate::command::{format, units};
 
-/// In JSON.
+/// Builds the `pgmap` object of `ceph -s -f json`.
 pub(crate) fn json(digest: &PgMapDigest) -> Value {
     let states = by_state(digest);
     let states =
@@ -35,19 +35,19 @@ pub(crate) fn json(digest: &PgMapDigest) -> Value {
     out.into()
 }
 
-/// In text: the lines about data.
+/// Returns the lines of the `data:` section.
 pub(crate) fn data(digest: &PgMapDigest) -> String {
     let (sum, full) = (&digest.pg_sum.stats.sum, &digest.osd_sum.statfs);
     let number = |number: i64| u64::try_from(number).unwrap_or(0);
-    let mut groups: Vec<String> =
+    let mut pg_lines: Vec<String> =
         idle(digest).map(|(_, words, part)| format!("{:.3}% pgs {words}", part * 100.0)).collect();
-    groups.extend(misplaced(sum).map(|Misplaced { key, objects, of }| {
+    pg_lines.extend(misplaced(sum).map(|Misplaced { key, objects, of }| {
         let percent = objects as f64 / of as f64 * 100.0;
         format!("{objects}/{of} objects {key} ({percent:.3}%)")
     }));
     let states = by_state(digest);
     let width = states.iter().map(|(count, _)| count.to_string().len()).max().unwrap_or(1);
-    groups.extend(states.iter().map(|(count, state)| format!("{count:<width$} {}", pg_state::text(*state))));
+    pg_lines.extend(states.iter().map(|(count, state)| format!("{count:<width$} {}", pg_state::text(*state))));
     format!(
         "    pools:   {} pools, {} pgs\n    objects: {} objects, {}\n    usage:   {} used, {} / {} avail\n    pgs:     {}\n",
         digest.pools.len(),
@@ -57,16 +57,16 @@ pub(crate) fn data(digest: &PgMapDigest) -> String {
         units::bytes(full.used_raw()),
         units::bytes(full.available),
         units::bytes(full.total),
-        groups.join("\n             "),
+        pg_lines.join("\n             "),
     )
 }
 
-/// In text: the lines about clients, recovery and caches.
+/// Returns the lines of the `io:` section: client, recovery and cache rates.
 pub(crate) fn io(digest: &PgMapDigest) -> String {
     Rates::of(digest).lines()
 }
 
-/// Counts placement groups by state, the largest number first.
+/// Counts PGs by state, the largest count first.
 fn by_state(digest: &PgMapDigest) -> Vec<(i32, u64)> {
     let mut states: Vec<_> = digest.num_pg_by_state.iter().map(|(state, count)| (*count, *state)).collect();
     states.sort_by(|a, b| b.cmp(a));
@@ -77,7 +77,7 @@ pub(crate) fn pgs_by_state(digest: &PgMapDigest) -> std::collections::BTreeMap<S
     digest.num_pg_by_state.iter().map(|(state, count)| (pg_state::text(*state), *count)).collect()
 }
 
-/// Shares of placement groups that are not served: key, text, and the share as Ceph rounds it.
+/// Returns the ratios of unknown and inactive PGs: JSON key, label, and the ratio as Ceph rounds it.
 fn idle(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static str, f64)> {
     let all = digest.num_pg;
     let inactive = all - digest.num_pg_active - digest.num_pg_unknown;
@@ -89,11 +89,11 @@ fn idle(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static st
     there.map(move |(key, words, count)| (key, words, f64::from(count as f32 / all as f32)))
 }
 
-/// Misplaced and degraded objects.
+/// A count of degraded, misplaced or unfound objects.
 struct Misplaced {
     key: &'static str,
     objects: i64,
-    /// The total that they are a part of.
+    /// The total that `objects` is a part of.
     of: i64,
 }
 
@@ -113,7 +113,7 @@ mod tests {
 
     use super::*;
 
-    /// The state of a cluster of which stock 20.2.4 printed the same.
+    /// A cluster state for which ceph-mon 20.2.4 printed the expected output.
     fn digest() -> PgMapDigest {
         let mut digest = PgMapDigest {
             num_pg: 47,
@@ -135,21 +135,21 @@ mod tests {
         let statfs = StoreStatfs { total: 3_221_225_472, available: 3_165_009_260, ..StoreStatfs::default() };
         digest.osd_sum = OsdStats { statfs, ..OsdStats::default() };
         (digest.pg_sum_delta.stats.sum.rd, digest.pg_sum_delta.stats.sum.rd_kb) = (10, 5);
-        // An OSD told less than before.
+        // An OSD's counter decreased.
         digest.pg_sum_delta.stats.sum.wr = -3;
         digest
     }
 
     #[test]
-    fn programs_get_what_stock_tells_them() {
+    fn json_matches_ceph_mon() {
         let wanted = r#"{"pgs_by_state":[{"state_name":"active+clean","count":27},{"state_name":"undersized+peered","count":9},{"state_name":"unknown","count":7},{"state_name":"creating+incomplete","count":2},{"state_name":"active+clean+remapped","count":1},{"state_name":"incomplete","count":1}],"num_pgs":47,"num_pools":8,"num_objects":30,"data_bytes":25630762,"bytes_used":56216212,"bytes_avail":3165009260,"bytes_total":3221225472,"unknown_pgs_ratio":0.14893616735935211,"inactive_pgs_ratio":0.25531914830207825,"read_bytes_sec":1279,"read_op_per_sec":2,"write_op_per_sec":0}"#;
-        // Stock writes more digits of the same numbers.
+        // ceph-mon prints the same numbers with more digits.
         let wanted: Value = serde_json::from_str(wanted).unwrap();
         assert_eq!(json(&digest()).to_string(), wanted.to_string());
     }
 
     #[test]
-    fn people_get_lines() {
+    fn plain_output_has_data_and_io_lines() {
         let mut digest = digest();
         let sum = &mut digest.pg_sum.stats.sum;
         (sum.copies, sum.degraded, sum.unfound) = (57, 3, 1);

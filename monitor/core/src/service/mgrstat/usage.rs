@@ -12,15 +12,15 @@ pub(super) struct Usage<'a> {
     stats: &'a PoolStats,
     /// Free bytes on its OSDs.
     avail_raw: u64,
-    /// Bytes on OSDs for each byte of data at present: fewer than normal while copies are missing.
+    /// Current raw bytes per byte of data: lower than nominal while replicas are missing.
     rate: f32,
-    /// Whether all OSDs count the use of each pool, and of its keys.
+    /// Whether all OSDs report per-pool usage. `per_pool_omap` is the same for omap data.
     per_pool: bool,
     per_pool_omap: bool,
 }
 
 impl<'a> Usage<'a> {
-    /// None if the manager has not reported the pool.
+    /// Returns a pool's usage, or `None` if the manager has not reported the pool.
     pub(super) fn of(digest: &'a PgMapDigest, pool: &Pool) -> Option<Self> {
         let stats = digest.pool(pool.id)?;
         let (sum, osds) = (&stats.stats.sum, &digest.osd_sum);
@@ -35,7 +35,7 @@ impl<'a> Usage<'a> {
         })
     }
 
-    /// Bytes on OSDs. Computed from the clients' bytes if OSDs do not count each pool.
+    /// Returns the raw bytes used. Falls back to the logical size if OSDs do not report per-pool usage.
     fn used_data(&self) -> u64 {
         if self.per_pool { positive(self.stats.store_stats.allocated) } else { self.stored_by_clients() }
     }
@@ -48,7 +48,7 @@ impl<'a> Usage<'a> {
         self.used_data() + self.used_omap()
     }
 
-    /// Bytes as clients see them.
+    /// Returns the logical size in bytes, as clients see it.
     fn stored_data(&self) -> u64 {
         if self.per_pool { self.normal(self.stats.store_stats.data_stored) } else { self.stored_by_clients() }
     }
@@ -78,7 +78,7 @@ impl<'a> Usage<'a> {
         if self.rate > 0.0 { (positive(raw) as f32 / self.rate) as u64 } else { 0 }
     }
 
-    /// Bytes that clients can still write.
+    /// Returns how many bytes clients can still write.
     pub(super) fn max_avail(&self) -> u64 {
         if self.rate > 0.0 { (self.avail_raw as f32 / self.rate) as u64 } else { 0 }
     }
@@ -123,7 +123,7 @@ impl<'a> Usage<'a> {
         out
     }
 
-    /// Headings, and whether the column is aligned to the right.
+    /// Returns the column headings and their alignment.
     pub(super) fn columns(detail: bool) -> Vec<(&'static str, Side)> {
         let all = [
             ("POOL", true),
@@ -150,7 +150,7 @@ impl<'a> Usage<'a> {
             .collect()
     }
 
-    /// The cells for [`Usage::columns`].
+    /// Returns the cells for [`Usage::columns`].
     pub(super) fn row(&self, pool: &Pool, detail: bool) -> Vec<String> {
         let limit =
             |number: u64, shown: fn(u64) -> String| if number == 0 { "N/A".into() } else { shown(number) };

@@ -20,15 +20,15 @@ pub(super) const COMMANDS: &[Command] = &[
     ),
 ];
 
-/// Parses addresses, and refuses those that no monitor can have.
+/// Parses addresses, and rejects those that are invalid for a monitor.
 fn parse(text: &str, what: &str) -> Result<AddrVec, Failure> {
     let refused = |error: &dyn fmt::Display| Failure::refused(Errno::EINVAL, format!("{what}: {error}"));
     let addrs: AddrVec = text.parse().map_err(|error: BadAddr| refused(&error))?;
     addrs.of_monitor().map_err(|error| refused(&error))
 }
 
-/// The address of a new monitor. As in Ceph, the msgr1 port or no port means both default ports, because old guides say
-/// so.
+/// Parses the address of a new monitor. As in Ceph, the msgr1 port or no port means both default ports, because old
+/// guides rely on that.
 pub(super) fn parse_new(text: &str) -> Result<AddrVec, Failure> {
     let socket = match text.parse::<AddrVec>().as_ref().map(|addrs| &*addrs.0) {
         Ok(

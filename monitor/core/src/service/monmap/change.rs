@@ -1,7 +1,7 @@
-//! Helpers of the commands that change the monmap.
+//! Helpers for the commands that change the monmap.
 //!
-//! Commands that change the members may have `expected_epoch` (refused if the map has changed since) and `operation_id`
-//! (a retry gets the first result and changes nothing, see `operations/reply_cache.rs`).
+//! Membership commands accept `expected_epoch` (the command is rejected if the map has changed since) and
+//! `operation_id` (a retry gets the first result and changes nothing, see `operations/reply_cache.rs`).
 
 use std::collections::BTreeSet;
 
@@ -13,14 +13,14 @@ use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
-/// Whether a command has changed the map, with a line for people.
+/// Whether a command changed the map, with the status message for the client.
 pub(super) enum Change {
     Done(String),
     None(String),
 }
 
-/// Runs a command that changes the members. There is one such change per epoch, as two that are safe alone may not be
-/// safe together.
+/// Runs a membership change. Only one is allowed per epoch: two changes that are each safe may not be safe
+/// together.
 pub(super) fn members(
     round: &mut Round<'_>,
     call: &Call,
@@ -32,7 +32,7 @@ pub(super) fn members(
     plain(round, call, change)
 }
 
-/// Runs a command completely or not at all.
+/// Runs a monmap command atomically, after checking `expected_epoch`.
 pub(super) fn plain(
     round: &mut Round<'_>,
     call: &Call,
@@ -52,7 +52,7 @@ pub(super) fn plain(
     })
 }
 
-/// Whether this round changes the members already.
+/// Whether this round already changes the membership.
 pub(super) fn has_other_members(round: &Round<'_>) -> bool {
     let members = |map: &MonMap| map.mons.values().map(|info| info.addrs.clone()).collect::<BTreeSet<_>>();
     let names = |map: &MonMap| map.mons.keys().cloned().collect::<BTreeSet<_>>();
@@ -62,7 +62,7 @@ pub(super) fn has_other_members(round: &Round<'_>) -> bool {
     round.next.monmap.map.as_ref().is_some_and(differs) && !bug::is_on(Bug::MembersChangedTogether)
 }
 
-/// The monitor that a command names. It must exist.
+/// Fails with ENOENT unless the monitor exists.
 pub(super) fn known(round: &Round<'_>, name: &str) -> Result<(), Failure> {
     match current(round).mons.contains_key(name) {
         true => Ok(()),

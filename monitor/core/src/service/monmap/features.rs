@@ -94,10 +94,10 @@ pub(super) fn store_required(here: &mut Here<'_>) -> Result<(), Halt> {
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     let name = call.arguments.text("feature_name").unwrap_or_default();
-    let ours = round.identity.mon_features;
+    let supported = round.identity.mon_features;
     let feature = (0..u64::BITS)
         .map(|bit| MonFeatures(1 << bit))
-        .find(|feature| ours.contains(*feature) && feature.names().next() == Some(name));
+        .find(|feature| supported.contains(*feature) && feature.names().next() == Some(name));
     let Some(feature) = feature else {
         return Err(Failure::refused(Errno::ENOENT, format!("unknown feature '{name}'")));
     };
@@ -118,7 +118,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let with_value = call.arguments.switch("with_value");
-    let ours = read.identity.mon_features;
+    let supported = read.identity.mon_features;
     let map = read.monmap();
     let names = |features: MonFeatures| -> Vec<String> {
         (0..u64::BITS)
@@ -133,8 +133,8 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let text = || {
         let line = |what: &str, features| format!("\t{what}: [{}]\n", names(features).join(","));
         let mut out = String::from("all features\n");
-        out += &line("supported", ours);
-        out += &line("persistent", ours);
+        out += &line("supported", supported);
+        out += &line("persistent", supported);
         out += &format!("on current monmap (epoch {})\n", map.epoch);
         out += &line("persistent", map.persistent_features);
         out += &line("required", map.required_features());
@@ -142,7 +142,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     };
     let value = || {
         json!({
-            "all": { "supported": names(ours), "persistent": names(ours) },
+            "all": { "supported": names(supported), "persistent": names(supported) },
             "monmap": {
                 "persistent": names(map.persistent_features),
                 "optional": names(map.optional_features),

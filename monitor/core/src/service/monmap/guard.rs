@@ -1,7 +1,7 @@
-//! Refuses changes of the monmap that would leave the quorum without a majority, or without a monitor that may lead.
+//! Rejects monmap changes that would leave the quorum without a majority, or without a monitor that may lead.
 //!
-//! No command could undo such a change. So each one is made, checked as a whole, and undone if the present members
-//! could not continue. [`MonMap::add`] and [`MonMap::set_addrs`] check the addresses.
+//! No command could undo such a change. Each change is therefore applied, checked as a whole, and rolled back if
+//! the current members could not continue. [`MonMap::add`] and [`MonMap::set_addrs`] check the addresses.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use super::current;
 use crate::service::request::{Errno, Failure};
 use crate::service::{Round, View};
 
-/// Makes a change completely or not at all.
+/// Applies a change, and rolls it back if it or the quorum check fails.
 pub(super) fn guarded<T>(
     round: &mut Round<'_>,
     change: impl FnOnce(&mut Round<'_>) -> Result<T, Failure>,
@@ -59,12 +59,12 @@ pub(super) fn check(view: &View<'_>, next: &MonMap) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How many members of a map are in quorum now and remain reachable.
+/// Counts the members of `map` that are in quorum now and stay reachable.
 pub(super) fn up(view: &View<'_>, map: &MonMap) -> usize {
     map.mons.values().filter(|info| is_up(view, info)).count()
 }
 
-/// Whether the quorum ends while a member that is up cannot be reached.
+/// Whether quorum would be lost while this running member is unreachable.
 pub(super) fn is_needed(view: &View<'_>, map: &MonMap, name: &str) -> bool {
     let others = map.mons.values().filter(|info| info.name != name && is_up(view, info)).count();
     let there = map.mons.get(name).is_some_and(|info| is_up(view, info));
@@ -77,8 +77,8 @@ fn is_up(view: &View<'_>, info: &MonInfo) -> bool {
     voters.any(|rank| before.info_of(*rank).is_some_and(|voter| is_same(voter, info)))
 }
 
-/// In stretch mode the monitors' locations define the sites, and one monitor breaks ties. Ceph refuses to remove that
-/// one, and to add a monitor without a location.
+/// Rejects removing the tiebreaker or adding a monitor without a location in stretch mode, as Ceph does. The
+/// monitors' locations define the sites.
 fn check_stretch(before: &MonMap, next: &MonMap) -> Result<(), Failure> {
     let tiebreaker = &next.tiebreaker;
     if !next.stretch_mode {
@@ -86,7 +86,7 @@ fn check_stretch(before: &MonMap, next: &MonMap) -> Result<(), Failure> {
     }
     if before.mons.contains_key(tiebreaker) && !next.mons.contains_key(tiebreaker) {
         let text =
-            format!("mon.{tiebreaker} is the tiebreaker of stretch mode: let another monitor be that first");
+            format!("mon.{tiebreaker} is the tiebreaker of stretch mode: set a new tiebreaker first");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     let had_none = |name: &str| before.mons.get(name).is_some_and(|info| info.crush_location.is_empty());

@@ -1,4 +1,4 @@
-//! Monitors that ask to be in the monmap: new ones, and members that it lists by address only.
+//! Join requests (`MMonJoin`) from new monitors, and from members that the monmap lists by address only.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +20,8 @@ pub(super) fn prepare(round: &mut Round<'_>, message: &MMonJoin) -> Prepared {
     }
 }
 
-/// A location in the map is replaced only if the message insists (`MonmapMonitor::prepare_join`). Returns whether
-/// anything changes.
+/// Applies a join request. An existing location is replaced only if `force_loc` is set
+/// (`MonmapMonitor::prepare_join`). Returns whether anything changed.
 pub(super) fn join(round: &mut Round<'_>, message: &MMonJoin) -> bool {
     guard::guarded(round, |round| list(round, message)).unwrap_or(false)
 }
@@ -82,7 +82,7 @@ pub(super) fn claim_entry(here: &mut Here<'_>) {
     }
 }
 
-/// What a listed member asks for: its name, if the map has only its address, and the location that it was started with.
+/// Returns the join request of a listed member, if the map lacks its name or the location that it was started with.
 pub(super) fn own_claim(view: &View<'_>, seen: &mut Seen) -> Option<MMonJoin> {
     let (own, map) = (view.identity, view.monmap());
     let listed = map.rank_of_addrs(&own.addrs).and_then(|rank| map.name_of(rank))?;

@@ -1,4 +1,4 @@
-//! Learners: monitors that follow without a vote. Ceph has none.
+//! Learners: monitors that replicate the store but do not vote. Ceph has none.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
 ];
 
-/// The learners with the changes of this round.
+/// Returns the learners, including this round's changes.
 pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a BTreeMap<String, AddrVec> {
     round.next.monmap.learners.as_ref().unwrap_or(&round.view.maps.monmap.learners)
 }
@@ -78,7 +78,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     Ok(Change::Done(format!("learner mon.{name} removed")))
 }
 
-/// A learner that lacks more values must catch up before it gets a vote. A joining voter may lack as many
+/// Maximum number of values that a learner may lag when it is promoted. A joining voter may lag as much
 /// (`paxos_max_join_drift`).
 const LEARNER_LACKS_MAX: u64 = 10;
 

@@ -17,14 +17,14 @@ pub(super) const COMMANDS: &[Command] = &[
     write("mon remove", "deprecated alias of mon rm", |round, call| members(round, call, remove)),
 ];
 
-/// `TYPE=NAME ...`
+/// Parses a CRUSH location: `TYPE=NAME ...`.
 pub(super) fn parse_location(pairs: &[&str]) -> Result<BTreeMap<String, String>, Failure> {
     let pair = |text: &&str| text.split_once('=').map(|(kind, name)| (kind.to_owned(), name.to_owned()));
-    let bad = || Failure::refused(Errno::EINVAL, "a location is made of TYPE=NAME");
+    let bad = || Failure::refused(Errno::EINVAL, "invalid location: expected TYPE=NAME");
     pairs.iter().map(pair).collect::<Option<_>>().ok_or_else(bad)
 }
 
-/// The name of the monitor at one of these addresses.
+/// Returns the name of the monitor at one of these addresses.
 pub(super) fn owner_of(round: &Round<'_>, addrs: &AddrVec) -> Option<String> {
     let map = current(round);
     map.rank_of_addrs(addrs).and_then(|rank| map.name_of(rank)).map(String::from)
@@ -54,7 +54,7 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
         return Err(Failure::refused(Errno::EEXIST, text));
     }
     if is_needed_and_unseen(round, name) {
-        // A mistyped address would end the quorum for good.
+        // A mistyped address would break the quorum permanently.
         let text = format!(
             "mon.{name} is not listed yet, as there would be no quorum without it: start it, and it joins by itself"
         );
@@ -72,8 +72,8 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     Ok(Change::Done(text))
 }
 
-/// Whether the running members would be no majority without an unknown newcomer. Learners that follow have shown that
-/// they run; any other monitor that runs asks to join.
+/// Whether the majority would depend on a new monitor that is not known to be running. A following learner is known
+/// to run; any other running monitor sends a join request.
 fn is_needed_and_unseen(round: &Round<'_>, name: &str) -> bool {
     let map = current(round);
     let (up, majority) = (guard::up(&round.view, map), map.size().div_ceil(2) + 1);

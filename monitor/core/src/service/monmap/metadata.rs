@@ -31,8 +31,8 @@ pub(super) fn store(view: &View<'_>, value: &mut Transaction) -> Result<(), Halt
     let in_map = |rank: i32| usize::try_from(rank).is_ok_and(|rank| rank < size);
     let mut metadata: BTreeMap<i32, _> =
         stored.0.clone().into_iter().filter(|(rank, _)| in_map(*rank)).collect();
-    let told = quorum.metadata.iter();
-    metadata.extend(told.filter_map(|(rank, told)| Some((i32::try_from(rank.0).ok()?, told.clone()))));
+    let reported = quorum.metadata.iter();
+    metadata.extend(reported.filter_map(|(rank, reported)| Some((i32::try_from(rank.0).ok()?, reported.clone()))));
     if metadata != stored.0 {
         value.put("monitor_store", "last_metadata", LastMetadata(metadata).to_bytes());
     }
@@ -46,7 +46,7 @@ pub(super) fn store_fingerprint(round: &mut Round<'_>, value: &mut Transaction) 
     value.put("monitor", "cluster_fingerprint", fingerprint.to_vec());
 }
 
-/// Metadata by name, as of the last election.
+/// Returns each monitor's metadata by name, as of the last election.
 pub(crate) fn last_metadata(read: &View<'_>) -> Result<BTreeMap<String, Metadata>, Halt> {
     let stored: LastMetadata =
         stored_optional(read.store, "monitor_store", "last_metadata")?.unwrap_or_default();
@@ -69,7 +69,7 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     match all.get(name) {
         Some(metadata) => Ok(CommandReply::output(format::json(form, &properties(metadata).into()))),
         None if read.monmap().mons.contains_key(name) => {
-            Err(Failure::refused(Errno::ENOENT, format!("mon.{name} has not told its metadata yet")))
+            Err(Failure::refused(Errno::ENOENT, format!("mon.{name} has not reported its metadata yet")))
         }
         None => Err(Failure::refused(Errno::ENOENT, "requested mon not found")),
     }

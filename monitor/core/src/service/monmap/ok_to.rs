@@ -17,7 +17,7 @@ pub(super) const COMMANDS: &[Command] = &[
     ),
 ];
 
-/// Names of the monitors in quorum.
+/// Returns the names of the monitors in quorum.
 fn alive<'a>(read: &Read<'a>) -> BTreeSet<&'a str> {
     let (view, map) = (read.view, read.view.monmap());
     view.quorum.iter().flat_map(|quorum| &quorum.members).filter_map(|rank| map.name_of(*rank)).collect()
@@ -32,13 +32,13 @@ fn add_offline(read: &Read<'_>, _: &Call) -> Result<CommandReply, Failure> {
         let text = "adding another mon that is not yet online will not break quorum";
         return Ok(CommandReply::done(text));
     }
-    busy("too few monitors are in quorum: an offline one more would break it".into())
+    busy("too few monitors are in quorum: adding an offline one would break it".into())
 }
 
 fn remove(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (map, name) = (read.monmap(), call.arguments.text("id").unwrap_or_default());
     if !map.mons.contains_key(name) {
-        // As in Ceph, removing nobody does no harm.
+        // As in Ceph, removing an unknown monitor is safe.
         return Ok(CommandReply::done(format!("mon.{name} does not exist")));
     }
     let left = alive(read).iter().filter(|one| **one != name).count();
@@ -50,7 +50,7 @@ fn remove(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn stop(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let ids = call.arguments.texts("ids");
-    // As in Ceph, unknown names count as nobody.
+    // As in Ceph, unknown names are ignored.
     let left: Vec<_> = alive(read).into_iter().filter(|one| !ids.contains(one)).collect();
     let stopped = ids.join(",");
     if left.len() >= read.monmap().majority() {

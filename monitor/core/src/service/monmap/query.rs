@@ -17,7 +17,7 @@ pub(super) const COMMANDS: &[Command] = &[
     read("mon getmap", "write the binary monmap, for monmaptool", getmap),
 ];
 
-/// The map of the requested epoch.
+/// Returns the map of the requested epoch.
 fn map_of(read: &Read<'_>, call: &Call) -> Result<MonMap, Failure> {
     let epoch = call.arguments.int("epoch").unwrap_or(0);
     if epoch == 0 {

@@ -13,12 +13,12 @@ use crate::command::stamp;
 /// The first release that shows the cipher policy, and whose JSON keys do not end in a colon.
 const NEW_SHAPE: Release = Release::Squid;
 
-/// An address vector as Ceph dumps it.
+/// Dumps an address vector as Ceph does.
 pub(crate) fn addrvec(addrs: &AddrVec) -> Value {
     json!({ "addrvec": addrs.0.iter().map(addr).collect::<Vec<_>>() })
 }
 
-/// One address with its type apart.
+/// Dumps one address, with its type as a separate field.
 pub(crate) fn addr(addr: &EntityAddr) -> Value {
     let kind = match addr.kind {
         AddrType::None => "none",
@@ -31,7 +31,7 @@ pub(crate) fn addr(addr: &EntityAddr) -> Value {
     json!({ "type": kind, "addr": socket, "nonce": addr.nonce })
 }
 
-/// The msgr1 address, or the first one without its type, for old tools.
+/// Returns the msgr1 address, or else the first one, without its type. Old tools expect this format.
 pub(crate) fn legacy(addrs: &AddrVec) -> String {
     let legacy = addrs.0.iter().find(|addr| addr.kind == AddrType::Legacy).or_else(|| addrs.0.first());
     match legacy.and_then(|addr| Some((addr.socket?, addr.nonce))) {
@@ -40,7 +40,7 @@ pub(crate) fn legacy(addrs: &AddrVec) -> String {
     }
 }
 
-/// Feature names.
+/// Returns the feature names.
 pub(crate) fn features(features: MonFeatures) -> Vec<&'static str> {
     features.names().collect()
 }
@@ -49,7 +49,7 @@ fn cipher(cipher: Cipher) -> Value {
     json!({ "name": cipher.0.as_str(), "value": cipher.0 as u16 })
 }
 
-/// Without the quorum, which `mon dump` adds itself.
+/// Dumps the monmap without the quorum, which `mon dump` adds itself.
 pub(crate) fn json(map: &MonMap, release: Release) -> Map<String, Value> {
     let new = release >= NEW_SHAPE;
     let mut out = Map::new();
@@ -115,7 +115,7 @@ fn location(info: &MonInfo) -> String {
     format!("{{{}}}", pairs.join(","))
 }
 
-/// For people.
+/// Formats the plain output of `mon dump`.
 pub(crate) fn text(map: &MonMap, release: Release) -> String {
     let mut out = String::new();
     let _ = writeln!(out, "epoch {}", map.epoch);
@@ -150,7 +150,7 @@ pub(crate) fn text(map: &MonMap, release: Release) -> String {
     out
 }
 
-/// `e1: 3 mons at {a=...}`, and the rest of the line up to the election epoch.
+/// Returns the `mon stat` line up to the election epoch: `e1: 3 mons at {a=...}`.
 pub(crate) fn summary(map: &MonMap, release: Release) -> String {
     let mons: Vec<_> = map.mons.values().map(|info| format!("{}={}", info.name, info.addrs)).collect();
     let removed = removed_ranks(map);

@@ -1,4 +1,4 @@
-//! Other settings of members in the map: ranks, weights, locations, and who may lead.
+//! Monmap settings: ranks, weights, locations, the election strategy and disallowed leaders.
 
 use mon_types::id::Rank;
 use mon_types::monmap::ElectionStrategy;
@@ -68,7 +68,7 @@ fn set_strategy(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
         "disallow" => ElectionStrategy::Disallow,
         "connectivity" => ElectionStrategy::Connectivity,
         _ => {
-            let text = format!("'{word}' is no strategy: use classic, disallow or connectivity");
+            let text = format!("invalid strategy '{word}': use classic, disallow or connectivity");
             return Err(Failure::refused(Errno::EINVAL, text));
         }
     };
@@ -90,7 +90,7 @@ fn set_strategy(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
 fn is_disallowed(round: &Round<'_>, name: &str) -> Result<bool, Failure> {
     let map = current(round);
     if map.strategy == ElectionStrategy::Classic {
-        let text = "the election strategy is classic, which lets everybody lead: change it first";
+        let text = "the election strategy is classic, which lets any monitor lead: change it first";
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     known(round, name)?;

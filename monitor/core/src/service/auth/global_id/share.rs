@@ -1,4 +1,4 @@
-//! The ids of reserved blocks that this monitor may give out.
+//! This monitor's share of the reserved global IDs.
 
 use mon_types::id::{GlobalId, Rank};
 
@@ -6,13 +6,13 @@ use crate::bug::{self, Bug};
 
 #[derive(Debug, Default)]
 pub(super) struct GlobalIds {
-    /// Ids up to this one may not be given out.
+    /// IDs up to this one must not be allocated.
     used: u64,
-    /// Ids up to this one are reserved.
+    /// IDs up to this one are reserved.
     reserved: u64,
     /// This monitor's rank and the number of monitors.
     share: Option<(u64, u64)>,
-    /// Whether all blocks from before this process are known.
+    /// Whether all blocks reserved before this process started are known.
     sure: bool,
 }
 
@@ -26,7 +26,7 @@ impl GlobalIds {
         self.reserved = max_global_id;
     }
 
-    /// A read was confirmed, so all blocks from before this process are known.
+    /// Records a confirmed read: all blocks reserved before this process started are known.
     pub(super) fn confirm(&mut self, max_global_id: u64) {
         if !self.sure {
             self.sure = true;
@@ -85,9 +85,10 @@ mod tests {
         assert_eq!(given, (4097..=4126).collect::<Vec<_>>());
     }
 
-    /// Found by the simulator: the block's commit was lost with the power, came again, and its ids were given twice.
+    /// Regression test (simulator): a block's commit was lost in a power failure and replayed, and its IDs were
+    /// allocated twice.
     #[test]
-    fn ids_of_before_a_power_cut_are_left_alone() {
+    fn ids_reserved_before_a_power_failure_are_not_reused() {
         let mut ids = GlobalIds::default();
         ids.update(100, Some(Rank(0)), 1);
         ids.update(110, Some(Rank(0)), 1);
@@ -98,9 +99,10 @@ mod tests {
         assert_eq!(ids.take(), Some(GlobalId(111)));
     }
 
-    /// The sixth of seven waited for ever for an id out of blocks of two (simulator, monitor, seed 3940).
+    /// Regression test (simulator, monitor, seed 3940): with blocks of two IDs, the sixth of seven monitors waited
+    /// forever for one.
     #[test]
-    fn a_block_that_holds_none_of_ours_runs_short() {
+    fn block_without_an_id_for_this_rank_is_low() {
         let mut ids = GlobalIds::default();
         ids.update(4111, Some(Rank(5)), 7);
         ids.confirm(4111);

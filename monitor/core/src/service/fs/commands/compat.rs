@@ -1,4 +1,4 @@
-//! What daemons must understand, of one file system and of new ones.
+//! Commands that change the compat features of a file system, and the defaults for new ones.
 
 use mon_types::compat_set::FeatureSet;
 
@@ -36,7 +36,7 @@ fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let set: &mut FeatureSet = match kind {
         "compat" => &mut compat.compat,
         "incompat" => &mut compat.incompat,
-        _ => return Err(refused(Errno::EINVAL, format!("'{operation}' is no change of features"))),
+        _ => return Err(refused(Errno::EINVAL, format!("invalid compat operation '{operation}'"))),
     };
     let said = match (verb, text(call, "feature_str"), set.name(id).map(str::to_owned)) {
         ("add", "", _) => return Err(refused(Errno::EINVAL, "adding a feature requires a feature string")),

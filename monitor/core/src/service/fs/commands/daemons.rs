@@ -1,4 +1,4 @@
-//! What people do to single daemons.
+//! Commands that act on a single MDS.
 
 use std::collections::BTreeSet;
 
@@ -19,11 +19,11 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write("mds fail", "mark an MDS failed and blocklist it, so that a standby takes over", fail),
-    write("mds gone", "report that the process of an MDS has ended: a standby takes over", gone),
+    write("mds gone", "report that an MDS process has exited, so that a standby takes over", gone),
     write("mds rm", "remove an MDS that holds no rank from the FSMap", remove),
     write("mds freeze", "freeze or unfreeze an MDS; a frozen MDS is neither replaced nor promoted", freeze),
     write("mds set_state", "force the state of an MDS in the FSMap (for tests)", set_state),
-    read("mds ok-to-stop", "tell whether file systems stay available without these daemons", ok_to_stop),
+    read("mds ok-to-stop", "check whether file systems stay available without these daemons", ok_to_stop),
 ];
 
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -40,8 +40,8 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if is_behind(round, [&info].into_iter()) {
         confirmed(
             call,
-            "this daemon reports that it is behind with its journal or has too large a cache: whoever takes over will take \
-             long; to fail it all the same, add --yes-i-really-mean-it",
+            "this daemon reports that it is behind on journal trimming or has an oversized cache: failover will take \
+             long; to fail it anyway, add --yes-i-really-mean-it",
         )?;
     }
     blocklist::fail(round, info.gid);
@@ -64,7 +64,7 @@ fn may_change_daemon(call: &Call, map: &FsMap, gid: Gid) -> Result<(), Failure> 
     may_change_id(&call.requester, map, map.roles.get(&gid).copied().unwrap_or(FsId::NONE))
 }
 
-/// The daemon with a number.
+/// Finds the daemon with the command's `gid`.
 fn by_gid<'a>(map: &'a FsMap, call: &Call) -> Result<&'a MdsInfo, String> {
     let gid = call.arguments.int("gid").unwrap_or_default();
     let found = u64::try_from(gid).ok().and_then(|gid| map.daemon(Gid(gid)));
@@ -104,7 +104,7 @@ fn set_state(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let gid = by_gid(&map, call).map_err(|text| refused(Errno::EINVAL, text))?.gid;
     may_change_daemon(call, &map, gid)?;
     let state = call.arguments.int("state").and_then(|state| i32::try_from(state).ok()).map(MdsState);
-    let state = state.ok_or_else(|| refused(Errno::EINVAL, "that is no state of a metadata server"))?;
+    let state = state.ok_or_else(|| refused(Errno::EINVAL, "invalid MDS state"))?;
     let now = round.now.wall;
     if let Some(info) = edit_daemon(edit(round), gid, now) {
         info.state = state;

@@ -1,4 +1,4 @@
-//! A file system is taken offline, begins anew, or goes.
+//! `fs fail`, `fs reset` and `fs rm`.
 
 use mon_types::fsmap::{FsFlags, FsId, MdsInfo, MdsMap, MdsRank};
 use mon_types::release::Release;
@@ -23,8 +23,8 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if is_behind(round, daemons.values()) {
         confirmed(
             call,
-            "a daemon of this file system reports that it is behind with its journal or has too large a cache: to start \
-             again will take long; to fail it all the same, add --yes-i-really-mean-it",
+            "an MDS of this file system is behind on journal trimming or has an oversized cache: restarting \
+             will take long; to fail it anyway, add --yes-i-really-mean-it",
         )?;
     }
     let daemons: Vec<_> = daemons.keys().copied().collect();
@@ -39,7 +39,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, text))
 }
 
-/// Refuses while daemons still work for a file system.
+/// Fails if the file system still has daemons.
 fn is_idle(fs: &MdsMap) -> Result<(), Failure> {
     match fs.daemons.is_empty() {
         true => Ok(()),

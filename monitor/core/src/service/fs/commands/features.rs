@@ -1,4 +1,4 @@
-//! What clients of a file system must be able to do.
+//! `fs required_client_features`: the features that a file system requires of clients.
 
 use mon_types::release::Release;
 
@@ -16,7 +16,7 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[write(
 
 const RESERVED: &str = "reserved";
 
-/// The features by number, and since when monitors know their names.
+/// Client features by bit, each with the first release that knows its name.
 pub(in crate::service::fs) const CLIENT_FEATURES: &[(Release, &str)] = &[
     (Release::Pacific, RESERVED),
     (Release::Pacific, RESERVED),
@@ -44,7 +44,7 @@ pub(in crate::service::fs) const CLIENT_FEATURES: &[(Release, &str)] = &[
     (Release::Squid, "blockdiff"),
 ];
 
-/// A feature's name.
+/// Returns the name of a feature bit.
 pub(in crate::service::fs) fn name_of(bit: usize) -> Option<&'static str> {
     CLIENT_FEATURES.get(bit).map(|(_, name)| *name)
 }

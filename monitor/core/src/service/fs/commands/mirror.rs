@@ -1,4 +1,4 @@
-//! Clusters that a file system's snapshots go to. `cephfs-mirror` reads them from the map.
+//! `fs mirror`: snapshot mirroring and its peers. `cephfs-mirror` reads them from the FSMap.
 
 use mon_types::fsmap::{FsId, RemoteFs};
 

@@ -1,4 +1,4 @@
-//! File systems get other names, or trade theirs. Caps of clients name file systems, and so do pools.
+//! `fs rename` and `fs swap`. File system names also appear in client caps and in pool metadata.
 
 use mon_types::fsmap::{FsFlags, FsId, MdsMap};
 use mon_types::release::Release;
@@ -16,7 +16,8 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write("fs swap", "swap the names of two file systems, and optionally their FSCIDs", swap),
 ];
 
-/// Whether a file system may be called otherwise: nobody must be about to mount it by its old name.
+/// Whether `refuse_client_session` is set. A rename requires it, so that no client mounts by the old name
+/// meanwhile.
 fn is_quiet(fs: &MdsMap) -> bool {
     fs.flags.contains(FsFlags::REFUSE_CLIENT_SESSION)
 }
@@ -66,7 +67,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, text))
 }
 
-/// A file system's name, in the map and at its pools.
+/// Sets a file system's name in the map and on its pools.
 fn call_it(round: &mut Round<'_>, id: FsId, name: &str) {
     let Some(fs) = edit_fs(round, id) else { return };
     fs.fs_name = name.into();
@@ -113,7 +114,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     for (fs, name) in [(one, names[0]), (other, names[1])] {
         if fs.mirror.is_on {
-            let text = format!("'{name}' is mirrored: disable that before its name goes to another");
+            let text = format!("'{name}' is mirrored: disable mirroring before swapping names");
             return Err(refused(Errno::EPERM, text));
         }
     }
@@ -128,11 +129,11 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, format!("{what} have been swapped; cephx credentials may need an upgrade.")))
 }
 
-/// Both must be offline, and let nobody in.
+/// Checks that both file systems are offline and refuse client sessions.
 fn is_ready(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
     let must = "Before swapping CephFS names, flag 'refuse_client_session' must be set. See `ceph fs set`.";
-    let loud: Vec<&str> = both.iter().filter(|(_, fs)| !is_quiet(fs)).map(|(name, _)| *name).collect();
-    let text = match loud[..] {
+    let accepting: Vec<&str> = both.iter().filter(|(_, fs)| !is_quiet(fs)).map(|(name, _)| *name).collect();
+    let text = match accepting[..] {
         [] => None,
         [one] => Some(format!("CephFS '{one}' doesn't refuse clients. {must}")),
         _ => Some(format!("CephFSs '{}' and '{}' do not refuse clients. {must}", both[0].0, both[1].0)),
@@ -145,7 +146,7 @@ fn is_ready(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
     }
 }
 
-/// Each of two numbers stands for the other's file system. Whoever mounted one by its number gets the other.
+/// Swaps the FSCIDs of two file systems. A client that mounted one by FSCID gets the other.
 fn swap_numbers(round: &mut Round<'_>, first: FsId, second: FsId) {
     let now = round.now.wall;
     let map = edit(round);

@@ -51,7 +51,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     if !map.filesystems.is_empty() && !map.enable_multiple {
         let text =
-            "this cluster has a file system: to allow for more, use 'ceph fs flag set enable_multiple true'";
+            "this cluster has a file system: to allow more, use 'ceph fs flag set enable_multiple true'";
         return Err(refused(Errno::EINVAL, text));
     }
     let is_taken =
@@ -102,19 +102,19 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         map.default_fs = id;
     }
     map.filesystems.insert(id, Filesystem { mds_map: fs, mirror: MirrorInfo::default() });
-    // Nobody has to wait for the next look at who stands by.
+    // Assign a standby now, without waiting for the next upkeep.
     resize(round, id);
     Ok(Prepared::changed(CommandReply::done(advice + &said)))
 }
 
-/// The number that a new file system gets.
+/// Returns the FSCID for a new file system.
 fn number(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> {
     let map = current(round);
     let Some(wanted) = call.arguments.int("fscid") else {
         let next = i32::try_from(map.next_filesystem_id);
         return next
             .map(FsId)
-            .map_err(|_| refused(Errno::EINVAL, "there are no numbers left for file systems"));
+            .map_err(|_| refused(Errno::EINVAL, "no file system IDs are left"));
     };
     if !force {
         return Err(refused(Errno::EINVAL, "Pass --force to create a file system with a specific ID"));
@@ -127,7 +127,7 @@ fn number(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> 
     }
 }
 
-/// What is to be set from the start: `set VARIABLE VALUE ...`.
+/// Parses the initial settings: `set VARIABLE VALUE ...`.
 fn settings(call: &Call) -> Result<Vec<(&str, &str)>, Failure> {
     let words = call.arguments.texts("set");
     let words = match words.as_slice() {

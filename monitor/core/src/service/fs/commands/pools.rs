@@ -1,4 +1,4 @@
-//! Where a file system keeps its files.
+//! `fs add_data_pool` and `fs rm_data_pool`.
 
 use mon_types::osd::PoolId;
 

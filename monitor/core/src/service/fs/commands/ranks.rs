@@ -1,4 +1,4 @@
-//! What people say of ranks that failed.
+//! Commands for failed and damaged ranks.
 
 use super::{confirmed, refused, role, text};
 use crate::service::Round;

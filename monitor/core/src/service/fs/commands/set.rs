@@ -1,4 +1,4 @@
-//! `fs set`, and switches for all file systems.
+//! `fs set`, and flags that apply to all file systems.
 
 use mon_types::fsmap::{FeatureBits, FsFlags, MdsMap};
 use mon_types::release::{Release, ReleaseNumber};
@@ -17,10 +17,10 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write("fs set_default", "deprecated alias of fs set-default", set_default),
 ];
 
-/// What came of a variable.
+/// The result of setting a variable.
 pub(super) struct Set {
     pub(super) text: String,
-    /// Whether daemons and clients have to hear of it.
+    /// Whether the change must be published to daemons and clients.
     is_news: bool,
 }
 
@@ -38,8 +38,8 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if variable == "max_mds" && release >= Release::Squid && !call.arguments.switch("yes_i_really_mean_it") {
         let told = |info| round.view.maps.fs.health.get(info).is_some_and(|told| !told.metrics.is_empty());
         if fs.daemons.keys().any(told) {
-            let text = "daemons of this file system report warnings: another number of ranks may make it worse; to change \
-                        it all the same, add --yes-i-really-mean-it";
+            let text = "daemons of this file system report warnings: changing max_mds may make them worse; to change \
+                        it anyway, add --yes-i-really-mean-it";
             return Err(refused(Errno::EPERM, text));
         }
     }
@@ -54,7 +54,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, text))
 }
 
-/// Sets a variable of a file system that is about to be in the next map.
+/// Sets a variable in `fs`, which the caller puts into the next map.
 pub(super) fn set_value(
     release: Release,
     fs: &mut MdsMap,
@@ -79,7 +79,7 @@ pub(super) fn set_value(
                 return invalid(text.into());
             }
             fs.max_mds = ranks;
-            // Whoever asks for ranks wants daemons to take them.
+            // Setting max_mds implies that daemons may join.
             fs.flags.set(FsFlags::NOT_JOINABLE, false);
             news("")
         }
@@ -230,7 +230,7 @@ pub(super) fn set_value(
     }
 }
 
-/// The feature that clients of a release had for the first time.
+/// Returns the client feature bit that a release introduced.
 fn first_of(release: ReleaseNumber) -> FeatureBits {
     let bit = match release.0 {
         0..=9 => None,
@@ -264,7 +264,7 @@ fn max_mds(value: &str) -> Result<i32, Failure> {
     }
 }
 
-/// Switches something that is remembered once it was allowed.
+/// Sets or clears a flag, and records that it was once allowed.
 fn allow(fs: &mut MdsMap, flag: FsFlags, value: &str) -> Result<bool, Failure> {
     let on = switch(value)?;
     fs.flags.set(flag, on);
@@ -276,7 +276,7 @@ fn allow(fs: &mut MdsMap, flag: FsFlags, value: &str) -> Result<bool, Failure> {
     Ok(on)
 }
 
-/// Switches something, and says whether it was so already. The words are for off and on: before, and from now on.
+/// Sets or clears a flag. `off_words` and `on_words` each hold the message for "unchanged", then for "changed".
 fn toggle(fs: &mut MdsMap, flag: FsFlags, on: bool, off_words: [&str; 2], on_words: [&str; 2]) -> Set {
     let is_news = fs.flags.contains(flag) != on;
     fs.flags.set(flag, on);

@@ -1,4 +1,4 @@
-//! The map of file systems for programs.
+//! The FSMap as JSON.
 
 use mon_types::compat_set::{CompatSet, FeatureSet};
 use mon_types::fsmap::{Filesystem, FsFlags, FsId, FsMap, MdsInfo, MdsMap};
@@ -10,7 +10,7 @@ use crate::service::fs::commands::client_feature;
 use crate::service::mgr::render::legacy_or_blank;
 use crate::service::monmap::render::addrvec;
 
-/// `ceph fs dump` for programs.
+/// Builds the JSON output of `ceph fs dump`.
 pub(crate) fn json(map: &FsMap, release: Release) -> Value {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
@@ -34,7 +34,7 @@ pub(crate) fn json(map: &FsMap, release: Release) -> Value {
     out.into()
 }
 
-/// One file system for programs.
+/// Builds the JSON of one file system.
 pub(in crate::service::fs) fn filesystem_json(id: FsId, fs: &Filesystem, release: Release) -> Value {
     let mut out = json!({ "mdsmap": mdsmap_json(&fs.mds_map, release), "id": id });
     if fs.mirror.is_on {
@@ -103,7 +103,7 @@ fn mdsmap_json(map: &MdsMap, release: Release) -> Value {
     out.into()
 }
 
-/// What `mds last-seen` and the dumps show of a daemon.
+/// Builds the JSON of a daemon, for `mds last-seen` and the dumps.
 pub(in crate::service::fs) fn daemon_json(info: &MdsInfo) -> Value {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
@@ -137,7 +137,7 @@ pub(in crate::service::fs) fn compat_json(compat: &CompatSet) -> Value {
     })
 }
 
-/// Flags as switches.
+/// Returns each flag as a JSON boolean.
 pub(in crate::service::fs) fn flag_states(flags: FsFlags) -> Value {
     let joinable = ("joinable".to_owned(), Value::from(!flags.contains(FsFlags::NOT_JOINABLE)));
     let others = FsFlags::NAMES.iter().map(|(flag, name)| ((*name).to_owned(), flags.contains(*flag).into()));

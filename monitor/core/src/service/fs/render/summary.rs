@@ -1,4 +1,4 @@
-//! File systems and their daemons in a line or two.
+//! Short summaries of file systems and MDS daemons.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::command::stamp;
 
-/// `ceph mds stat` for people: `a:1 {0=x=up:active} 1 up:standby`.
+/// Formats the plain output of `ceph mds stat`: `a:1 {0=x=up:active} 1 up:standby`.
 pub(in crate::service::fs) fn stat(map: &FsMap) -> String {
     let all = map.filesystems.values().map(|fs| &fs.mds_map);
     let mut parts: Vec<String> = all.clone().map(|fs| format!("{}:{}", fs.fs_name, fs.up.len())).collect();
@@ -34,7 +34,7 @@ pub(in crate::service::fs) fn stat(map: &FsMap) -> String {
     parts.join(" ")
 }
 
-/// What `ceph -s` says of daemons; none where there is no file system.
+/// Returns the `mds:` line of `ceph -s`; `None` if there is no file system.
 pub(crate) fn daemons(map: &FsMap) -> Option<String> {
     let all = || map.filesystems.values().map(|fs| &fs.mds_map);
     let sum = |count: fn(&MdsMap) -> usize| all().map(count).sum::<usize>();
@@ -53,7 +53,7 @@ pub(crate) fn daemons(map: &FsMap) -> Option<String> {
     Some(out).filter(|_| !map.filesystems.is_empty())
 }
 
-/// What `ceph -s` says of file systems; none where there is none.
+/// Returns the `volumes:` line of `ceph -s`; `None` if there is no file system.
 pub(crate) fn volumes(map: &FsMap) -> Option<String> {
     let (mut healthy, mut damaged, mut failed, mut recovering, mut stopped) = (0, 0, 0, 0, 0);
     for fs in map.filesystems.values().map(|fs| &fs.mds_map) {
@@ -76,7 +76,7 @@ pub(crate) fn volumes(map: &FsMap) -> Option<String> {
     Some(out).filter(|_| !map.filesystems.is_empty())
 }
 
-/// What `ceph -s` shows programs.
+/// Builds the `fsmap` object of `ceph -s -f json`.
 pub(crate) fn summary_json(map: &FsMap) -> Value {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
@@ -84,7 +84,7 @@ pub(crate) fn summary_json(map: &FsMap) -> Value {
     if let Some(btime) = map.btime {
         put("btime", stamp::coloned(btime).into());
     }
-    // Stock repeats these keys for each file system: readers see the last.
+    // ceph-mon repeats these keys for each file system, so JSON parsers see the last one.
     if let Some((id, fs)) = map.filesystems.last_key_value() {
         put("id", json!(id));
         put("up", fs.mds_map.up.len().into());

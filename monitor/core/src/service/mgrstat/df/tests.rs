@@ -1,4 +1,4 @@
-//! What stock 20.2.4 printed of a cluster with 4 OSDs and 3 pools, from the same numbers.
+//! Compares the output with that of ceph-mon 20.2.4 for the same statistics: 4 OSDs and 3 pools.
 
 use mon_types::pgmap::{ObjectSum, OsdStats, PoolStats, StoreStatfs};
 use serde_json::Value;
@@ -49,7 +49,7 @@ fn digest() -> PgMapDigest {
 }
 
 #[test]
-fn usage_is_worked_out_as_by_stock() {
+fn usage_matches_ceph_mon() {
     let wanted: Value = serde_json::from_str(JSON).unwrap();
     assert_eq!(value(&digest(), &pools(), true).to_string(), wanted.to_string());
     assert_eq!(text(&digest(), &pools(), true), TEXT);
