@@ -37,13 +37,14 @@ pub(crate) fn compile(out: &Path) -> Result<Vec<PathBuf>> {
     Ok(vec![out.join("libbundled_rocksdb.a"), snappy(out)?, variable("DEP_LZ4_ROOT")?.join("liblz4.a")])
 }
 
-/// Snappy for a RocksDB that `librocksdb-sys` has compiled. That crate compiles Snappy too, unless `SNAPPY_LIB_DIR` is set.
+/// Returns Snappy for a RocksDB that `librocksdb-sys` has compiled. That crate compiles Snappy too, unless
+/// `SNAPPY_LIB_DIR` is set.
 pub(crate) fn snappy_if_missing(out: &Path) -> Result<Vec<PathBuf>> {
     let compiled = variable("DEP_ROCKSDB_OUT_DIR")?.join("libsnappy.a");
     Ok(vec![if compiled.exists() { compiled } else { snappy(out)? }])
 }
 
-/// The monitor writes LZ4, but Ceph's offline tools write Snappy.
+/// Compiles Snappy. The monitor writes LZ4, but Ceph's offline tools write Snappy.
 fn snappy(out: &Path) -> Result<PathBuf> {
     let root = variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR")?;
     let files =

@@ -5,14 +5,15 @@ use std::{env, fs};
 
 use crate::Result;
 
-/// Those of Debian 12 and 13. The monitor writes RocksDB's WAL itself and Ceph must open its stores, so a version is added here
-/// only after `cargo test -p mon-rocksdb` has passed with it, including the cases with Ceph's tools.
+/// The RocksDB versions of Debian 12 and 13. The monitor writes RocksDB's WAL itself and Ceph must open its stores,
+/// so a version is added here only after `cargo test -p mon-rocksdb` has passed with it, including the cases with
+/// Ceph's tools.
 const TESTED: [&str; 2] = ["7.8", "9.10"];
 
 /// Distributions build RocksDB with some of these, and an archive does not say with which. The linker drops the others.
 const DEPENDENCIES: [&str; 7] = ["bz2", "lz4", "numa", "snappy", "uring", "z", "zstd"];
 
-/// The files to link for the RocksDB in one of the usual places.
+/// Returns the files to link for the RocksDB in one of the standard library directories.
 pub(crate) fn find() -> Result<Vec<PathBuf>> {
     let multiarch = format!("/usr/lib/{}-linux-gnu", env::var("CARGO_CFG_TARGET_ARCH")?);
     let folders = [multiarch.as_str(), "/usr/lib64", "/usr/lib", "/usr/local/lib"];
@@ -22,7 +23,7 @@ pub(crate) fn find() -> Result<Vec<PathBuf>> {
     )?)
 }
 
-/// The files to link for the RocksDB in this folder.
+/// Returns the files to link for the RocksDB in `folder`.
 pub(crate) fn inputs(folder: &Path) -> Result<Vec<PathBuf>> {
     let rocksdb =
         library(folder, "rocksdb").ok_or_else(|| format!("{} has no librocksdb", folder.display()))?;
@@ -41,14 +42,15 @@ pub(crate) fn inputs(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok([rocksdb].into_iter().chain(dependencies).collect())
 }
 
-/// An archive on the C++ compiler's own search path.
+/// Finds a static library on the C++ compiler's search path.
 pub(crate) fn compiler_archive(name: &str) -> Option<PathBuf> {
     let mut compiler = cc::Build::new().cpp(true).cargo_metadata(false).try_get_compiler().ok()?.to_command();
     let printed = compiler.arg(format!("-print-file-name=lib{name}.a")).output().ok()?.stdout;
     Some(PathBuf::from(String::from_utf8(printed).ok()?.trim())).filter(|path| path.is_absolute())
 }
 
-/// Prefers the archive: a shared RocksDB pays for every call of its own functions and every thread-local variable.
+/// Finds a library, preferring the static one: in a shared RocksDB, internal calls and thread-local variables are
+/// slower.
 fn library(folder: &Path, name: &str) -> Option<PathBuf> {
     ["a", "so"].iter().map(|ending| folder.join(format!("lib{name}.{ending}"))).find(|path| path.exists())
 }

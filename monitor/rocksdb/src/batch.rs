@@ -1,8 +1,8 @@
-//! A batch of changes in RocksDB's form, which is what a record of a write-ahead log holds.
+//! RocksDB's write batch format. Each WAL record holds one batch.
 //!
 //! ```text
-//! batch    le64 number of the first change | le32 count | entries
-//! entry    1 key value | 0 key | 15 start end | 3 filling, which is no change
+//! batch    le64 first sequence number | le32 count | entries
+//! entry    1 key value | 0 key | 15 start end | 3 padding (not counted)
 //! string   varint length | bytes
 //! ```
 //! Source: RocksDB's `db/write_batch.cc`.
@@ -15,11 +15,11 @@ const PUT: u8 = 1;
 const FILLING: u8 = 3;
 const ERASE_RANGE: u8 = 15;
 
-/// What a filling takes besides its zeros.
+/// Size of a padding entry in bytes, without its zeros.
 pub(crate) const FILLING_HEADER: usize = 3;
 pub(crate) const HEADER: usize = 12;
 
-/// A batch in the making.
+/// A write batch under construction.
 #[derive(Debug)]
 pub(crate) struct Batch {
     bytes: Vec<u8>,
@@ -27,18 +27,18 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    /// With room for so many bytes of entries.
-    pub(crate) fn new(first: u64, room: usize) -> Self {
-        let mut bytes = Vec::with_capacity(HEADER + room);
+    /// Creates a batch that starts at sequence number `first`, with capacity for `capacity` bytes of entries.
+    pub(crate) fn new(first: u64, capacity: usize) -> Self {
+        let mut bytes = Vec::with_capacity(HEADER + capacity);
         bytes.extend(first.to_le_bytes());
         bytes.resize(HEADER, 0);
         Self { bytes, count: 0 }
     }
 
-    /// The most bytes that a change adds.
+    /// Returns the maximum number of bytes that `op` adds to a batch.
     pub(crate) fn size_max(op: &Op) -> usize {
-        const AROUND: usize = 1 + 2 * (5 + 1);
-        AROUND
+        const OVERHEAD: usize = 1 + 2 * (5 + 1);
+        OVERHEAD
             + match op {
                 Op::Put { prefix, key, value } => prefix.len() + key.len() + value.len(),
                 Op::Erase { prefix, key } => prefix.len() + key.len(),
@@ -52,7 +52,7 @@ impl Batch {
             Op::Put { prefix, key, value } => self.set(prefix, key, Some(value)),
             Op::Erase { prefix, key } => self.set(prefix, key, None),
             Op::EraseRange { prefix, start, end } if start < end => self.erase_range(prefix, start, end),
-            // RocksDB refuses a reversed range; nothing is in it.
+            // RocksDB rejects a reversed range, which is empty anyway.
             Op::EraseRange { .. } | Op::Compact { .. } => {}
         }
     }
@@ -84,12 +84,12 @@ impl Batch {
         &self.bytes
     }
 
-    /// Its entries, for [`entries`].
+    /// Returns the encoded entries, which [`entries`] decodes.
     pub(crate) fn into_entries(self) -> Bytes {
         Bytes::from(self.bytes).slice(HEADER..)
     }
 
-    /// The number of the first change of a batch, and how many it has.
+    /// Returns the first sequence number and the entry count of an encoded batch.
     pub(crate) fn span(record: &[u8]) -> Option<(u64, u64)> {
         let (first, rest) = record.split_first_chunk::<8>()?;
         let count = rest.first_chunk::<4>()?;
@@ -112,15 +112,15 @@ impl Batch {
     }
 }
 
-/// What must come before so many zeros at the end of a batch. They are fewer than 16,384.
+/// Returns the header of a padding entry of `zeros` bytes at the end of a batch. `zeros` must be below 16,384.
 pub(crate) fn filling_header(zeros: usize) -> [u8; FILLING_HEADER] {
     [FILLING, zeros as u8 | 0x80, (zeros >> 7) as u8]
 }
 
-/// A change with RocksDB's keys.
+/// A batch entry with raw RocksDB keys.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Entry<'a> {
-    /// Without a value the key goes.
+    /// A put, or a delete if there is no value.
     Set {
         key: &'a [u8],
         value: Option<&'a [u8]>,
@@ -131,7 +131,7 @@ pub(crate) enum Entry<'a> {
     },
 }
 
-/// Reads entries that a [`Batch`] has made, each with the offset of its end.
+/// Decodes the entries of a [`Batch`], each with its end offset.
 pub(crate) fn entries(bytes: &[u8]) -> impl Iterator<Item = (Entry<'_>, usize)> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -145,7 +145,7 @@ pub(crate) fn entries(bytes: &[u8]) -> impl Iterator<Item = (Entry<'_>, usize)> 
     })
 }
 
-/// The same as ops, whose values are parts of the bytes.
+/// Decodes the entries as ops. Their values are slices of `bytes`.
 pub(crate) fn ops(bytes: &Bytes) -> impl Iterator<Item = Op> {
     entries(bytes).map(|(entry, _)| {
         let (Entry::Set { key: raw, .. } | Entry::EraseRange { start: raw, .. }) = entry;
@@ -161,8 +161,8 @@ pub(crate) fn ops(bytes: &Bytes) -> impl Iterator<Item = Op> {
     })
 }
 
-/// Prefix and key of an [`Entry`].
-#[expect(clippy::expect_used, reason = "`Batch::key` made it of two strings and a NUL")]
+/// Splits the raw key of an [`Entry`] into prefix and key.
+#[expect(clippy::expect_used, reason = "`Batch::put_key` built it from two strings and a NUL")]
 pub(crate) fn split_key(raw: &[u8]) -> (&str, &str) {
     std::str::from_utf8(raw).ok().and_then(|raw| raw.split_once('\0')).expect("a key is text with a prefix")
 }
@@ -180,21 +180,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_has_the_bytes_that_rocksdb_makes_and_reads_them_again() {
-        let (mut ours, mut theirs) = (Batch::new(0, 0), rocksdb::WriteBatch::default());
+    fn batch_matches_rocksdb_encoding_and_round_trips() {
+        let (mut batch, mut reference) = (Batch::new(0, 0), rocksdb::WriteBatch::default());
         for length in [0, 125, 126, 127, 128, 16_383, 16_384, 3 << 20] {
             let (key, value) = ("k".repeat(length % 1000), vec![7; length]);
-            ours.set("p", &key, Some(&value));
-            theirs.put(format!("p\0{key}"), value);
+            batch.set("p", &key, Some(&value));
+            reference.put(format!("p\0{key}"), value);
         }
-        ours.set("p", "gone", None);
-        theirs.delete("p\0gone");
-        ours.erase_range("q", "a", "b");
-        theirs.delete_range("q\0a", "q\0b");
-        assert!(ours.bytes() == theirs.data());
-        assert_eq!(Batch::span(ours.bytes()), Some((0, 10)));
+        batch.set("p", "gone", None);
+        reference.delete("p\0gone");
+        batch.erase_range("q", "a", "b");
+        reference.delete_range("q\0a", "q\0b");
+        assert!(batch.bytes() == reference.data());
+        assert_eq!(Batch::span(batch.bytes()), Some((0, 10)));
         let mut again = Batch::new(0, 0);
-        ops(&ours.into_entries()).for_each(|op| again.add(&op));
-        assert!(again.bytes() == theirs.data());
+        ops(&batch.into_entries()).for_each(|op| again.add(&op));
+        assert!(again.bytes() == reference.data());
     }
 }

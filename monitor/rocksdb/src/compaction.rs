@@ -1,5 +1,5 @@
-//! Compactions run in a thread of their own: one may take seconds, and no write may wait for it. Most are hints, which
-//! may be dropped; a compaction of everything is a command, whose end is reported.
+//! The compaction thread. A compaction may take seconds, and no write may wait for it. Range compactions are hints,
+//! which may be dropped. A full compaction is a command, whose completion is reported.
 
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,16 +13,16 @@ use rocksdb::CompactOptions;
 use crate::content::Content;
 use crate::raw::{KeyRange, merged};
 
-/// Limit of waiting hints. Others are dropped, as RocksDB compacts by itself later.
+/// Maximum number of queued hints. Further hints are dropped: RocksDB compacts automatically later.
 const WAITING_MAX: usize = 64;
 
 const REST: Duration = Duration::from_secs(60);
 
-/// Callers that wait for a compaction of everything.
+/// Callbacks that wait for a full compaction.
 type Waiters = Arc<Mutex<Vec<Compacted>>>;
 
 pub(crate) struct Compactor {
-    /// None once it is being dropped.
+    /// `None` while the compactor is being dropped.
     hints: Option<SyncSender<KeyRange>>,
     thread: Option<JoinHandle<()>>,
     waiters: Waiters,
@@ -47,24 +47,24 @@ impl Compactor {
         })
     }
 
-    /// Whether the last hint was long ago.
+    /// Returns whether `HINT_INTERVAL` has passed since the last hint.
     pub(crate) fn is_rested(&self) -> bool {
         self.last_hint.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= REST
     }
 
-    /// Suggests to compact a range.
+    /// Requests a best-effort compaction of a range.
     pub(crate) fn hint(&self, range: KeyRange) {
         *self.last_hint.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
         if let Some(hints) = &self.hints {
-            // Full: dropped, see WAITING_MAX.
+            // If the queue is full, the hint is dropped: see `QUEUED_HINTS_MAX`.
             let _ = hints.try_send(range);
         }
     }
 
-    /// Compacts everything. Callers at the same time share one compaction.
+    /// Compacts the whole store. Concurrent callers share one compaction.
     pub(crate) fn compact_all(&self, done: Compacted) {
         self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(done);
-        // Wakes the thread; if hints fill its queue, it has not taken them yet and will look here when it does.
+        // Wakes the thread. If its queue is full, it will see the waiter when it takes the queued hints.
         self.hint((Vec::new(), Vec::new()));
     }
 }
@@ -72,10 +72,10 @@ impl Compactor {
 impl Drop for Compactor {
     fn drop(&mut self) {
         self.hints = None;
-        // Ends a compaction that is under way; what it did not finish is done another time.
+        // Cancels a running compaction. RocksDB does the remaining work later.
         self.content.db.cancel_all_background_work(true);
         if let Some(thread) = self.thread.take() {
-            // A panic there has been reported by the panic hook; closing goes on.
+            // The panic hook has already reported a panic of the thread; continue closing.
             let _ = thread.join();
         }
     }
@@ -83,12 +83,12 @@ impl Drop for Compactor {
 
 fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
     let mut options = CompactOptions::default();
-    // Otherwise flushes of the memtable would wait for it, and writes for them.
+    // Otherwise memtable flushes would wait for the compaction, and writes would wait for the flushes.
     options.set_exclusive_manual_compaction(false);
     while let Ok(first) = waiting.recv() {
         let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
-        // What was erased lately is not known to RocksDB yet.
+        // Flush first: RocksDB has not seen the recent deletes yet.
         let flushed = content.flush();
         if !served.is_empty() {
             let flushed = flushed.and_then(|()| content.retire_all());
@@ -98,12 +98,12 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         }
         ranges.sort();
         ranges.dedup();
-        // An empty range only woke us for somebody who was served before.
+        // An empty range is only the wake-up for a waiter that has already been served.
         ranges.retain(|(_, end)| !end.is_empty());
         for (start, end) in merged(ranges) {
             content.db.compact_range_opt(Some(start), Some(end), &options);
         }
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
-    left.into_iter().for_each(|done| done(Err(StoreError::Backend("it was closed first".into()))));
+    left.into_iter().for_each(|done| done(Err(StoreError::Backend("the store was closed before the compaction ran".into()))));
 }

@@ -1,7 +1,7 @@
-//! The places of a store's content, and its way through them.
+//! The write path of the store: WAL, memory, parked values and SST files.
 //!
 //! ```text
-//!   append --> journal (disk)     add --> recent (memory) --flush--> parked in its log --retire--> RocksDB's tables
+//!   append --> WAL (disk)         add --> recent (memory) --flush--> parked in its WAL --retire--> SST files
 //!                                                           '------------- short values ------------^
 //! ```
 
@@ -24,44 +24,45 @@ use crate::raw::{self, failed};
 use crate::recent::Recent;
 use crate::snapshot::Snapshot;
 
-/// What the threads of an open store share.
+/// State shared by the threads of an open store.
 pub(crate) struct Content {
-    // Before the database, which holds the lock on the folder.
+    // Dropped before the database, which holds the lock on the directory.
     journal: Mutex<Journal>,
     recent: Mutex<Recent>,
     pub(crate) db: DB,
-    /// Held while tables are written. Taken before the others.
+    /// Held while SST files are written. Lock it before the other mutexes.
     flushing: Mutex<Parking>,
-    /// When the disk was last found to have room, and how many bytes were appended since.
+    /// Time of the last successful free-space check, and the bytes appended since.
     had_room: Mutex<Option<(Instant, u64)>>,
-    /// After it nothing is written: what reached the disk is unknown.
+    /// The first write error. Nothing is written after it, because the state on disk is unknown.
     failure: OnceLock<StoreError>,
     pub(crate) path: PathBuf,
 }
 
-/// How long values stay in their logs. Whoever opens the store replays all of these.
+/// Limits on how long values stay parked in WAL files. All those files are replayed when the store is opened.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Parking {
     pub(crate) time: Duration,
     pub(crate) logs_max: u64,
 }
 
-/// Ceph's 750 Paxos values take 20 logs when each has the writes of a hundred clients.
+/// Ceph's 750 Paxos values fill 20 WAL files when each holds the writes of a hundred clients.
 const PARKING: Parking = Parking { time: Duration::from_secs(10), logs_max: 32 };
-/// So small a part of a log is not worth waiting for: a new log costs more than to put it into a table.
+/// A WAL file is retired early if its live values are at most its size divided by this: flushing them to an SST
+/// file costs less than creating a new WAL file.
 const LITTLE_LEFT: u64 = 64;
-/// So many times the room of the logs must be free.
+/// Parking needs free disk space of this many times the size of the WAL files that it keeps.
 const ROOM_FOR_PARKING: u64 = 16;
 
-/// What a log or a compaction may want to write at any moment.
+/// Bytes that must stay free, because the WAL or a compaction may write that much at any moment.
 pub(crate) const RESERVE_BYTES: u64 = 4 << 20;
 
-/// A measurement counts for so many bytes of writes, and for so long.
+/// A free-space check is valid for this many written bytes, and for `SPACE_CHECK_INTERVAL`.
 const MEASURED_BYTES: u64 = RESERVE_BYTES / 4;
 const MEASURED_FOR: Duration = Duration::from_millis(20);
 
 impl Content {
-    /// What was replayed from logs must be in tables.
+    /// Starts a new WAL. Everything replayed from old WAL files must already be in SST files.
     pub(crate) fn new(db: DB, path: PathBuf) -> std::io::Result<Self> {
         let journal = Journal::begin(&path, db.latest_sequence_number())?.into();
         Ok(Self {
@@ -80,38 +81,38 @@ impl Content {
         lock(&self.journal).log_bytes = log_bytes;
     }
 
-    /// Writes changes to the journal. They cannot be read before they are [added](Content::add).
+    /// Writes changes to the WAL. Readers do not see them until they are [added](Content::add).
     pub(crate) fn append(&self, writes: &[Arc<Transaction>], sync: bool) -> Result<Appended, StoreError> {
         if lock(&self.journal).is_overfull() {
-            // Tables are written more slowly than logs: writers wait, instead of filling the memory.
+            // Backpressure: flushes are slower than WAL writes, so writers wait instead of filling the memory.
             drop(lock(&self.flushing));
         }
-        let had_room = lock(&self.had_room).as_mut().is_some_and(|(at, since)| {
+        let checked_recently = lock(&self.had_room).as_mut().is_some_and(|(at, since)| {
             *since += writes.iter().map(|write| write.size_bytes()).sum::<u64>();
             *since < MEASURED_BYTES && at.elapsed() < MEASURED_FOR
         });
-        if !had_room {
+        if !checked_recently {
             self.check_room(0)?;
         }
         self.with_journal(|journal| journal.append(writes, sync))
     }
 
-    /// In the order in which they were appended.
+    /// Makes a record visible to readers. Records must be added in the order in which they were appended.
     pub(crate) fn add(&self, appended: Appended) {
         lock(&self.recent).add(appended);
     }
 
-    /// Puts all changes that were added into tables, or parks them.
+    /// Writes all added changes to an SST file, or parks them.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         self.with_tables(|parking| {
             let (records, sequence) = lock(&self.recent).freeze();
             if !records.is_empty() {
-                // Tables must never be ahead of the logs, whose replay would undo a part of what they have.
+                // SST files must never be ahead of the WAL, whose replay would undo a part of their content.
                 let current =
                     self.with_journal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
                 let net = NetEffect::of(&records);
                 self.check_room(net.size_bytes())?;
-                // To read the log that is being written could leave its old pages in the cache.
+                // Reading the current WAL file could leave stale pages of it in the page cache.
                 let parks_before = if parking.logs_max > 0 { current } else { 0 };
                 let others = lock(&self.recent).parked.take(&net, parks_before);
                 let mut table = NextTable::new(&self.db);
@@ -127,15 +128,16 @@ impl Content {
         })
     }
 
-    /// Gives up the oldest log if it is due, or if it has little left and is wanted for the next. Returns when to ask again.
+    /// Retires the oldest WAL file if it is due, or if few live values remain in it and it is needed for reuse.
+    /// Returns the delay until the next check.
     pub(crate) fn retire(&self) -> Result<Option<Duration>, StoreError> {
         self.with_tables(|parking| self.retire_by(parking))
     }
 
-    /// Leaves nothing parked.
+    /// Retires all flushed WAL files, so that no value stays parked.
     pub(crate) fn retire_all(&self) -> Result<(), StoreError> {
         let count = lock(&self.journal).flushed_logs().count();
-        // One at a time, so that flushes can come between.
+        // One at a time, so that flushes can run in between.
         (0..count).try_for_each(|_| {
             self.with_tables(|parking| self.retire_by(Parking { logs_max: 0, ..parking }).map(drop))
         })
@@ -171,19 +173,20 @@ impl Content {
         Ok(oldest().map(|(_, left, _)| left))
     }
 
-    /// A failure is final, and is reported by the next write, too.
+    /// Runs `work` under the flush lock. A failure is permanent, and the next write reports it too.
     fn with_tables<T>(&self, work: impl FnOnce(Parking) -> Result<T, StoreError>) -> Result<T, StoreError> {
         let parking = lock(&self.flushing);
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
         }
-        // A disk that cannot be measured gets no parking; `check_room` reports it before anything is written.
+        // If free space cannot be measured, nothing is parked; `check_free_space` reports the error before any
+        // write.
         let free = DiskSpace::measure(&self.path).map_or(0, |space| space.bytes_available);
         let logs_max = parking.logs_max.min(free / ROOM_FOR_PARKING / LOG_BYTES);
         work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())
     }
 
-    /// Only flushes wait for it; writers go on.
+    /// Takes a snapshot. This blocks flushes, but not writers.
     pub(crate) fn snapshot(&self) -> Result<Snapshot<'_>, StoreError> {
         let _flushing = lock(&self.flushing);
         let (parked, records) = {
@@ -193,7 +196,7 @@ impl Content {
         Snapshot::new(&self.db, &parked, &records)
     }
 
-    /// Makes a store in a new folder that has everything that was appended.
+    /// Creates a checkpoint in a new directory, with everything that was appended.
     pub(crate) fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
         self.check_room(0)?;
         let (_flushing, journal) = (lock(&self.flushing), lock(&self.journal));
@@ -213,7 +216,7 @@ impl Content {
             return Err(failure.clone());
         }
         let failure = |error: std::io::Error| {
-            let why = format!("writing the log in {}: {error}", self.path.display());
+            let why = format!("writing the WAL in {}: {error}", self.path.display());
             match error.kind() {
                 ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreError::NoSpace(why),
                 _ => StoreError::Backend(why),
@@ -222,15 +225,15 @@ impl Content {
         work(&mut journal).map_err(|error| self.failure.get_or_init(|| failure(error)).clone())
     }
 
-    /// Debian's RocksDB aborts the process when an append finds the disk full: we end before that, with our own
-    /// message and exit code.
+    /// Fails if the disk is nearly full. Debian's RocksDB aborts the process when an append finds the disk full, so
+    /// the monitor exits before that, with its own message and exit code.
     fn check_room(&self, bytes: usize) -> Result<(), StoreError> {
         let measured = DiskSpace::measure(&self.path);
         let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
         let needed = RESERVE_BYTES + bytes as u64;
-        let has_room = free.bytes_available >= needed;
-        *lock(&self.had_room) = has_room.then(|| (Instant::now(), 0));
-        if has_room {
+        let has_space = free.bytes_available >= needed;
+        *lock(&self.had_room) = has_space.then(|| (Instant::now(), 0));
+        if has_space {
             return Ok(());
         }
         Err(StoreError::NoSpace(format!(
@@ -242,7 +245,7 @@ impl Content {
     }
 }
 
-/// RocksDB changes only by what is frozen or parked, and that stays on top of it for as long as a reader holds the lock.
+/// RocksDB only receives frozen or parked changes, and those shadow it for as long as a reader holds the lock.
 impl KvRead for Content {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
         let mut recent = lock(&self.recent);
@@ -261,7 +264,7 @@ impl KvRead for Content {
     }
 }
 
-/// A panic of another thread ends the process, so nothing is done on what it has left.
+/// Locks a mutex and ignores poisoning: a panic in another thread stops the process, so nothing acts on its state.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

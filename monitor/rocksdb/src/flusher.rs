@@ -1,5 +1,5 @@
-//! The thread that puts the content of finished logs into tables, and retires them. It is not that of compactions, which
-//! may take seconds.
+//! The thread that flushes finished WAL files to SST files and retires them. It is separate from the compaction
+//! thread, because a compaction may take seconds.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -10,9 +10,9 @@ use mon_types::kv::StoreError;
 
 use crate::content::Content;
 
-/// Dropping it finishes the flush that was asked for.
+/// Handle of the flush thread. Dropping it completes the requested flush.
 pub(crate) struct Flusher {
-    /// None once it is being dropped.
+    /// `None` while the flusher is being dropped.
     orders: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -26,10 +26,10 @@ impl Flusher {
         Ok(Self { orders: Some(orders), thread: Some(thread) })
     }
 
-    /// Has everything flushed that was added by now.
+    /// Requests a flush of everything added so far.
     pub(crate) fn wake(&self) {
         if let Some(orders) = &self.orders {
-            // Full: the flush that waits will take it along.
+            // If the queue is full, the queued flush covers this request.
             let _ = orders.try_send(());
         }
     }
@@ -51,7 +51,7 @@ impl Drop for Flusher {
     fn drop(&mut self) {
         self.orders = None;
         if let Some(thread) = self.thread.take() {
-            // A panic there has been reported by the panic hook; closing goes on.
+            // The panic hook has already reported a panic of the thread; continue closing.
             let _ = thread.join();
         }
     }

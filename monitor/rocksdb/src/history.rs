@@ -1,19 +1,19 @@
-//! Checks whether a closed store still has all changes that ever reached the disk. It reads the files before RocksDB
-//! opens them.
+//! Integrity check of a closed store: does it still have every change that reached the disk? The check reads the
+//! files before RocksDB opens them.
 //!
 //! ```text
 //! changes   1 ................. 700 | 701 ... 912 | 913 ... 1004 | (torn)
-//!           tables, say MANIFEST      7.log         9.log
+//!           in SSTs, per MANIFEST     7.log         9.log
 //!           or SYNCED
-//!                                              SYNCED says: at least up to 950
+//!                                              SYNCED: at least up to 950
 //! ```
-//! RocksDB checks each file alone: it treats an invalid record as the end of a log or manifest, and does not notice a
-//! missing log. That is right after a power cut, where such records are writes that were never acknowledged, and wrong
-//! for damage. Two things distinguish them: changes are numbered without gaps, and [`SyncedMark`](crate::mark) says how
-//! far they were synced.
+//! RocksDB checks each file on its own: it treats an invalid record as the end of a WAL file or manifest, and does
+//! not notice a missing WAL file. That is right after a power cut, where such records are unacknowledged writes,
+//! and wrong for corruption. Two things distinguish the cases: sequence numbers have no gaps, and
+//! [`SyncedMark`](crate::mark) records how far they were synced.
 //!
-//! A torn end is cut off here, because RocksDB does not always do so: it refuses a manifest with a torn record of full
-//! length, and skips a hole of zeros in a log.
+//! A torn tail is truncated here, because RocksDB does not always do so: it rejects a manifest with a torn record
+//! of full length, and skips a run of zeros in a WAL file.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -27,15 +27,15 @@ use crate::mark::Synced;
 /// Result of the check.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum History {
-    /// Everything is there. These ends are torn writes that were never acknowledged.
+    /// Nothing is missing. The listed tails are torn writes that were never acknowledged.
     Whole { torn: Vec<Tail> },
     /// Changes are missing.
     Broken(String),
-    /// A format that this program does not write: only RocksDB can judge it.
+    /// A format that moncluster does not write, so only RocksDB can check it.
     Foreign,
 }
 
-/// A file to be cut off at a length.
+/// A file with a torn tail, and the length to truncate it to.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Tail {
     path: PathBuf,
@@ -51,7 +51,7 @@ impl History {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Foreign),
             Err(error) => return Err(error),
         };
-        // One at a time: there may be dozens.
+        // Read one file at a time: there may be dozens.
         let mut failure = Ok(());
         let logs = log_files(folder)?.into_iter().map_while(|(number, path)| {
             let content = std::fs::read(&path).map_err(|error| failure = Err(error)).ok()?;
@@ -61,7 +61,7 @@ impl History {
         failure.map(|()| history)
     }
 
-    /// Cuts off torn ends.
+    /// Truncates torn tails.
     pub(crate) fn mend(torn: &[Tail]) -> io::Result<()> {
         for Tail { path, length } in torn {
             let file = OpenOptions::new().write(true).open(path)?;
@@ -72,7 +72,7 @@ impl History {
     }
 }
 
-/// The manifest that CURRENT names; none when it names none.
+/// Returns the number and path of the manifest that CURRENT names, or `None` if it names none.
 pub(crate) fn current_manifest(folder: &Path) -> io::Result<Option<(u64, PathBuf)>> {
     let current = match std::fs::read(folder.join("CURRENT")) {
         Ok(current) => current,
@@ -86,7 +86,7 @@ pub(crate) fn current_manifest(folder: &Path) -> io::Result<Option<(u64, PathBuf
     Ok(number.map(|number: u64| (number, folder.join(format!("MANIFEST-{number:06}")))))
 }
 
-/// The length of a file that is on disk now.
+/// Syncs a file and returns the length that is known to be on disk.
 pub(crate) fn synced_length(file: &File) -> io::Result<u64> {
     // The length comes first: bytes that are added during the sync may not be on disk after it.
     let length = file.metadata()?.len();
@@ -94,7 +94,7 @@ pub(crate) fn synced_length(file: &File) -> io::Result<u64> {
     Ok(length)
 }
 
-/// In the order of their numbers.
+/// Lists the WAL files, sorted by number.
 pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut logs = Vec::new();
     for entry in std::fs::read_dir(folder)? {
@@ -122,7 +122,7 @@ fn judge(
         if number == synced.manifest && (edits.end as u64) < synced.manifest_bytes {
             let Synced { manifest_bytes, .. } = synced;
             return broken(format!(
-                "MANIFEST-{number:06} makes sense up to byte {}, but {manifest_bytes} were on disk already",
+                "MANIFEST-{number:06} is valid up to byte {}, but {manifest_bytes} were on disk already",
                 edits.end
             ));
         }
@@ -145,15 +145,15 @@ fn judge(
                 break;
             }
             let Some((first, count)) = Batch::span(record) else {
-                return broken(format!("{number:06}.log holds what is no batch of changes"));
+                return broken(format!("{number:06}.log holds an invalid write batch"));
             };
             let fits = match expected {
-                // Only the mark knows where the journal's numbers begin.
+                // Only the mark records where the WAL's sequence numbers begin.
                 None => first <= in_tables + 1 || (log.is_numbered && synced.is_none()),
                 Some(expected) => first == expected,
             };
-            // Logs are synced together. After a power cut the end of one may be lost, and the next one, which was begun
-            // meanwhile, may not be. Neither was acknowledged; otherwise the mark shows it below.
+            // WAL files are synced together. A power cut may lose the tail of one and keep the next one, which was
+            // started meanwhile. Neither was acknowledged; otherwise the check against the mark below fails.
             if !fits {
                 let before = expected.unwrap_or(in_tables + 1);
                 let why = format!("changes {before} to {} are missing before {number:06}.log", first - 1);
@@ -167,7 +167,7 @@ fn judge(
             expected = Some(first + count);
             last = last.max((first + count).saturating_sub(1));
         }
-        // A torn write is the end. Everything after it was written later, and never acknowledged either.
+        // A torn write ends the WAL. Everything after it was written later, and never acknowledged either.
         ended |= log.is_torn();
         if log.records.is_empty() {
             end = 0;
@@ -176,8 +176,8 @@ fn judge(
             torn.push(Tail { path, length: end as u64 });
         }
     }
-    // A log of the journal overrides the tables, and must go as far as they do. Whoever has opened the store since, with a
-    // new manifest, counts on from the tables' own numbers.
+    // The WAL overrides the SST files, so it must reach at least as far as they do. A program that has opened the
+    // store since, with a new manifest, continues from the sequence numbers of the SST files.
     if expected.is_none() || synced.is_some_and(|synced| number > synced.manifest) {
         last = last.max(in_tables);
     }
@@ -200,7 +200,7 @@ mod tests {
 
     const MANIFEST: u64 = 5;
 
-    /// A manifest that says: logs from 7 on, changes up to 700 in tables.
+    /// Builds a manifest: WAL files from 7 on are needed, and changes up to 700 are in SST files.
     fn manifest() -> Vec<u8> {
         written(&[&[2, 7, 4, 0xbc, 5]])
     }
@@ -230,18 +230,18 @@ mod tests {
     }
 
     #[test]
-    fn numbers_without_gaps_up_to_the_mark_are_whole() {
+    fn contiguous_sequence_up_to_the_mark_is_intact() {
         let logs = [(6, log(&[(1, 1)])), (7, log(&[(701, 3), (704, 0), (704, 1)])), (9, log(&[(705, 2)]))];
         let whole = History::Whole { torn: Vec::new() };
         assert_eq!(judged(&manifest(), &logs, synced(706)), whole);
         assert_eq!(judged(&manifest(), &[], synced(700)), whole);
-        // Changes that are in tables as well as in a log, after a power cut in mid-flush.
+        // Changes that are in both an SST file and the WAL, after a power cut during a flush.
         assert_eq!(judged(&manifest(), &[(7, log(&[(690, 11)]))], synced(700)), whole);
         assert!(is_broken(&judged(&manifest(), &logs, synced(707)), "ends with change 706"));
     }
 
     #[test]
-    fn logs_are_needed_from_where_the_mark_says() {
+    fn wal_is_required_after_the_retired_sequence() {
         let mark = |sequence, retired| synced(sequence).map(|synced| Synced { retired, ..synced });
         let logs = [(7, log(&[(5001, 3), (5004, 2)])), (8, log(&[(5006, 2)]))];
         let whole = History::Whole { torn: Vec::new() };
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_log_is_cut_with_all_that_was_written_later() {
+    fn torn_wal_is_truncated_with_all_later_writes() {
         let (whole, mut torn) = (log(&[(701, 3)]), log(&[(701, 3), (704, 2)]));
         torn[whole.len() + 9] ^= 1;
         let logs = [(7, torn), (9, log(&[(706, 2)]))];
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_manifest_is_cut_and_a_damaged_one_is_not() {
+    fn torn_manifest_is_truncated_and_damaged_one_rejected() {
         let mut longer = manifest();
         longer.extend([0; 30]);
         let tails = vec![Tail { path: "m".into(), length: manifest().len() as u64 }];
@@ -284,22 +284,23 @@ mod tests {
         assert_eq!(judged(&longer, &[], None), History::Whole { torn: Vec::new() });
         let mut damaged = manifest();
         damaged[9] ^= 1;
-        assert!(is_broken(&judged(&damaged, &[], synced(0)), "makes sense up to byte 0"));
+        assert!(is_broken(&judged(&damaged, &[], synced(0)), "is valid up to byte 0"));
         let newer = Synced { manifest: MANIFEST + 1, ..synced(0).unwrap() };
         assert!(is_broken(&judged(&manifest(), &[], Some(newer)), "6 is newer"));
     }
 
-    /// Found by a cut: the end of a log was lost, the log begun after it was not, and the whole store was refused.
+    /// Regression, found by a power cut test: the tail of a WAL file was lost, the next file was not, and the whole
+    /// store was rejected.
     #[test]
-    fn a_log_that_goes_on_behind_a_lost_end_is_cut_off() {
+    fn wal_file_after_a_lost_tail_is_truncated() {
         let logs = [(7, log(&[(701, 10)])), (9, log(&[(721, 5)]))];
         let paths = logs.map(|(number, content)| (number, PathBuf::from(format!("{number}.log")), content));
-        let judged = |synced| judge((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
+        let check = |synced| judge((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
         let torn = vec![Tail { path: "9.log".into(), length: 0 }];
-        assert_eq!(judged(synced(710)), History::Whole { torn });
+        assert_eq!(check(synced(710)), History::Whole { torn });
         assert!(
-            matches!(judged(synced(711)), History::Broken(why) if why.contains("711 to 720 are missing"))
+            matches!(check(synced(711)), History::Broken(why) if why.contains("711 to 720 are missing"))
         );
-        assert!(matches!(judged(None), History::Broken(why) if why.contains("711 to 720 are missing")));
+        assert!(matches!(check(None), History::Broken(why) if why.contains("711 to 720 are missing")));
     }
 }

@@ -11,7 +11,7 @@ use crate::open_error::OpenError;
 
 static OPEN: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
-/// A store's place in the list, until it is dropped.
+/// Guard that keeps a store in the list until it is dropped.
 pub(crate) struct InUse(PathBuf);
 
 impl InUse {
@@ -30,7 +30,7 @@ impl Drop for InUse {
     }
 }
 
-// Nothing can panic while it is held.
+// Nothing can panic while the lock is held.
 fn list() -> MutexGuard<'static, BTreeSet<PathBuf>> {
     OPEN.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,14 +1,16 @@
-//! The write-ahead logs. They have RocksDB's form and names, and whoever opens the store replays them, stock Ceph too. But
-//! they are written here, and RocksDB gets their content later and without a log of its own (`recent.rs`).
+//! The write-ahead log (WAL). Its files have RocksDB's format and names, so any program that opens the store
+//! replays them, including unmodified Ceph. But this module writes them, and RocksDB gets their content later, with
+//! its own WAL disabled (`recent.rs`).
 //!
 //! ```text
-//!   SPARE --renamed--> 13.log, written over --full--> finished --its content is in tables or erased--> SPARE
+//!   SPARE --renamed--> 13.log, overwritten --full--> finished --its content is in SSTs or deleted--> SPARE
 //! ```
-//! A sync of a file that does not grow takes less than half as long, and RocksDB reuses its logs only if it may skip
-//! damaged records. Two things keep its numbers and ours apart:
-//! * **Files.** RocksDB ignores logs with a lower number than its own. That one stays empty, so it never begins another.
-//! * **Changes.** Ours begin [`SEQUENCE_GAP`] above RocksDB's, which then counts no more changes than we do. So a replay
-//!   overrides whatever tables have of the same changes, and must go at least as far as they do.
+//! Syncing a file that does not grow takes less than half as long, and RocksDB recycles WAL files only if it may
+//! skip damaged records. RocksDB's numbers and moncluster's are kept apart in two ways:
+//! * **File numbers.** RocksDB ignores WAL files with a lower number than its own. Its own stays empty, so it never
+//!   starts another.
+//! * **Sequence numbers.** moncluster's start [`SEQUENCE_GAP`] above RocksDB's, which then advance no faster. So a
+//!   replay overrides the same changes in SST files, and must reach at least as far as they do.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -25,54 +27,54 @@ use crate::history::log_files;
 use crate::log_writer::{LogWriter, Place};
 use crate::mark::SyncedMark;
 
-/// More changes than all logs can hold.
+/// More changes than all WAL files together can hold.
 const SEQUENCE_GAP: u64 = 1 << 28;
-/// A log that is this long is finished. The content of two can be in memory.
+/// Size in bytes at which a WAL file is finished. The content of two files can be in memory.
 pub(crate) const LOG_BYTES: u64 = 8 << 20;
-/// A log that is not needed any more. RocksDB leaves files alone whose names mean nothing to it.
+/// Name of a retired WAL file that is kept for reuse. RocksDB ignores files with unknown names.
 const SPARE_FILE: &str = "SPARE";
 
-/// The logs of an open store, and the mark that says how much they must hold.
+/// The WAL files of an open store, and the mark that records how much they must hold.
 pub(crate) struct Journal {
     folder: PathBuf,
     log: LogWriter,
-    /// The logs before it, oldest first.
+    /// The earlier WAL files, oldest first.
     finished: VecDeque<Finished>,
-    /// The last change that has left the memory.
+    /// Sequence number of the last change that was flushed from memory.
     flushed: u64,
     has_spare: bool,
-    /// The last change that was written, and the last that is on disk.
+    /// Sequence numbers of the last written change and of the last synced one.
     written: u64,
     synced: u64,
     mark: SyncedMark,
     pub(crate) log_bytes: u64,
 }
 
-/// A log that gets no more records.
+/// A WAL file that receives no more records.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Finished {
     pub(crate) number: u32,
     pub(crate) at: Instant,
-    /// Its last change.
+    /// Sequence number of its last change.
     last: u64,
 }
 
-/// A record that was written.
+/// A record that was appended to the WAL.
 #[derive(Debug, Clone)]
 pub(crate) struct Appended {
-    /// Those of its batch.
+    /// The encoded entries of its batch.
     pub(crate) entries: Bytes,
-    /// Where they lie: as in a [`Place`].
+    /// File number and offset of the entries, as in a [`WalPosition`].
     pub(crate) log: u32,
     pub(crate) start: u64,
-    /// The number of its last change.
+    /// Sequence number of its last change.
     pub(crate) sequence: u64,
-    /// Whether it is the last of its log.
+    /// Whether it is the last record of its WAL file.
     pub(crate) finishes_log: bool,
 }
 
 impl Appended {
-    /// Of so many bytes that end at an offset in its entries.
+    /// Returns the WAL position of the `length` bytes that end at offset `end` of the entries.
     pub(crate) fn place_before(&self, end: usize, length: usize) -> Place {
         // RocksDB's strings, and Ceph's, have lengths of 32 bits.
         Place { log: self.log, start: self.start + (end - length) as u64, length: length as u32 }
@@ -80,11 +82,11 @@ impl Appended {
 }
 
 impl Journal {
-    /// For a store that RocksDB has just opened, and whose changes up to `sequence` are in tables.
+    /// Starts the WAL of a store that RocksDB has just opened. Changes up to `sequence` are in SST files.
     pub(crate) fn begin(folder: &Path, sequence: u64) -> io::Result<Self> {
         let written = sequence + SEQUENCE_GAP;
         let mark = SyncedMark::open(folder, written)?;
-        // It may be older than a store that was put back from a backup, and have records with our numbers.
+        // The spare file may predate a restore from backup, and so hold records with the numbers used from now on.
         remove_spare(folder)?;
         let last = log_files(folder)?.last().map_or(0, |(number, _)| *number);
         Ok(Self {
@@ -137,46 +139,47 @@ impl Journal {
         Ok(())
     }
 
-    /// Whether the log would be finished already, if the one before it had left the memory.
+    /// Returns whether the current file is well over its size limit because the previous one is not flushed yet.
     pub(crate) fn is_overfull(&self) -> bool {
         self.log.length() >= self.log_bytes + self.log_bytes / 2
     }
 
-    /// The one that is being written.
+    /// Returns the number of the current WAL file.
     pub(crate) fn number(&self) -> u32 {
         self.log.number()
     }
 
-    /// All changes up to `sequence` are in tables or parked.
+    /// Records that all changes up to `sequence` are in SST files or parked.
     pub(crate) fn note_flushed(&mut self, sequence: u64) {
         self.flushed = self.flushed.max(sequence);
     }
 
-    /// The logs that have nothing that is still in memory, oldest first.
+    /// Returns the WAL files that are completely flushed from memory, oldest first.
     pub(crate) fn flushed_logs(&self) -> impl Iterator<Item = &Finished> {
         self.finished.iter().take_while(|log| log.last <= self.flushed)
     }
 
-    /// Whether the next log has an old one to be written over.
+    /// Returns whether there is a spare file for the next WAL file to reuse.
     pub(crate) fn has_spare(&self) -> bool {
         self.has_spare
     }
 
-    /// Gives up the oldest log. Tables or later logs have all that it had.
+    /// Retires the oldest WAL file. Its content must be in SST files or superseded by later WAL files.
     pub(crate) fn retire(&mut self) -> io::Result<()> {
         let Some(Finished { number, last, .. }) = self.finished.pop_front() else { return Ok(()) };
         self.mark.retire(last)?;
         let spare = self.folder.join(SPARE_FILE);
         std::fs::rename(log_path(&self.folder, number), &spare)?;
-        // Before its content changes: the replay of a part of it would undo what the tables have of the rest.
+        // Sync the rename before the content changes: replaying a part of the file would undo the rest in the SST
+        // files.
         File::open(&self.folder)?.sync_all()?;
-        // Or the next log in it would be finished with old records behind its own.
+        // Otherwise the next WAL in this file would be finished with old records after its own.
         File::options().write(true).open(spare)?.set_len(self.log_bytes)?;
         self.has_spare = true;
         Ok(())
     }
 
-    /// Gives a checkpoint of RocksDB copies of the logs, in place of links to files that will be written over.
+    /// Copies the WAL files into a RocksDB checkpoint, replacing its hard links to files that will be overwritten.
     pub(crate) fn copy_into(&self, checkpoint: &Path) -> io::Result<()> {
         log_files(checkpoint)?.into_iter().try_for_each(|(_, path)| std::fs::remove_file(path))?;
         for number in self.finished.iter().map(|log| log.number).chain([self.log.number()]) {
@@ -189,14 +192,14 @@ impl Journal {
 
 impl Drop for Journal {
     fn drop(&mut self) {
-        // It only takes room, and the next opening removes it otherwise.
+        // The spare file only takes space. If this fails, the next open removes it.
         let _ = remove_spare(&self.folder);
     }
 }
 
 fn next_log(folder: &Path, after: u64) -> io::Result<LogWriter> {
     let number = u32::try_from(after + 1).map_err(|_| {
-        io::Error::other("the numbers of logs are used up; make the store anew, and let it sync")
+        io::Error::other("WAL file numbers are exhausted; recreate the store and let it sync")
     })?;
     let path = log_path(folder, number);
     unless_missing(std::fs::rename(folder.join(SPARE_FILE), &path))?;

@@ -1,12 +1,12 @@
-//! The RocksDB store, in the layout of Ceph's monitors, so that stock tools and stock daemons read what we
-//! wrote and the other way round. The only crate that links C++.
+//! The RocksDB store. It has the layout of ceph-mon's store, so Ceph's tools and daemons read what moncluster
+//! wrote, and vice versa. This is the only crate that links C++.
 //!
 //! ```text
 //! <mon data>/kv_backend     "rocksdb\n"
 //! <mon data>/store.db/      RocksDB, default column family, bytewise order, LZ4
 //!     key = prefix | NUL | key
-//! <mon data>/store.db/SYNCED  up to where it is on disk, see mark.rs
-//! <mon data>/store.db/SPARE   a log that will be written over, see journal.rs
+//! <mon data>/store.db/SYNCED  how much is synced to disk, see mark.rs
+//! <mon data>/store.db/SPARE   a WAL file kept for reuse, see wal.rs
 //! ```
 //!
 //! Other files of the data directory (`keyring`, `min_mon_release` ...) belong to the daemon.

@@ -1,4 +1,4 @@
-//! RocksDB's form of log, which its write-ahead logs (`*.log`) and its manifest share.
+//! RocksDB's log format, used by both the WAL (`*.log`) and the manifest.
 //!
 //! ```text
 //! 32 KiB blocks | record | record | ... | fewer than 7 bytes: zeros |
@@ -16,17 +16,17 @@ pub(crate) const NUMBERED_HEADER: usize = HEADER + 4;
 /// The valid part of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LogFile {
-    /// Whole records.
+    /// The complete records.
     pub(crate) records: Vec<Vec<u8>>,
-    /// The byte behind the last of them.
+    /// Offset just after the last complete record.
     pub(crate) end: usize,
-    /// The file's length; more than `end` when there is something behind it that is no record.
+    /// File length in bytes. Greater than `end` if invalid data follows the records.
     pub(crate) length: usize,
-    /// Whether its records carry its number, as those of the journal do.
+    /// Whether the records carry the file number, as those that moncluster writes do.
     pub(crate) is_numbered: bool,
 }
 
-/// A kind of record that this program does not write and cannot check (compressed logs).
+/// A record type that moncluster does not write and cannot check (compressed logs).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Foreign;
 
@@ -57,7 +57,7 @@ impl LogFile {
                     log.records.push(whole);
                 }
                 (1..=4, _) => return Ok(log),
-                // It checks out, so it was written this way.
+                // The checksum is valid, so this type was written on purpose.
                 _ => return Err(Foreign),
             }
             if parts.is_none() {
@@ -66,16 +66,16 @@ impl LogFile {
         }
     }
 
-    /// Whether something follows the last valid record: a write that a power cut tore, room for more, or damage.
+    /// Returns whether data follows the last valid record: a torn write, preallocated space, or damage.
     pub(crate) fn is_torn(&self) -> bool {
-        // The filling at the end of a block is written with the record that follows.
+        // The padding at the end of a block is written with the next record.
         self.end < self.length
     }
 }
 
 /// One physical record.
 struct Part<'a> {
-    /// 1 to 4 also where it carries a number.
+    /// Record type, mapped to 1 to 4 also for records that carry a file number.
     kind: u8,
     log: Option<u32>,
     payload: &'a [u8],
@@ -102,7 +102,7 @@ impl<'a> Part<'a> {
     }
 }
 
-/// Fills in the header at the start of a part of a record.
+/// Fills in the header at the start of a record fragment.
 pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, is_last: bool) {
     let length = (part.len() - NUMBERED_HEADER) as u16;
     part[4..6].copy_from_slice(&length.to_le_bytes());
@@ -117,12 +117,12 @@ pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, i
     part[..4].copy_from_slice(&sum.to_le_bytes());
 }
 
-/// What a part of this log holds, if the bytes begin with one.
+/// Returns the payload if `bytes` begin with a valid fragment of WAL file `log`.
 pub(crate) fn numbered_payload(bytes: &[u8], log: u32) -> Option<&[u8]> {
     Part::read(bytes).filter(|part| part.log == Some(log)).map(|part| part.payload)
 }
 
-/// RocksDB's guard against checksums of checksums.
+/// Masks a CRC as RocksDB does, to guard against checksums of checksums.
 fn mask(sum: u32) -> u32 {
     sum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
@@ -131,7 +131,7 @@ fn mask(sum: u32) -> u32 {
 pub(crate) mod tests {
     use super::*;
 
-    /// A log as RocksDB writes it.
+    /// Encodes records as RocksDB writes them.
     pub(crate) fn written(records: &[&[u8]]) -> Vec<u8> {
         let mut out: Vec<u8> = Vec::new();
         for record in records {
@@ -177,7 +177,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_follows_the_first_damage_does_not_count() {
+    fn scan_stops_at_the_first_damage() {
         let content = written(&[b"one", b"two", b"three"]);
         let second = 10;
         for at in second..second + 10 {
@@ -193,7 +193,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn records_of_other_kinds_are_not_judged() {
+    fn unknown_record_types_are_not_checked() {
         let mut content = written(&[b"one"]);
         content[6] = 9;
         let sum = mask(crc32c::crc32c_append(crc32c::crc32c(&[9]), b"one"));

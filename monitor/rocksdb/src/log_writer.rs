@@ -1,8 +1,8 @@
-//! Writes one write-ahead log (`log_file.rs` has the form), over zeros or over an old one, and reads parts of it back.
+//! Writes one WAL file (format in `log_file.rs`) over zeros or over an old WAL file, and reads values back from it.
 //!
-//! Each record is filled up to whole pages. So it can go past the page cache, and no write touches a sector that holds an
-//! acknowledged one. And each page is a part with a header of its own: wherever a log ends in an old one, a reader finds the
-//! old number there.
+//! Each record is padded to whole pages. So it can bypass the page cache, and no write touches a sector that holds
+//! an acknowledged record. Each page is a fragment with its own header: wherever the WAL ends in a reused file, a
+//! reader finds the old file number there.
 
 use std::fs::File;
 use std::io;
@@ -17,31 +17,31 @@ use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, write_numbered_h
 
 const PAGE: usize = 4096;
 const PAYLOAD: usize = PAGE - NUMBERED_HEADER;
-/// Most zeros that are written ahead of small records at a time.
+/// Maximum bytes of zeros that are preallocated at a time after small records.
 const AHEAD_MAX: u64 = 1 << 20;
 /// A larger buffer is not kept for the next record.
 const BUFFER_KEPT_MAX: usize = 2 << 20;
 
-/// An open log.
+/// A WAL file that is open for writing.
 pub(crate) struct LogWriter {
     file: File,
     number: u32,
-    /// Where the next record begins.
+    /// Offset of the next record.
     length: u64,
     file_length: u64,
     buffer: Vec<u8>,
 }
 
-/// Where some bytes of a batch lie.
+/// The position of a byte range in the WAL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) log: u32,
-    /// Counted without the headers of pages.
+    /// Offset in bytes, not counting page headers.
     pub(crate) start: u64,
     pub(crate) length: u32,
 }
 
-/// Reads them back, and checks the pages that have them.
+/// Reads a byte range from the WAL and verifies the checksums of its pages.
 pub(crate) fn read_at(path: &Path, place: Place) -> io::Result<Bytes> {
     let (first, skipped) = (place.start / PAYLOAD as u64, (place.start % PAYLOAD as u64) as usize);
     let end = skipped + place.length as usize;
@@ -53,7 +53,7 @@ pub(crate) fn read_at(path: &Path, place: Place) -> io::Result<Bytes> {
         let damaged = || {
             io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("page {} is not as it was written", first + (from / PAYLOAD) as u64),
+                format!("page {} is corrupt", first + (from / PAYLOAD) as u64),
             )
         };
         bytes.extend_from_slice(
@@ -64,10 +64,10 @@ pub(crate) fn read_at(path: &Path, place: Place) -> io::Result<Bytes> {
 }
 
 impl LogWriter {
-    /// Begins at the start of a file, which is made if it is not there.
+    /// Opens or creates a file and starts writing at offset 0.
     pub(crate) fn open(path: &Path, number: u32) -> io::Result<Self> {
         let file = File::options().write(true).create(true).truncate(false).mode(0o644).open(path)?;
-        // Some file systems do not offer it, and are only slower.
+        // Some file systems do not support direct I/O; they are only slower.
         let _ = fcntl_setfl(&file, OFlags::DIRECT);
         let file_length = file.metadata()?.len();
         Ok(Self { file, number, length: 0, file_length, buffer: Vec::new() })
@@ -77,21 +77,21 @@ impl LogWriter {
         self.number
     }
 
-    /// Of its records.
+    /// Returns the total length of the records in bytes.
     pub(crate) fn length(&self) -> u64 {
         self.length
     }
 
-    /// The [`Place::start`] of the next batch.
+    /// Returns the [`WalPosition::start`] of the next batch.
     pub(crate) fn next_start(&self) -> u64 {
         self.length / PAGE as u64 * PAYLOAD as u64
     }
 
-    /// Writes a batch as one record. Only records make the file longer than `length_max`.
+    /// Writes a batch as one record. Preallocation never grows the file beyond `length_max`.
     pub(crate) fn append(&mut self, batch: &[u8], length_max: u64) -> io::Result<()> {
         let pages = (batch.len() + FILLING_HEADER).div_ceil(PAYLOAD);
         let (record, zeros) = (pages * PAGE, pages * PAYLOAD - batch.len() - FILLING_HEADER);
-        let filling = filling_header(zeros);
+        let padding = filling_header(zeros);
         let end = self.length + record as u64;
         let total = record + self.zeros_behind(end, record, length_max);
 
@@ -99,7 +99,7 @@ impl LogWriter {
         self.buffer.reserve(total + PAGE);
         let start = self.buffer.as_ptr().addr().wrapping_neg() % PAGE;
         self.buffer.resize(start, 0);
-        let mut rest = batch.chain(&filling[..]).chain(&[0; PAGE][..zeros]);
+        let mut rest = batch.chain(&padding[..]).chain(&[0; PAGE][..zeros]);
         while rest.has_remaining() {
             let at = self.buffer.len();
             self.buffer.resize(at + NUMBERED_HEADER, 0);
@@ -119,9 +119,9 @@ impl LogWriter {
         self.file.sync_data()
     }
 
-    /// How many zeros follow a record that ends at `end`.
+    /// Returns how many bytes of zeros to preallocate after a record that ends at `end`.
     fn zeros_behind(&self, end: u64, record: usize, length_max: u64) -> usize {
-        // Beside a large record it costs little that the file grows.
+        // Growing the file costs little compared with writing a large record.
         if end <= self.file_length || record >= BLOCK {
             return 0;
         }
@@ -143,7 +143,7 @@ impl LogWriter {
 impl Drop for LogWriter {
     fn drop(&mut self) {
         if self.file_length > self.length {
-            // Readers know what is behind the records for what it is, so a failure does no harm.
+            // Readers recognize the data after the last record, so a failure is harmless.
             let _ = self.file.set_len(self.length);
         }
     }
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
     use crate::log_file::LogFile;
 
-    /// Writes a batch for each size of value, and returns the log while it is open.
+    /// Writes a batch of each size, and reads the file back while it is still open.
     fn written(path: &Path, number: u32, sizes: impl Iterator<Item = usize>) -> (LogFile, Vec<u8>) {
         let (mut log, mut batches) = (LogWriter::open(path, number).unwrap(), vec![]);
         for size in sizes {
@@ -181,17 +181,17 @@ mod tests {
     }
 
     #[test]
-    fn an_old_log_under_a_new_one_is_not_read() {
+    fn old_records_in_a_reused_file_are_not_read() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");
         for count in 0..10 {
             written(&path, 7, std::iter::repeat_n(10_000, 20));
             let (new, content) = written(&path, 8, std::iter::repeat_n(3000, count));
-            assert!(new.is_torn(), "it is there");
+            assert!(new.is_torn(), "the old records are still in the file");
             assert_eq!(
                 content[new.end + 7..][..4],
                 7u32.to_le_bytes(),
-                "RocksDB takes anything else for damage"
+                "RocksDB treats anything else as damage"
             );
         }
     }

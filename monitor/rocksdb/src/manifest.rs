@@ -1,25 +1,25 @@
-//! Reads from RocksDB's manifest which logs are still needed.
+//! Reads from RocksDB's manifest which WAL files are still needed.
 //!
-//! A manifest is a log of edits, each a sequence of tagged fields (RocksDB's `db/version_edit.h`). Two matter here:
-//! the first log that is still needed, and how far the changes went that were in tables or on their way when the edit
-//! was written. The others are only stepped over.
+//! A manifest is a log of edits, each a sequence of tagged fields (RocksDB's `db/version_edit.h`). Two fields
+//! matter here: the first WAL file that is still needed, and the last sequence number that was flushed or being
+//! flushed when the edit was written. The others are skipped.
 
 use crate::log_file::Foreign;
 
-/// See the module documentation.
+/// The fields of a manifest that the integrity check needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Manifest {
-    /// Logs with lower numbers are not needed any more.
+    /// WAL files with lower numbers are no longer needed.
     pub(crate) log_number: u64,
-    /// All changes below the first needed log have numbers up to this one.
+    /// Upper bound of the sequence numbers before the first needed WAL file.
     pub(crate) last_sequence: u64,
 }
 
-/// A tag with this bit is followed by its length, so that who does not know it may skip it.
+/// A tag with this bit is followed by its length, so that a reader that does not know it can skip it.
 const SKIPPABLE: u64 = 1 << 13;
 
 impl Manifest {
-    /// Puts edits together; what we do not write (column families, blobs) cannot be judged.
+    /// Merges the edits. Fails on features that moncluster does not write (column families, blobs).
     pub(crate) fn of(edits: &[Vec<u8>]) -> Result<Self, Foreign> {
         let mut manifest = Self::default();
         for edit in edits {
@@ -47,9 +47,9 @@ impl Manifest {
             3 | 9 | 10 => fields.skip_numbers(1),
             // Where the next compaction of a level begins.
             5 => fields.skip(1, 1, 0),
-            // A table that went: level, number.
+            // Deleted SST file: level, number.
             6 => fields.skip_numbers(2),
-            // Tables that came: level, number, size, first and last key, and more with each format.
+            // New SST file: level, number, size, first and last key, and more with each format.
             7 => fields.skip(3, 2, 0),
             100 => fields.skip(3, 2, 2),
             102 => fields.skip(4, 2, 2),
@@ -60,7 +60,7 @@ impl Manifest {
                 }
                 Some(())
             }
-            // Edits of the default column family, or of a group.
+            // Edits of the default column family, or of an atomic group.
             200 => (fields.number()? == 0).then_some(()),
             203 | 300 => fields.skip_numbers(1),
             tag if tag & SKIPPABLE != 0 => fields.skip_slices(1),
@@ -69,11 +69,11 @@ impl Manifest {
     }
 }
 
-/// What is left of an edit.
+/// The unread bytes of an edit.
 struct Fields<'a>(&'a [u8]);
 
 impl Fields<'_> {
-    /// A varint.
+    /// Reads a varint.
     fn number(&mut self) -> Option<u64> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
@@ -87,7 +87,7 @@ impl Fields<'_> {
         None
     }
 
-    /// Numbers, then slices, then numbers again.
+    /// Skips `numbers` varints, `slices` slices, and `more` varints.
     fn skip(&mut self, numbers: usize, slices: usize, more: usize) -> Option<()> {
         self.skip_numbers(numbers)?;
         self.skip_slices(slices)?;
@@ -115,19 +115,19 @@ mod tests {
     fn logs_and_sequences_are_found_among_other_fields() {
         let founding = [1, 3, b'c', b'm', b'p', 2, 0, 9, 0, 3, 2, 4, 0].to_vec();
         let mut table = vec![200, 1, 0, 103, 0, 8, 0x80, 8, 1, b'a', 1, b'z', 1, 9];
-        // Two custom fields and their end, a table that went, an unknown field that may be skipped.
+        // Two custom fields and their terminator, a deleted SST file, and an unknown skippable field.
         table.extend([5, 2, b'x', b'y', 6, 0, 1, 6, 0, 7, 0x85, 0x40, 1, b'i']);
         table.extend([2, 0x8c, 1, 4, 0x90, 1]);
         let manifest = Manifest::of(&[founding, table.clone()]).unwrap();
         assert_eq!(manifest, Manifest { log_number: 140, last_sequence: 144 });
         for length in 1..table.len() {
-            // Never a panic; a tag may happen to be left whole.
+            // Must not panic. It may succeed if the cut falls between fields.
             let _ = Manifest::of(&[table[..length].to_vec()]);
         }
     }
 
     #[test]
-    fn other_column_families_are_not_judged() {
+    fn other_column_families_are_not_checked() {
         assert_eq!(Manifest::of(&[vec![200, 1, 3]]), Err(Foreign));
         assert_eq!(Manifest::of(&[vec![0x91, 3, 1, b'f']]), Err(Foreign), "a blob file");
     }

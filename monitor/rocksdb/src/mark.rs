@@ -1,17 +1,17 @@
-//! The file `SYNCED` says how much of the store is known to be on disk.
+//! The `SYNCED` file (the mark), which records how much of the store is known to be on disk.
 //!
-//! RocksDB ends the replay of its log at the first invalid record, because an unfinished write looks like that after a
-//! power cut. A record that was damaged later looks the same, and ending there would silently lose acknowledged writes.
-//! So a file of its own has the sequence number of the last synced write: a store that ends before it has lost
-//! something.
+//! RocksDB stops replaying the WAL at the first invalid record, because an unfinished write looks like that after a
+//! power cut. A record that was damaged later looks the same, and stopping there would silently lose acknowledged
+//! writes. So a separate file holds the sequence number of the last synced write: a store that ends before it has
+//! lost data.
 //!
 //! The file itself is synced when a store is opened, so that it always exists, but not after each write, and so costs
 //! almost nothing. After a power cut it may name an older write, but never one that is not on disk, as it is written
 //! after the sync. So it cannot detect damage from the last seconds before a power cut. After a process was killed it
 //! is exact.
 //!
-//! It also has the number of the manifest and its synced length, for the same reason, and from which change on the logs
-//! are needed: see [`crate::history`].
+//! For the same reason it holds the number and synced length of the manifest, and the sequence number from which
+//! the WAL is needed: see [`crate::integrity`].
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -20,31 +20,31 @@ use std::path::Path;
 
 use crate::history::{current_manifest, synced_length};
 
-/// The file's name in the folder of the database. RocksDB leaves files alone whose names mean nothing to it.
+/// Name of the file in the database directory. RocksDB ignores files with unknown names.
 pub const SYNCED_FILE: &str = "SYNCED";
 
 /// Content of the file: how much is on disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Synced {
-    /// All changes up to this one.
+    /// All changes up to this sequence number are on disk.
     pub(crate) sequence: u64,
     /// The manifest's number.
     pub(crate) manifest: u64,
     pub(crate) manifest_bytes: u64,
-    /// Changes up to this one need no log any more. Tables count theirs in another way.
+    /// Changes up to this sequence number no longer need the WAL. SST files use different sequence numbers.
     pub(crate) retired: u64,
 }
 
-/// The open file.
+/// The open `SYNCED` file.
 pub(crate) struct SyncedMark {
     file: File,
-    /// Its content.
+    /// The file's current content.
     synced: Synced,
     manifest: File,
 }
 
 impl SyncedMark {
-    /// Opens or makes the file of a store that was just opened; its logs will begin after `sequence`.
+    /// Opens or creates the file for a store that was just opened. The WAL will start after `sequence`.
     pub(crate) fn open(folder: &Path, sequence: u64) -> io::Result<Self> {
         let (number, manifest) = current_manifest(folder)?.ok_or(io::ErrorKind::NotFound)?;
         let manifest = File::open(manifest)?;
@@ -57,25 +57,27 @@ impl SyncedMark {
             manifest,
         };
         mark.advance(sequence)?;
-        // Before the first write: without a mark, an end that a power cut took is not told from damage.
+        // Sync before the first write: without a mark, a tail lost in a power cut cannot be distinguished from
+        // damage.
         mark.file.sync_all()?;
         File::open(folder)?.sync_all()?;
         Ok(mark)
     }
 
-    /// All up to `sequence` is on disk now.
+    /// Records that all changes up to `sequence` are on disk.
     pub(crate) fn advance(&mut self, sequence: u64) -> io::Result<()> {
         self.write(Synced { sequence, ..self.synced })
     }
 
-    /// Tables have all up to `sequence`. That is on disk when this returns, so that its log can go.
+    /// Records that all changes up to `sequence` are in SST files. Syncs the mark, so that their WAL file can be
+    /// removed.
     pub(crate) fn retire(&mut self, sequence: u64) -> io::Result<()> {
         self.write(Synced { retired: sequence, ..self.synced })?;
         self.file.sync_data()
     }
 
     fn write(&mut self, mut synced: Synced) -> io::Result<()> {
-        // The manifest only grows when a table is added, which is rare, and by an edit that RocksDB syncs as well.
+        // The manifest grows only when an SST file is added, which is rare, and RocksDB syncs that edit as well.
         if self.manifest.metadata()?.len() != synced.manifest_bytes {
             synced.manifest_bytes = synced_length(&self.manifest)?;
         }
@@ -86,7 +88,7 @@ impl SyncedMark {
         Ok(())
     }
 
-    /// Reads the file in `folder`; none if it is missing or was never completed.
+    /// Reads the file in `folder`. Returns `None` if it is missing or incomplete.
     pub(crate) fn read(folder: &Path) -> io::Result<Option<Synced>> {
         match std::fs::read(folder.join(SYNCED_FILE)) {
             Ok(content) => Ok(Synced::parse(&content)),
@@ -98,17 +100,18 @@ impl SyncedMark {
 
 impl Drop for SyncedMark {
     fn drop(&mut self) {
-        // After a clean end the newest mark should survive a power cut, too. A failure does no harm, as an older mark
-        // is still true.
+        // After a clean shutdown the newest mark should survive a power cut, too. A failure is harmless, because an
+        // older mark is still true.
         let _ = self.file.sync_data();
     }
 }
 
 impl Synced {
-    /// Numbers in full width with a checksum: the text fits one sector, and damage shows.
+    /// Formats the mark as fixed-width numbers with a checksum. The text fits in one sector, and damage is
+    /// detectable.
     fn text(&self) -> String {
         let Self { sequence, manifest, manifest_bytes, retired } = self;
-        // `{:020}` pads character by character, and an acceptance waits for this.
+        // `{:020}` pads character by character, and a Paxos accept waits for this code.
         let mut digits = [b' '; 4 * 21 - 1];
         for (field, mut number) in
             digits.chunks_mut(21).zip([*sequence, *manifest, *manifest_bytes, *retired])
@@ -120,7 +123,7 @@ impl Synced {
         with_checksum(&String::from_utf8_lossy(&digits))
     }
 
-    /// In store format 1 the last number is missing.
+    /// Parses the mark. In store format 1 the last number is missing.
     fn parse(content: &[u8]) -> Option<Self> {
         let content = std::str::from_utf8(content).ok()?;
         let (numbers, _) =
@@ -146,12 +149,12 @@ mod tests {
     #[test]
     fn a_mark_of_format_1_is_read() {
         let text = with_checksum("00000000000000000007 00000000000000000012 00000000000000000003");
-        let said = Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 0 };
-        assert_eq!(Synced::parse(text.as_bytes()), Some(said));
+        let synced = Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 0 };
+        assert_eq!(Synced::parse(text.as_bytes()), Some(synced));
     }
 
     #[test]
-    fn says_what_was_written_last_or_nothing() {
+    fn mark_reads_as_last_written_or_none() {
         let folder = tempfile::tempdir().unwrap();
         let sequence = || SyncedMark::read(folder.path()).unwrap().map(|synced| synced.sequence);
         assert_eq!(sequence(), None);
@@ -159,8 +162,8 @@ mod tests {
         std::fs::write(folder.path().join("CURRENT"), "MANIFEST-000012\n").unwrap();
         std::fs::write(folder.path().join("MANIFEST-000012"), "abc").unwrap();
         let mut mark = SyncedMark::open(folder.path(), 7).unwrap();
-        let said = SyncedMark::read(folder.path()).unwrap();
-        assert_eq!(said, Some(Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 7 }));
+        let synced = SyncedMark::read(folder.path()).unwrap();
+        assert_eq!(synced, Some(Synced { sequence: 7, manifest: 12, manifest_bytes: 3, retired: 7 }));
         mark.advance(u64::MAX).unwrap();
         assert_eq!(sequence(), Some(u64::MAX));
         std::fs::write(folder.path().join("MANIFEST-000012"), "abcd").unwrap();
@@ -168,8 +171,8 @@ mod tests {
         mark.retire(8).unwrap();
         drop(mark);
         let content = std::fs::read(folder.path().join(SYNCED_FILE)).unwrap();
-        let said = Synced { sequence: 8, manifest: 12, manifest_bytes: 4, retired: 8 };
-        assert_eq!(Synced::parse(&content), Some(said));
+        let synced = Synced { sequence: 8, manifest: 12, manifest_bytes: 4, retired: 8 };
+        assert_eq!(Synced::parse(&content), Some(synced));
         for at in 0..content.len() {
             for bit in 0..8 {
                 let mut flipped = content.clone();

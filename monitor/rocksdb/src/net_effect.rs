@@ -1,5 +1,5 @@
-//! What the records of a log leave behind: of each key only the last value (the counters that every commit changes, for one),
-//! in the order in which tables take them. No value is copied, and each key is sorted once, however often it was written.
+//! The net effect of WAL records: only the last value of each key (every commit changes the same counters, for
+//! example), in SST order. No value is copied, and each key is sorted once, however often it was written.
 
 use std::collections::{BinaryHeap, HashMap};
 use std::ops::Range;
@@ -14,19 +14,19 @@ use crate::raw::merged;
 /// Changes that have the effect of all records.
 #[derive(Debug)]
 pub(crate) struct NetEffect<'a> {
-    /// Start and end of the ranges that go, in order.
+    /// Start and end of each deleted range, sorted.
     erased: Vec<(&'a [u8], &'a [u8])>,
-    /// All keys side by side. In the records each lies on another page of memory, which makes sorting them slow.
+    /// All keys, concatenated. In the records each is on a different memory page, which makes sorting slow.
     keys: Vec<u8>,
-    /// In the order of their keys.
+    /// Puts and deletes, sorted by key.
     sets: Vec<Set<'a>>,
 }
 
 #[derive(Debug)]
 struct Set<'a> {
-    /// In [`NetEffect::keys`].
+    /// Range of the key in [`NetEffect::keys`].
     key: Range<usize>,
-    /// How many changes came before it.
+    /// Index of the change in write order.
     time: usize,
     value: Option<(&'a [u8], Place)>,
 }
@@ -36,12 +36,12 @@ struct Set<'a> {
 pub(crate) struct Change<'a> {
     pub(crate) prefix: &'a str,
     pub(crate) key: &'a str,
-    /// None for a key that goes.
+    /// `None` for a deleted key.
     pub(crate) value: Option<(&'a [u8], Place)>,
 }
 
 impl<'a> NetEffect<'a> {
-    /// Of records in the order in which they were written.
+    /// Computes the net effect of `records`, which are in write order.
     pub(crate) fn of(records: &'a [Appended]) -> Self {
         let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::<Set<'a>>::new(), Vec::new());
         let mut positions = HashMap::with_hasher(RandomState::default());
@@ -67,7 +67,7 @@ impl<'a> NetEffect<'a> {
         sets.sort_by_key(key);
         ranges.sort_unstable();
 
-        // The ranges that have begun, the newest on top.
+        // A heap of the ranges that start at or before the current key, newest on top.
         let (mut ahead, mut begun) = (ranges.iter().peekable(), BinaryHeap::new());
         sets.retain(|set| {
             while let Some(&(_, end, time)) = ahead.next_if(|(start, ..)| *start <= key(set)) {
@@ -81,7 +81,7 @@ impl<'a> NetEffect<'a> {
         Self { erased: merged(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
     }
 
-    /// Prefix, start and end of the ranges that go. They must be applied before [`NetEffect::changes`].
+    /// Returns prefix, start and end of the deleted ranges. Apply them before [`NetEffect::changes`].
     pub(crate) fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
         self.erased.iter().map(|(start, end)| {
             let (prefix, start) = split_key(start);
@@ -89,13 +89,13 @@ impl<'a> NetEffect<'a> {
         })
     }
 
-    /// In the order of prefix and key.
+    /// Returns the changes, sorted by prefix and key.
     pub(crate) fn changes(&self) -> Vec<Change<'_>> {
         let changes = self.sets.iter().map(|set| (split_key(&self.keys[set.key.clone()]), set.value));
         changes.map(|((prefix, key), value)| Change { prefix, key, value }).collect()
     }
 
-    /// Of keys and values.
+    /// Returns the total size of the keys and values.
     pub(crate) fn size_bytes(&self) -> usize {
         self.sets.iter().map(|set| set.key.len() + set.value.map_or(0, |(value, _)| value.len())).sum()
     }
@@ -112,7 +112,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::batch::Batch;
 
-    /// As if it were the first of a log.
+    /// Builds a record as if it were the first of WAL file `log`.
     pub(crate) fn record(log: u32, write: &Transaction) -> Appended {
         let mut batch = Batch::new(0, 0);
         write.ops().iter().for_each(|op| batch.add(op));
@@ -120,7 +120,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn it_has_the_effect_of_the_writes_and_knows_where_their_values_lie() {
+    fn net_effect_matches_the_writes_and_their_wal_positions() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let (store, expected) = (MemoryStore::new(), MemoryStore::new());
         for _ in 0..2000 {

@@ -1,4 +1,5 @@
-//! Gives RocksDB changes for its next table. It writes no log of them: ours have them all.
+//! Writes changes to RocksDB and flushes them to an SST file. RocksDB's WAL is disabled: moncluster's already has
+//! them.
 
 use rocksdb::{DB, WriteBatch};
 
@@ -7,10 +8,10 @@ use mon_types::kv::StoreError;
 use crate::batch::Batch;
 use crate::raw::failed;
 
-/// Changes are handed over in pieces that stay in the processor's cache. RocksDB may keep some without the others.
+/// Changes are written in batches that fit in the CPU cache. RocksDB may persist some batches without the others.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// A table in the making.
+/// Collects the changes for the next SST file.
 pub(crate) struct NextTable<'a> {
     db: &'a DB,
     piece: Batch,
@@ -25,7 +26,7 @@ impl<'a> NextTable<'a> {
         self.piece.erase_range(prefix, start, end);
     }
 
-    /// Quickest in the order of the keys.
+    /// Puts or deletes a key. Fastest in key order.
     pub(crate) fn set(&mut self, prefix: &str, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
         self.piece.set(prefix, key, value);
         if self.piece.bytes().len() >= PIECE_BYTES {
@@ -34,15 +35,15 @@ impl<'a> NextTable<'a> {
         Ok(())
     }
 
-    /// It is on disk when this returns.
+    /// Flushes the changes. They are on disk when this returns.
     pub(crate) fn finish(mut self) -> Result<(), StoreError> {
         self.hand_over()?;
-        self.db.flush().map_err(|error| failed("writing a table", &error))
+        self.db.flush().map_err(|error| failed("writing an SST file", &error))
     }
 
     fn hand_over(&mut self) -> Result<(), StoreError> {
-        let mut piece = std::mem::replace(&mut self.piece, Batch::new(0, 2 * PIECE_BYTES));
-        let written = self.db.write_without_wal(WriteBatch::from_data(piece.bytes()));
-        written.map_err(|error| failed("writing a table", &error))
+        let mut batch = std::mem::replace(&mut self.piece, Batch::new(0, 2 * PIECE_BYTES));
+        let written = self.db.write_without_wal(WriteBatch::from_data(batch.bytes()));
+        written.map_err(|error| failed("writing an SST file", &error))
     }
 }

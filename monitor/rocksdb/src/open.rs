@@ -1,4 +1,4 @@
-//! Making, examining and opening the store of a data directory.
+//! Creating, inspecting and opening the store of a data directory.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
@@ -22,13 +22,13 @@ const BACKEND_FILE: &str = "kv_backend";
 const BACKEND: &str = "rocksdb";
 const STORE_FOLDER: &str = "store.db";
 
-/// Whether a data directory has a store, finished or not.
+/// Returns whether a data directory has a store, complete or not.
 #[must_use]
 pub fn is_made(data: &Path) -> bool {
     data.join(STORE_FOLDER).exists()
 }
 
-/// Makes the store of a data directory, which exists. A store that is there is opened as it is.
+/// Creates the store in an existing data directory. An existing store is opened unchanged.
 ///
 /// # Errors
 /// As [`open`].
@@ -42,7 +42,7 @@ pub fn create(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError>
     if !folder.exists() {
         DirBuilder::new().mode(0o755).create(&folder).map_err(io)?;
     }
-    // A folder that a power cut may take away would take along whatever is synced inside of it.
+    // Sync the parent: if a power cut lost the directory entry, all synced files inside would be lost too.
     File::open(data).and_then(|names| names.sync_all()).map_err(io)?;
     open_database(data, &folder, format, true)
 }
@@ -50,26 +50,26 @@ pub fn create(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError>
 /// Opens the store of a data directory for reading and writing, and locks it against other processes.
 ///
 /// # Errors
-/// [`OpenError`] says why not and what to do.
+/// [`OpenError`] gives the cause and the remedy.
 pub fn open(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError> {
     let folder = existing_folder(data)?;
     open_database(data, &folder, format, false)
 }
 
-/// A store opened for looking only: nothing is written, not even RocksDB's own housekeeping.
+/// A store opened read-only. Nothing is written, not even by RocksDB's background work.
 pub struct ReadOnlyStore {
     db: DB,
-    /// RocksDB's text log of this opening goes here, not into the store.
+    /// RocksDB's info log goes here instead of into the store.
     _log_folder: tempfile::TempDir,
-    /// Keeps others out while we look.
+    /// Keeps other processes from opening the store.
     _lock: File,
     _in_use: InUse,
 }
 
-/// Opens the store of a data directory for looking only, while nobody has it open.
+/// Opens the store of a data directory read-only. The store must not be in use.
 ///
 /// # Errors
-/// [`OpenError`] says why not and what to do.
+/// [`OpenError`] gives the cause and the remedy.
 pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     let folder = existing_folder(data)?;
     let in_use = InUse::mark(&folder)?;
@@ -79,7 +79,7 @@ pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     Ok(ReadOnlyStore { db, _log_folder: log_folder, _lock: lock, _in_use: in_use })
 }
 
-/// Opens without writing anything, and only what has all that ever was synced.
+/// Opens the database read-only, and fails if any synced change is missing.
 fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
     let log_folder =
         tempfile::tempdir().map_err(|error| OpenError::from_io(&std::env::temp_dir(), &error))?;
@@ -99,7 +99,7 @@ fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
     }
 }
 
-/// Looks at the files themselves, which must not be in use. What is torn, if something is.
+/// Checks the store's files, which must not be in use. Returns the torn tails, or `None` if the format is unknown.
 fn check_history(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
     let io = |error| OpenError::from_io(folder, &error);
     let synced = SyncedMark::read(folder).map_err(io)?;
@@ -126,8 +126,7 @@ impl std::fmt::Debug for ReadOnlyStore {
     }
 }
 
-/// Under another name first: a power cut leaves it whole or not there, or the directory would count as one of
-/// another backend.
+/// Writes `kv_backend` atomically, by renaming. After a power cut, a partial file would look like another backend.
 fn write_backend(data: &Path) -> io::Result<()> {
     let unfinished = data.join(format!("{BACKEND_FILE}.new"));
     let mut file =
@@ -137,7 +136,7 @@ fn write_backend(data: &Path) -> io::Result<()> {
     std::fs::rename(unfinished, data.join(BACKEND_FILE))
 }
 
-/// Very old data directories have no such file; what they hold shows when it is opened.
+/// Checks `kv_backend`. Very old data directories have no such file; their format is detected on open.
 fn check_backend(data: &Path) -> Result<(), OpenError> {
     let content = match std::fs::read(data.join(BACKEND_FILE)) {
         Ok(content) => content,
@@ -150,7 +149,7 @@ fn check_backend(data: &Path) -> Result<(), OpenError> {
     }
 }
 
-/// The store's folder, if there is one with something in it.
+/// Returns the store's directory if it exists and is not empty.
 fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
     let folder = data.join(STORE_FOLDER);
     let mut entries = match std::fs::read_dir(&folder) {
@@ -174,7 +173,7 @@ fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
     Ok(folder)
 }
 
-/// Takes the lock that RocksDB itself uses, so that stock daemons and tools respect it.
+/// Takes the lock that RocksDB itself uses, so that Ceph's daemons and tools respect it.
 fn lock(folder: &Path, create: bool) -> Result<File, OpenError> {
     let path = folder.join("LOCK");
     let file = OpenOptions::new().read(true).write(true).create(create).truncate(false).open(&path);
@@ -198,13 +197,14 @@ fn open_database(
     create: bool,
 ) -> Result<RocksStore, OpenError> {
     let in_use = InUse::mark(folder)?;
-    // RocksDB writes its own log while it opens a store, and must not run out of space there: see options.rs.
+    // RocksDB writes its info log while it opens a store, and must not run out of space there: see options.rs.
     let space = mon_store::DiskSpace::measure(folder).map_err(|error| OpenError::from_io(folder, &error))?;
     if space.bytes_available < crate::content::RESERVE_BYTES {
         return Err(OpenError::NoSpace(folder.into()));
     }
     if folder.join("CURRENT").exists() {
-        // RocksDB would drop what follows a damage. It takes its own lock later, when it opens the store.
+        // RocksDB would drop everything after a damaged record. It takes its own lock later, when it opens the
+        // store.
         let _lock = lock(folder, true)?;
         match check_history(folder)? {
             Some(torn) => History::mend(&torn).map_err(|error| OpenError::from_io(folder, &error))?,
@@ -212,7 +212,8 @@ fn open_database(
         }
     }
     let io = |error| OpenError::from_io(folder, &error);
-    // After a torn log RocksDB writes a note into its new one, and would begin another above ours: see journal.rs.
+    // After a torn WAL, RocksDB writes a record to its new WAL file, and would later start another with a higher
+    // number than moncluster's: see wal.rs.
     for _ in 0..2 {
         let Setup { mut options, families } = setup(format, folder, &data.join("store.db.options"))?;
         options.create_if_missing(create);
@@ -222,11 +223,11 @@ fn open_database(
             return RocksStore::new(db, folder.into(), in_use).map_err(io);
         }
     }
-    let why = "this RocksDB writes to its log when it opens a store; use another version of it".into();
+    let why = "this RocksDB writes to its WAL when it opens a store; use another RocksDB version".into();
     Err(OpenError::Failed { path: folder.into(), why })
 }
 
 fn is_last_log_empty(folder: &Path) -> io::Result<bool> {
-    let (_, last) = log_files(folder)?.pop().ok_or_else(|| io::Error::other("RocksDB has begun no log"))?;
+    let (_, last) = log_files(folder)?.pop().ok_or_else(|| io::Error::other("RocksDB created no WAL file"))?;
     Ok(last.metadata()?.len() == 0)
 }

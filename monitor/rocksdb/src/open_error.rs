@@ -1,41 +1,41 @@
-//! Why a store cannot be opened, in words that say what to do next.
+//! Errors from opening a store. The messages include the remedy.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use rocksdb::ErrorKind;
 
-/// Each case has its own exit code in the daemon.
+/// The reason why a store cannot be opened. Each variant has its own exit code in the daemon.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// There is no store.
     #[error("no monitor store in {}: run mkfs first, or check the data path", .0.display())]
     Missing(PathBuf),
-    /// Another process has it.
+    /// Another process has the store open.
     #[error(
         "the store {} is in use by another process: a monitor (or a store tool) is already running on it; stop \
          that one first",
         .0.display()
     )]
     Locked(PathBuf),
-    /// Files are missing or do not hold what they should.
+    /// Files are missing or corrupt.
     #[error(
         "the store {} is damaged: {why}; move the data directory away, make a new one with mkfs, and let the \
          monitor sync from its peers, one monitor at a time",
         .path.display()
     )]
     Damaged {
-        /// The store.
+        /// The store's directory.
         path: PathBuf,
-        /// What RocksDB says.
+        /// RocksDB's error message.
         why: String,
     },
-    /// It cannot be written.
+    /// The store is not writable.
     #[error("cannot write to {}: {why}; check the owner, the mode and whether the mount is read-only", .path.display())]
     ReadOnly {
-        /// What cannot be written.
+        /// The path that is not writable.
         path: PathBuf,
-        /// What the system says.
+        /// The system's error message.
         why: String,
     },
     /// The disk is full.
@@ -43,21 +43,21 @@ pub enum OpenError {
     NoSpace(PathBuf),
     /// `kv_backend` names another kind of store.
     #[error(
-        "the store {} is of kind '{found}', only rocksdb is supported: convert it with a stock ceph-mon first",
+        "the store {} is of kind '{found}', only rocksdb is supported: convert it with ceph-mon first",
         .path.display()
     )]
     OtherBackend {
         /// The data directory.
         path: PathBuf,
-        /// What the file says.
+        /// The content of `kv_backend`.
         found: String,
     },
     /// Anything else that RocksDB or the system reports.
     #[error("cannot open the store {}: {why}", .path.display())]
     Failed {
-        /// The store.
+        /// The store's directory.
         path: PathBuf,
-        /// What went wrong.
+        /// The error message.
         why: String,
     },
 }
@@ -79,29 +79,29 @@ impl OpenError {
         Self::classify(path, error.kind(), error.as_ref())
     }
 
-    /// RocksDB passes the system's reason on as text only.
+    /// Classifies a RocksDB error by its message: RocksDB reports the system error only as text.
     fn classify(path: &Path, kind: ErrorKind, text: &str) -> Self {
         let path = path.to_path_buf();
         let why = text.to_owned();
-        let says = |part: &str| text.contains(part);
+        let contains = |part: &str| text.contains(part);
         match kind {
-            ErrorKind::IOError if says("No space left on device") || says("Disk quota exceeded") => {
+            ErrorKind::IOError if contains("No space left on device") || contains("Disk quota exceeded") => {
                 Self::NoSpace(path)
             }
-            ErrorKind::IOError if says("While lock file") || says("lock hold by current process") => {
-                if says("Permission denied") || says("Read-only file system") {
+            ErrorKind::IOError if contains("While lock file") || contains("lock hold by current process") => {
+                if contains("Permission denied") || contains("Read-only file system") {
                     Self::ReadOnly { path, why }
                 } else {
                     Self::Locked(path)
                 }
             }
-            ErrorKind::IOError if says("Permission denied") || says("Read-only file system") => {
+            ErrorKind::IOError if contains("Permission denied") || contains("Read-only file system") => {
                 Self::ReadOnly { path, why }
             }
             ErrorKind::Corruption => Self::Damaged { path, why },
-            // A file that others refer to is gone, or a name in CURRENT leads nowhere.
+            // A referenced file is missing, or CURRENT names a manifest that does not exist.
             ErrorKind::IOError | ErrorKind::NotFound | ErrorKind::InvalidArgument
-                if says("No such file or directory") || says("does not exist") =>
+                if contains("No such file or directory") || contains("does not exist") =>
             {
                 Self::Damaged { path, why }
             }
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rocksdb_texts_are_told_apart() {
+    fn rocksdb_errors_are_classified() {
         let classify = |kind, text: &str| OpenError::classify(Path::new("/d"), kind, text);
         let io = |text: &str| classify(ErrorKind::IOError, text);
         assert_eq!(

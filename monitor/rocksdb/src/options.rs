@@ -1,7 +1,7 @@
-//! How RocksDB is set up, and which table files it writes.
+//! RocksDB options and the SST file format.
 //!
-//! The binding has no setter for the checksum of table files, but RocksDB reads options from a file in its
-//! own text form; so the options are given in that form.
+//! The binding has no setter for the SST checksum type, but RocksDB reads options from a text file, so the options
+//! are given in that format.
 
 use std::path::Path;
 
@@ -9,17 +9,17 @@ use rocksdb::{Cache, ColumnFamilyDescriptor, Env, Options};
 
 use crate::open_error::OpenError;
 
-/// The form of new table files. All forms are read, whatever is written.
+/// The format of new SST files. All formats can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TableFormat {
-    /// What RocksDB 6.8 (Ceph 16) reads: format 2, CRC-32C.
+    /// Readable by RocksDB 6.8 (Ceph 16): format 2, CRC-32C.
     Pacific,
-    /// What RocksDB 7.9 (Ceph 18 and 20) writes: format 5, XXH3.
+    /// As written by RocksDB 7.9 (Ceph 18 and 20): format 5, XXH3.
     Reef,
 }
 
 impl TableFormat {
-    /// The form for a cluster in which daemons of this Ceph release (16 to 20) may take part.
+    /// Returns the format for a cluster that may include daemons of this Ceph release (16 to 20).
     #[must_use]
     pub fn for_release(release: u8) -> Self {
         if release <= 16 { Self::Pacific } else { Self::Reef }
@@ -33,16 +33,18 @@ impl TableFormat {
     }
 }
 
-/// * `PointInTime`: when a power cut took un-synced writes, all up to some point are there and none after.
+/// * `PointInTime`: when a power cut loses unsynced writes, all up to some point survive and none after it.
 /// * `max_open_files`: all files are opened with the store, so that a missing one is noticed then.
-/// * `write_buffer_size`: the content of a log fits. It is there only for the moment of a flush.
-/// * `compression`: a cluster's log is most of what is written, and shrinks to a fraction. Stock Ceph reads it.
-/// * `filter_policy`: most reads ask for keys that do not exist, which filters answer without a search.
-/// * `level0_*`, `*_base`: each compaction of new tables writes the whole first level again, so that must be small too.
-/// * `block_size_deviation`: a counter shares no block with a map of megabytes, which each read would have to unpack.
-/// * `info_log_level`: nothing is logged after the start. On a full disk RocksDB would log the failed compaction, and a build
-///   with assertions can abort when it cannot write its own log. The next flush reports such errors.
-/// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's own log.
+/// * `write_buffer_size`: fits the content of a WAL file. The memtable is filled only during a flush.
+/// * `compression`: the cluster log is most of what is written, and compresses well. Unmodified Ceph reads LZ4.
+/// * `filter_policy`: most reads are for keys that do not exist, which bloom filters answer without a search.
+/// * `level0_*`, `*_base`: each compaction of new SST files rewrites the whole base level, so that must be small
+///   too.
+/// * `block_size_deviation`: a counter never shares a block with a map of megabytes, which each read would have to
+///   decompress.
+/// * `info_log_level`: nothing is logged after startup. On a full disk RocksDB would log the failed compaction, and
+///   a build with assertions can abort when it cannot write its info log. The next flush reports such errors.
+/// * The rest: an idle monitor writes nothing, and keeps little of RocksDB's info log.
 const OPTIONS: &str = r#"[Version]
   rocksdb_version=6.8.1
   options_file_version=1.1
@@ -74,13 +76,13 @@ const OPTIONS: &str = r#"[Version]
 
 const BLOCK_CACHE_BYTES: usize = 8 << 20;
 
-/// What `DB::open_cf_descriptors` wants.
+/// The arguments of `DB::open_cf_descriptors`.
 pub(crate) struct Setup {
     pub(crate) options: Options,
     pub(crate) families: Vec<ColumnFamilyDescriptor>,
 }
 
-/// Prepares to open `store`; needs a folder that it can make for a moment.
+/// Builds the options for opening `store`. Creates and removes the temporary directory `scratch`.
 pub(crate) fn setup(format: TableFormat, store: &Path, scratch: &Path) -> Result<Setup, OpenError> {
     let loaded = write_and_load(format, store, scratch);
     let removed = std::fs::remove_dir_all(scratch);

@@ -1,7 +1,7 @@
-//! Values that stay in their log for some seconds before tables get them.
+//! Parked values: values that stay in the WAL for some seconds before they are written to SST files.
 //!
-//! Under load nine tenths of what is written is erased again by then: Paxos values, and the versions and entries of the
-//! cluster log. Those are never compressed, written a second time, or compacted.
+//! Under load, nine tenths of what is written is deleted again by then: Paxos values, and the versions and entries
+//! of the cluster log. Those are never compressed, written a second time, or compacted.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,19 +14,21 @@ use crate::journal::log_path;
 use crate::log_writer::{Place, read_at};
 use crate::net_effect::{Change, NetEffect};
 
-/// Where such values lie. They are newer than what tables have of their keys.
+/// Index of the parked values. They are newer than the values of the same keys in SST files.
 #[derive(Debug, Clone)]
 pub(crate) struct Parked {
     folder: PathBuf,
-    /// In the order of prefix and key. Thousands come and go at a time, so a list is quicker than a tree.
+    /// Sorted by prefix and key. Thousands are added and removed at a time, so a vector is faster than a tree.
     places: Vec<(Key, Key, Place)>,
 }
 
-/// A shorter value takes little more room than its place, and is likely to be a counter that is read again.
+/// Minimum size of a parked value. A shorter one is barely larger than its index entry, and is likely a counter
+/// that is read again.
 const BYTES_MIN: u32 = 192;
-/// A prefix with a smaller part of the bytes saves little, and one value that lasts keeps its whole log.
+/// A prefix is parked only if it has at least 1/`SHARE_MIN` of the bytes. A smaller one saves little, and one
+/// long-lived value keeps its whole WAL file.
 const SHARE_MIN: u64 = 32;
-/// From some 3 MB of places on, no more are added.
+/// No more values are parked beyond this count (about 3 MB of index).
 const PLACES_MAX: usize = 50_000;
 
 impl Parked {
@@ -34,7 +36,8 @@ impl Parked {
         Self { folder, places: Vec::new() }
     }
 
-    /// Follows later changes, and parks values of logs before one. Returns the other changes, which tables must get.
+    /// Applies `net` to the index and parks values from WAL files before `before_log`. Returns the other changes,
+    /// which must be written to an SST file.
     pub(crate) fn take<'a>(&mut self, net: &'a NetEffect<'_>, before_log: u32) -> Vec<Change<'a>> {
         for (prefix, start, end) in net.erased() {
             self.places.drain(self.position(prefix, start)..self.position(prefix, end));
@@ -69,13 +72,13 @@ impl Parked {
         others
     }
 
-    /// Those that a log still has. They can be read without this one, until the log is retired.
+    /// Returns an index of the values parked in one WAL file. It is valid until that file is retired.
     pub(crate) fn in_log(&self, log: u32) -> Self {
         let places = self.places.iter().filter(|(.., place)| place.log == log).cloned().collect();
         Self { folder: self.folder.clone(), places }
     }
 
-    /// Tables have them now.
+    /// Removes the values of a WAL file from the index, once they are in SST files.
     pub(crate) fn forget_log(&mut self, log: u32) {
         self.places.retain(|(.., place)| place.log != log);
     }
@@ -88,7 +91,7 @@ impl Parked {
             .sum()
     }
 
-    /// Prefix, key and value, in order.
+    /// Reads all parked values as prefix, key and value, in key order.
     pub(crate) fn values(&self) -> impl Iterator<Item = Result<(&str, &str, Bytes), StoreError>> {
         self.places.iter().map(|(prefix, key, place)| Ok((prefix.as_str(), key.as_str(), self.load(*place)?)))
     }
@@ -99,7 +102,7 @@ impl Parked {
         found.map(|(.., place)| self.load(*place)).transpose()
     }
 
-    /// A scan, given that of the tables.
+    /// Merges the parked values into `below`, the same scan of the SST files.
     pub(crate) fn scan(
         &self,
         prefix: &str,
@@ -121,7 +124,7 @@ impl Parked {
             .collect()
     }
 
-    /// Of the first that is not before a key.
+    /// Returns the index of the first entry at or after the key.
     fn position(&self, prefix: &str, key: &str) -> usize {
         self.places.partition_point(|parked| name_of(parked) < (prefix, key))
     }
@@ -150,7 +153,7 @@ mod tests {
     use super::*;
     use crate::net_effect::tests::record;
 
-    /// The keys that tables must get after a write into log 1.
+    /// Applies a write to WAL file 1 and returns the keys that were not parked.
     fn left(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
         let mut write = Transaction::new();
         fill(&mut write);
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_are_parked_until_places_are_free_again() {
+    fn parking_stops_while_the_index_is_full() {
         let (mut parked, value) = (Parked::new(PathBuf::new()), Bytes::from(long(1)));
         let many = |write: &mut Transaction| {
             (0..PLACES_MAX).for_each(|key| write.put("p", key.to_string(), value.clone()));

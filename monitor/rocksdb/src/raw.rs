@@ -1,11 +1,11 @@
-//! Reading RocksDB itself, whose keys are prefix, NUL and key.
+//! Direct reads from RocksDB. A raw key is prefix, NUL and key.
 
 use bytes::Bytes;
 use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
 use rocksdb::{DB, ErrorKind, ReadOptions};
 
-/// First raw key and the one behind the last.
+/// A range of raw keys: inclusive start, exclusive end.
 pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 
 pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
@@ -38,7 +38,7 @@ pub(crate) fn scan_with(
             why: "the key is not UTF-8".into(),
         })?;
         found.push((key.into(), Bytes::copy_from_slice(value)));
-        // One step passes over any number of erased keys.
+        // A single step may skip any number of tombstones, so avoid the last one.
         if found.len() < limit {
             cursor.next();
         }
@@ -55,7 +55,7 @@ fn raw_key(prefix: &str, key: &str) -> Vec<u8> {
     raw
 }
 
-/// The smallest raw key behind all keys of a prefix.
+/// Returns the smallest raw key after all keys of a prefix.
 fn after_prefix(prefix: &str) -> Vec<u8> {
     let mut raw = prefix.as_bytes().to_vec();
     raw.push(1);
@@ -81,7 +81,7 @@ pub(crate) fn merged<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
     out
 }
 
-/// Tells content that cannot be trusted from a backend that does not work.
+/// Converts a RocksDB error, distinguishing corruption and a full disk from other backend failures.
 pub(crate) fn failed(what: &str, error: &rocksdb::Error) -> StoreError {
     match error.kind() {
         ErrorKind::Corruption => StoreError::Damaged { what: what.into(), why: error.to_string() },
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scan_does_not_pass_over_erased_keys_behind_its_last() {
+    fn scan_skips_no_tombstones_after_its_last_key() {
         let data = tempfile::tempdir().unwrap();
         let db = DB::open_default(data.path()).unwrap();
         db.put(raw_key("p", "a"), "1").unwrap();

@@ -1,5 +1,5 @@
-//! Changes that are in the journal, and neither in RocksDB nor parked yet. They are kept as the journal wrote them, and sorted
-//! only when somebody reads. While clients only write, nobody does.
+//! Changes that are in the WAL, but neither in RocksDB nor parked yet. They are kept as WAL records and sorted only
+//! on a read, so a write-only load never sorts them.
 
 use bytes::Bytes;
 use mon_store::{Changes, Page};
@@ -9,21 +9,21 @@ use crate::batch;
 use crate::journal::Appended;
 use crate::parked::Parked;
 
-/// What is read before RocksDB is asked.
+/// The changes that a read checks before RocksDB.
 pub(crate) struct Recent {
-    /// Older than the others.
+    /// Parked values, which are older than `frozen` and `newer`.
     pub(crate) parked: Parked,
-    /// On their way into RocksDB.
+    /// Records that are being flushed to RocksDB.
     frozen: Records,
     newer: Records,
-    /// The journal's number for the last change.
+    /// WAL sequence number of the last change.
     sequence: u64,
 }
 
 #[derive(Default)]
 struct Records {
     all: Vec<Appended>,
-    /// The changes of so many of them.
+    /// The sorted changes, and the number of records that they cover.
     sorted: (Changes, usize),
 }
 
@@ -37,29 +37,30 @@ impl Recent {
         self.newer.all.extend(Some(record).filter(|record| !record.entries.is_empty()));
     }
 
-    /// The records that leave the memory next, and the number of their last change. Only when all earlier ones have.
+    /// Freezes the records for a flush. Returns them and their last sequence number. The previous flush must be
+    /// complete.
     pub(crate) fn freeze(&mut self) -> (Vec<Appended>, u64) {
         self.frozen = std::mem::take(&mut self.newer);
         (self.frozen.all.clone(), self.sequence)
     }
 
-    /// All records, oldest first.
+    /// Returns all records, oldest first.
     pub(crate) fn records(&self) -> Vec<Appended> {
         [&self.frozen.all[..], &self.newer.all].concat()
     }
 
-    /// They are in tables or parked. The caller drops them, when readers no longer wait for it.
+    /// Removes the frozen records after a flush. The caller drops them once it no longer blocks readers.
     pub(crate) fn take_frozen(&mut self) -> impl Sized + use<> {
         std::mem::take(&mut self.frozen)
     }
 
-    /// As [`Changes::find`]. Values are copies, here and below: whoever keeps one would keep its whole batch.
+    /// Like [`Changes::find`]. Values are copied, here and in `scan`: a slice would keep its whole batch alive.
     pub(crate) fn find(&mut self, prefix: &str, key: &str) -> Option<Option<Bytes>> {
         let found = self.newer.sort().find(prefix, key).or_else(|| self.frozen.sort().find(prefix, key))?;
         Some(found.map(|value| Bytes::copy_from_slice(value)))
     }
 
-    /// As [`Changes::scan`].
+    /// Like [`Changes::scan`].
     pub(crate) fn scan(
         &mut self,
         prefix: &str,

@@ -1,4 +1,4 @@
-//! A read-only view of a store at one moment, while writes go on.
+//! A read-only, point-in-time view of a store, while writes continue.
 
 use bytes::Bytes;
 use mon_store::{Changes, Page};
@@ -9,16 +9,16 @@ use crate::journal::Appended;
 use crate::parked::Parked;
 use crate::{batch, raw};
 
-/// It keeps SST files from being deleted, and holds the content of the WAL in memory.
+/// A snapshot of the store. It keeps SST files from being deleted, and holds the content of the WAL in memory.
 pub struct Snapshot<'a> {
     db: &'a DB,
     tables: rocksdb::Snapshot<'a>,
-    /// What the SST files do not have yet.
+    /// Changes that are not in the SST files yet.
     newer: Changes,
 }
 
 impl<'a> Snapshot<'a> {
-    /// No table may be written, and no log retired, while this runs.
+    /// Takes the snapshot. No SST file may be written, and no WAL file retired, while this runs.
     pub(crate) fn new(db: &'a DB, parked: &Parked, records: &[Appended]) -> Result<Self, StoreError> {
         let mut newer = Changes::default();
         for read in parked.values() {

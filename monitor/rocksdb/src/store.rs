@@ -20,15 +20,15 @@ use crate::snapshot::Snapshot;
 
 /// An open store; dropping it closes it and releases its lock.
 pub struct RocksStore {
-    // Before `content`, because their threads hold on to it until they are dropped.
+    // Dropped before `content`, which their threads hold until then.
     flusher: Flusher,
     compactor: Compactor,
     content: Arc<Content>,
-    /// Batches that are recorded and not revealed, oldest first, with what they ask to compact.
+    /// Batches that are in the WAL but not yet visible to readers, oldest first, with their compaction hints.
     hidden: Mutex<VecDeque<(Appended, Vec<KeyRange>)>>,
-    /// Keeps batches in one order, in the journal and in memory.
+    /// Keeps batches in the same order in the WAL and in memory.
     applying: Mutex<()>,
-    // Last: until the database is closed.
+    // Dropped last, after the database is closed.
     _in_use: InUse,
 }
 
@@ -45,21 +45,22 @@ impl RocksStore {
         })
     }
 
-    /// The folder of the database (`store.db`).
+    /// Returns the database directory (`store.db`).
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.content.path
     }
 
-    /// The content as of the last write that readers see.
+    /// Takes a snapshot as of the last write that readers see.
     ///
     /// # Errors
-    /// When a log cannot be read.
+    /// If a WAL file cannot be read.
     pub fn snapshot(&self) -> Result<Snapshot<'_>, StoreError> {
         self.content.snapshot()
     }
 
-    /// Finishes logs after so many pages of 4 KiB instead of 8 MiB, and keeps two of them whatever the time, so that a test can cut the power at each step of that.
+    /// For tests: finishes WAL files after `pages` pages of 4 KiB instead of 8 MiB, and keeps two of them
+    /// regardless of age, so that a test can cut the power at each step of WAL rotation.
     #[must_use]
     pub fn with_log_pages(self, pages: u64) -> Self {
         self.content.set_limits(pages << 12, Parking { time: Duration::MAX, logs_max: 2 });
@@ -94,8 +95,8 @@ impl KvStore for RocksStore {
     fn record(&self, batch: Vec<Arc<Transaction>>, sync: bool) -> Result<(), StoreError> {
         let appended = self.content.append(&batch, sync)?;
         let hints = batch.iter().flat_map(|write| write.ops()).filter_map(|op| match op {
-            // Ceph asks for this after each trim. Under load that is several times a second, and each would write most of the
-            // store again. RocksDB gets there by itself.
+            // Ceph requests this after each trim. Under load that is several times a second, and each compaction
+            // would rewrite most of the store. RocksDB's automatic compaction is enough.
             Op::Compact { range: Some(_), .. } if !self.compactor.is_rested() => None,
             Op::Compact { prefix, range } => Some(key_range(prefix, range.as_ref())),
             Op::Put { .. } | Op::Erase { .. } | Op::EraseRange { .. } => None,
@@ -119,7 +120,8 @@ impl KvStore for RocksStore {
         self.compactor.compact_all(done);
     }
 
-    /// Beside `store.db`, with the same files where they never change: it costs space only as the store goes on.
+    /// Creates a checkpoint beside `store.db`. It shares the immutable files, so it takes space only as the store
+    /// changes.
     fn keep_copy(&self) -> Result<String, StoreError> {
         let path =
             (1..).map(|n| self.path().with_extension(format!("db.old-{n}"))).find(|path| !path.exists());
@@ -130,7 +132,7 @@ impl KvStore for RocksStore {
     }
 
     fn size_bytes(&self) -> u64 {
-        // Files come and go while we look; one that is gone counts as nothing.
+        // Files may be deleted during the scan; those count as zero.
         let Ok(files) = std::fs::read_dir(self.path()) else { return 0 };
         files.flatten().filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len()).sum()
     }

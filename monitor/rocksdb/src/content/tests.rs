@@ -1,4 +1,4 @@
-//! Parking, step by step.
+//! Tests of parking values in WAL files.
 
 use std::os::unix::fs::FileExt;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::flusher::Flusher;
 use crate::history::log_files;
 
-/// Each value fills a log.
+/// Creates a store in which each value fills a WAL file.
 fn content(folder: &Path, time: Duration) -> Content {
     let content = Content::new(DB::open_default(folder).unwrap(), folder.into()).unwrap();
     content.set_limits(4096, Parking { time, logs_max: 2 });
@@ -29,13 +29,13 @@ fn put_and_flush(content: &Content, key: &str, fill: u8) {
     content.retire().unwrap();
 }
 
-/// Without RocksDB's own and the one that is being written.
+/// Counts the WAL files, except RocksDB's own and the current one.
 fn finished_logs(content: &Content) -> usize {
     log_files(&content.path).unwrap().len() - 2
 }
 
 #[test]
-fn tables_get_only_what_outlives_the_logs_that_are_kept() {
+fn only_values_that_outlive_the_kept_wal_files_are_flushed() {
     let folder = tempfile::tempdir().unwrap();
     let content = content(folder.path(), Duration::MAX);
     put_and_flush(&content, "stays", 1);
@@ -54,19 +54,19 @@ fn tables_get_only_what_outlives_the_logs_that_are_kept() {
 }
 
 #[test]
-fn logs_go_when_their_time_is_up_though_nothing_is_written() {
+fn idle_store_retires_wal_files_when_due() {
     let folder = tempfile::tempdir().unwrap();
     let content = Arc::new(content(folder.path(), Duration::from_millis(200)));
     let flusher = Flusher::start(content.clone()).unwrap();
     put(&content, "k", 1);
     flusher.wake();
     let is_gone = || Ok((finished_logs(&content) == 0).then_some(()));
-    moncluster_wait::until("the log to go", Duration::from_secs(60), is_gone).unwrap();
+    moncluster_wait::until("the WAL file to be retired", Duration::from_secs(60), is_gone).unwrap();
     assert_eq!(raw::read(&content.db, "p", "k"), Ok(Some(value(1))));
 }
 
 #[test]
-fn a_parked_value_that_is_damaged_is_never_shown_and_its_log_stays() {
+fn damaged_parked_value_is_an_error_and_its_wal_file_is_kept() {
     let folder = tempfile::tempdir().unwrap();
     let content = content(folder.path(), Duration::MAX);
     put_and_flush(&content, "k", 1);

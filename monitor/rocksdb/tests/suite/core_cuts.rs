@@ -1,17 +1,18 @@
-//! The core itself over a store that a power cut left: three whole monitors write through real stores, and at every
-//! write index each of them is cut off, its store opened again and the core started on it.
+//! Power cut tests of the core on a real store. Three complete monitors write to real stores. At every write index
+//! each loses power, its store is reopened and the core is started on it.
 //!
 //! ```text
 //!  three monitors, their leaders killed, power cut, synced in full    cluster.rs, machine.rs
-//!        | after each write to a disk: its files, what was said that rests on them
+//!        | after each write to a disk: its files, and the promises that depend on them
 //!        v
 //!  the files as they are, and torn in the next write                  cut.rs
 //!        | the store is opened again and the core started on it
 //!        v
-//!  nothing that was said is taken back                                said.rs
+//!  no promise is broken                                               promises.rs
 //! ```
-//! And after every few acknowledged writes all three lose power at once, start on what was synced, form a quorum and
-//! must know every one of them. That nothing else can be left of a RocksDB is what the test `faults` shows.
+//! In addition, after every few acknowledged writes all three lose power at once, restart on their synced data,
+//! form a quorum and must return every acknowledged write. The `faults` test shows that a power cut can leave
+//! RocksDB in no other state.
 
 mod cluster;
 mod cut;
@@ -29,14 +30,14 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::folder;
 
-/// How often a process ends in the midst of things, one way or another.
+/// Number of rounds. In each, a process is killed or loses power during a write.
 const ROUNDS: u64 = 12;
-/// All power is cut after so many acknowledged writes, again and again.
+/// All machines lose power each time this many writes have been acknowledged.
 const BLACKOUT_EVERY: usize = 4;
 const WORKERS: usize = 2;
 
 #[test]
-fn the_core_takes_nothing_back_wherever_the_power_is_cut() {
+fn core_keeps_its_promises_at_every_power_cut() {
     let scratch = folder::scratch("mon-core-cuts-");
     let verdict = Verdict::default();
     let (cuts, waiting) = sync_channel::<Cut>(32);
@@ -52,14 +53,14 @@ fn the_core_takes_nothing_back_wherever_the_power_is_cut() {
     let (cuts, failures) = verdict.into_parts();
     assert!(failures.is_empty(), "after a cut:\n{}", failures.join("\n"));
     println!("core crash points: {cuts} cuts of {} writes to disks; {play:?}", play.writes);
-    assert!(play.writes > 500 && cuts > play.writes, "too few cuts for the name");
+    assert!(play.writes > 500 && cuts > play.writes, "too few power cuts were tested");
     assert!(
         play.full_syncs > 0 && play.led_by > 1 && play.acknowledged > 80 && play.blackouts > 10,
-        "not the play that was meant"
+        "the workload did not cover the intended cases"
     );
 }
 
-/// What the workload came to.
+/// Statistics of the workload.
 #[derive(Debug)]
 struct Play {
     writes: usize,
@@ -83,7 +84,7 @@ fn play(mut cluster: Cluster) -> Play {
                 cluster.lose_all_power_elsewhere(blackouts);
             }
         }
-        // In the midst of a value, at whatever step of it, the leader or another ends.
+        // Stop the leader or a peon at a random step of a proposal.
         cluster.write_blindly();
         cluster.steps(rng.random_range(0..30));
         let leader = cluster.leader().unwrap_or(0);
@@ -95,7 +96,7 @@ fn play(mut cluster: Cluster) -> Play {
         }
         if round % 4 != 3 {
             leaders.extend(cluster.settle());
-            // Enough for the one that is away to need a copy of everything now and then.
+            // Enough writes that the stopped monitor sometimes needs a full sync.
             for _ in 0..if round % 3 == 0 { 12 } else { 2 } {
                 cluster.write();
             }

@@ -1,4 +1,4 @@
-//! A process that is killed while it writes loses nothing that it called durable, and no batch is torn.
+//! A process that is killed while it writes loses no durable write, and no batch is torn.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -10,7 +10,7 @@ use mon_types::kv::{KvRead, Transaction};
 
 const CHILD_FOLDER: &str = "MON_ROCKSDB_CRASH_TEST_FOLDER";
 
-/// Not a test by itself: the process that gets killed. Says each write's number once it is durable.
+/// Not a test: the process that gets killed. Prints the number of each write once it is durable.
 #[test]
 fn child() {
     let Some(folder) = std::env::var_os(CHILD_FOLDER) else { return };
@@ -38,12 +38,12 @@ fn killed_in_mid_write() {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let said = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-        let mut durable = said.filter_map(|line| line.strip_prefix("durable ")?.parse::<u64>().ok());
+        let printed = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let mut durable = printed.filter_map(|line| line.strip_prefix("durable ")?.parse::<u64>().ok());
         let mut last = durable.nth(lines - 1).unwrap();
         child.kill().unwrap();
         child.wait().unwrap();
-        // What it still said before it died counts too.
+        // Lines that it printed before it died count too.
         last = durable.last().unwrap_or(last);
 
         let store = open(folder.path(), TableFormat::Reef).unwrap();

@@ -1,6 +1,6 @@
 //! A full disk and a read-only one: clear errors, and nothing that was acknowledged is lost.
 //!
-//! Needs to mount a small file system, so it runs as root only and says so otherwise.
+//! The test mounts a small file system, so it needs root, and reports that it is skipped otherwise.
 
 use std::path::Path;
 use std::process::Command;
@@ -42,7 +42,7 @@ fn mount(arguments: &[&str], on: &Path) -> bool {
 
 fn put(key: u64) -> [Transaction; 1] {
     let mut transaction = Transaction::new();
-    // What no compression makes smaller.
+    // Incompressible data.
     let mut value = vec![0; 100_000];
     ChaCha8Rng::seed_from_u64(key).fill_bytes(&mut value);
     transaction.put("p", key.to_string(), value);
@@ -60,12 +60,13 @@ fn full_then_read_only() {
             Err(error) => break error,
         }
     };
-    // Before the last byte is taken: there RocksDB may abort the process (found by the nemesis).
+    // The error comes before the disk is completely full, where RocksDB may abort the process (found by the
+    // nemesis).
     assert!(matches!(&error, StoreError::NoSpace(_)), "{error:?}");
     assert!(store.apply(&put(acknowledged + 2), true).is_err(), "a store that failed takes no more writes");
     drop(store);
 
-    // What RocksDB set aside is free again now; take that, too.
+    // RocksDB's preallocated space is free again now; fill that too.
     assert!(std::fs::write(disk.path().join("filler"), vec![0; 40 << 20]).is_err());
     let error = open(disk.path(), TableFormat::Reef).unwrap_err();
     assert_eq!(error, OpenError::NoSpace(disk.path().join("store.db")));

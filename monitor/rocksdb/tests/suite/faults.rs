@@ -1,4 +1,4 @@
-//! What a power cut or a damaged file does to a real store: nothing, or something that is noticed.
+//! Power cuts and file damage on a real store: they must be harmless or detected.
 //!
 //! ```text
 //!  a process with the real store and writer, under strace      recording.rs, workload.rs
@@ -9,12 +9,13 @@
 //!        v
 //!  the store is opened again and compared                      crash.rs
 //! ```
-//! `damage.rs` does the same with single damages of files at rest. docs/internals/testing.md says how to run more of both.
+//! `damage.rs` does the same with single corruptions of a closed store. docs/internals/testing.md describes longer
+//! runs.
 //!
-//! What a power cut may leave (`disk.rs`) is what POSIX allows, and no file system under a monitor does worse. What was
-//! done before it is no model: it is the calls of the process itself. Three checks see that none was missed: the replayed
-//! files must in the end equal the real ones, a call that the recording does not understand fails the test, and so does a
-//! writable mapping.
+//! `disk.rs` models what POSIX allows a power cut to leave, and no file system under a monitor does worse. The
+//! writes before the cut are not modelled: they are the process's real system calls. Three checks ensure that none
+//! is missed: the replayed files must finally equal the real ones, an unknown system call fails the test, and so
+//! does a writable mapping.
 
 mod crash;
 mod damage;
@@ -32,7 +33,7 @@ fn open_again(data: &Path) -> Result<RocksStore, OpenError> {
     open(data, TableFormat::Reef)
 }
 
-/// Names the folder that a failing test leaves for a look.
+/// Copies the files of a failing test for inspection, and returns the copy's path.
 fn keep(data: &Path, name: &str) -> PathBuf {
     let kept = std::env::temp_dir().join(format!("mon-faults-{}-{name}", std::process::id()));
     folder::put(&folder::take(data).unwrap(), &kept);

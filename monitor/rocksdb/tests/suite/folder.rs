@@ -1,20 +1,20 @@
-//! Folders of stores, taken and put back.
+//! Reads store directories into memory and writes them back.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// What a folder holds: content by path, none for a folder.
+/// The content of a directory by path. `None` is a subdirectory.
 pub(crate) type Files = BTreeMap<String, Option<Vec<u8>>>;
 
-/// Where stores are opened by the thousand: in memory, where the system has a place for that.
+/// Creates a temporary directory, in memory if possible, for tests that open thousands of stores.
 pub(crate) fn scratch(prefix: &str) -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let folder = if memory.is_dir() { memory.to_owned() } else { std::env::temp_dir() };
     tempfile::Builder::new().prefix(prefix).tempdir_in(folder).unwrap()
 }
 
-/// Makes a folder hold exactly this.
+/// Replaces the content of `folder` with `files`.
 pub(crate) fn put(files: &Files, folder: &Path) {
     if folder.exists() {
         std::fs::remove_dir_all(folder).unwrap();
@@ -29,7 +29,7 @@ pub(crate) fn put(files: &Files, folder: &Path) {
     }
 }
 
-/// What a folder holds. An error when a file goes between being listed and being read.
+/// Reads a directory recursively. Fails if a file is deleted between being listed and being read.
 pub(crate) fn take(folder: &Path) -> io::Result<Files> {
     fn walk(folder: &Path, below: &str, files: &mut Files) -> io::Result<()> {
         for entry in std::fs::read_dir(folder)? {

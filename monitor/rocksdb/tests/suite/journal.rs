@@ -1,4 +1,4 @@
-//! Logs that are finished, flushed and written over, with readers beside them.
+//! WAL files that are finished, flushed and reused, with concurrent reads.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use mon_rocksdb::{RocksStore, SYNCED_FILE, TableFormat, create, open};
 use mon_store::{KvStore, MemoryStore};
 use mon_types::kv::{KvRead, Transaction};
 
-/// Writes that overwrite and erase what earlier logs have.
+/// Builds a write that overwrites and deletes keys of earlier WAL files.
 pub(crate) fn write(n: u64) -> Transaction {
     let mut write = Transaction::new();
     write.put_u64("p", "last", n);
@@ -33,7 +33,7 @@ pub(crate) fn play(store: &RocksStore, model: &MemoryStore, writes: std::ops::Ra
     }
 }
 
-/// The numbers of the logs, RocksDB's own first.
+/// Returns the numbers of the WAL files, RocksDB's own first.
 fn logs(data: &Path) -> Vec<u64> {
     let names = std::fs::read_dir(data.join("store.db")).unwrap().map(|entry| entry.unwrap().file_name());
     let mut numbers: Vec<_> =
@@ -43,23 +43,23 @@ fn logs(data: &Path) -> Vec<u64> {
 }
 
 #[test]
-fn many_logs_leave_what_was_written_and_no_more_than_three_of_them() {
+fn wal_rotation_keeps_the_data_and_at_most_three_files() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
-    for life in 0..3 {
+    for run in 0..3 {
         let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
         assert!(content(&store) == content(&model));
-        // Where there was nothing to replay, RocksDB leaves the old logs until its next table.
+        // If there was nothing to replay, RocksDB keeps the old WAL files until its next flush.
         let before = *logs(data.path()).last_chunk::<2>().unwrap();
-        play(&store, &model, life * 600..(life + 1) * 600);
+        play(&store, &model, run * 600..(run + 1) * 600);
         drop(store);
         let after = logs(data.path());
-        assert_eq!(after[0], before[0], "RocksDB has begun a log, and would ignore ours");
+        assert_eq!(after[0], before[0], "RocksDB started a WAL file, and would ignore moncluster's");
         assert!(after.len() <= 4 && after[after.len() - 1] > before[1] + 2, "{before:?} {after:?}");
     }
 }
 
 #[test]
-fn a_copy_stays_as_it_is_when_the_logs_are_written_over() {
+fn checkpoint_is_unchanged_when_wal_files_are_reused() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
     let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
     play(&store, &model, 0..200);
@@ -70,7 +70,7 @@ fn a_copy_stays_as_it_is_when_the_logs_are_written_over() {
     assert!(content(&open(other.path(), TableFormat::Reef).unwrap()) == then);
 }
 
-/// Without a mark the torn end is left to RocksDB, which then writes into a log of its own.
+/// Without a mark, RocksDB handles the torn tail, and then writes to its own WAL file.
 #[test]
 fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
@@ -92,9 +92,9 @@ fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     assert!(content(&open(data.path(), TableFormat::Reef).unwrap()) == content(&model));
 }
 
-/// RocksDB's own numbers are far below those of the mark where no log of ours was replayed.
+/// RocksDB's sequence numbers are far below the mark's if none of moncluster's WAL files was replayed.
 #[test]
-fn another_program_may_write_to_a_store_that_we_only_opened() {
+fn another_program_may_write_to_a_freshly_created_store() {
     let data = tempfile::tempdir().unwrap();
     drop(create(data.path(), TableFormat::Reef).unwrap());
     rocksdb::DB::open_default(data.path().join("store.db")).unwrap().put("p\0k", "v").unwrap();

@@ -1,4 +1,4 @@
-//! Damage in RocksDB's log: acknowledged writes are all there, or the store is refused.
+//! Damage in the WAL: either all acknowledged writes are present, or the store is rejected.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use mon_store::KvStore;
 use mon_types::kv::{KvRead, Transaction};
 
 const ACKNOWLEDGED: u64 = 6;
-/// What each of these writes takes in the log. All but its first few bytes are filling.
+/// Bytes that each write takes in the WAL. All but the first few are padding.
 const RECORD: usize = 4096;
 const RECORDS: usize = ACKNOWLEDGED as usize + 1;
 
@@ -17,7 +17,7 @@ fn put(store: &impl KvStore, key: u64, sync: bool) {
     store.apply(&[transaction], sync).unwrap();
 }
 
-/// A store as a killed process leaves it: synced writes, and one behind them that was not.
+/// Creates a store as a killed process leaves it: synced writes, followed by an unsynced one.
 fn killed(data: &Path) {
     let live = tempfile::tempdir().unwrap();
     let store = create(live.path(), TableFormat::Reef).unwrap();
@@ -25,7 +25,7 @@ fn killed(data: &Path) {
         put(&store, key, true);
     }
     put(&store, ACKNOWLEDGED + 1, false);
-    // Copied while it is open: closing changes nothing in the log, but a killed process does not close.
+    // Copy it while it is open: closing does not change the WAL, but a killed process does not close.
     copy(live.path(), data);
 }
 
@@ -52,8 +52,8 @@ fn log(data: &Path) -> PathBuf {
     log
 }
 
-/// Opens it in both ways. `true` when it was refused, in the same way by both and with nothing changed;
-/// otherwise every acknowledged write was there.
+/// Opens the store read-only and read-write. Returns `true` if both reject it with the same error; otherwise
+/// asserts that every acknowledged write is present.
 fn refused(data: &Path, what: &str) -> bool {
     let check = |store: &dyn KvRead| {
         for key in 1..=ACKNOWLEDGED {
@@ -84,7 +84,7 @@ fn refused(data: &Path, what: &str) -> bool {
 }
 
 #[test]
-fn acknowledged_writes_never_vanish_without_a_word() {
+fn acknowledged_writes_are_never_lost_silently() {
     let original = tempfile::tempdir().unwrap();
     killed(original.path());
     let content = std::fs::read(log(original.path())).unwrap();
@@ -122,10 +122,10 @@ fn acknowledged_writes_never_vanish_without_a_word() {
 }
 
 #[test]
-fn a_store_without_a_mark_is_taken_up_and_gets_one() {
+fn store_without_a_mark_opens_and_gets_one() {
     let data = tempfile::tempdir().unwrap();
     killed(data.path());
-    // Made by stock Ceph, say.
+    // As in a store that ceph-mon created.
     std::fs::remove_file(data.path().join("store.db").join(SYNCED_FILE)).unwrap();
     assert!(!refused(data.path(), "no mark"));
     assert!(data.path().join("store.db").join(SYNCED_FILE).exists());

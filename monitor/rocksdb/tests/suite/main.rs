@@ -1,4 +1,5 @@
-//! The store against real files: damages, power cuts, full disks, stock Ceph's tools. One program, as each links RocksDB.
+//! Tests of the store on real files: corruption, power cuts, full disks, Ceph's tools. They are one binary, because
+//! each binary links RocksDB.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod core_cuts;

@@ -1,4 +1,4 @@
-//! Data directories of released versions open whole.
+//! Data directories of released versions open without data loss.
 //!
 //! `testdata/b921774.tar.gz` is mon.a of a cluster of three that had keys, entities, a muted check and a learner, as commit
 //! b921774 (store format 1) left it.
@@ -14,7 +14,7 @@ use mon_types::kv::KvRead;
 use mon_types::release::Release;
 
 #[test]
-fn a_store_of_format_1_says_what_it_said() {
+fn store_of_format_1_keeps_its_content() {
     let folder = tempfile::tempdir().unwrap();
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/b921774.tar.gz");
     let tar = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder.path()).status().unwrap();

@@ -1,6 +1,6 @@
-//! Stock Ceph's tools read what we write, and we read what a stock `ceph-mon --mkfs` wrote.
+//! Ceph's tools read what moncluster writes, and moncluster reads what `ceph-mon --mkfs` wrote.
 //!
-//! Runs for each release that is installed as a root folder; says so when one is not.
+//! Runs for each release that is installed as a chroot, and reports the others as skipped.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +11,7 @@ use mon_types::kv::{KvRead, Op, Transaction};
 
 use crate::journal;
 
-/// A root of stock Ceph with a folder of our own in its `/tmp`.
+/// A chroot with unmodified Ceph, and a temporary directory in its `/tmp`.
 struct Stock {
     root: PathBuf,
     folder: tempfile::TempDir,
@@ -26,7 +26,7 @@ impl Stock {
         match folder {
             Ok(folder) if root.join("usr/bin/ceph-kvstore-tool").exists() => Some(Self { root, folder }),
             _ => {
-                eprintln!("SKIPPED: no usable stock Ceph {release} in {}", root.display());
+                eprintln!("SKIPPED: no usable Ceph {release} in {}", root.display());
                 None
             }
         }
@@ -36,7 +36,7 @@ impl Stock {
         Path::new("/").join(self.folder.path().strip_prefix(&self.root).unwrap())
     }
 
-    /// Runs a command in the root, in our folder; its standard output.
+    /// Runs a command in the chroot, in the temporary directory, and returns its standard output.
     fn run(&self, command: &str) -> String {
         let script = format!("cd {} && {command}", self.inside().display());
         let output = Command::new("chroot").arg(&self.root).args(["bash", "-ec", &script]).output().unwrap();
@@ -47,7 +47,7 @@ impl Stock {
 }
 
 #[test]
-fn stock_tools_read_our_store() {
+fn ceph_tools_read_a_moncluster_store() {
     for release in [16, 18, 20] {
         let Some(stock) = Stock::of(release) else { continue };
         let data = stock.folder.path();
@@ -64,7 +64,7 @@ fn stock_tools_read_our_store() {
         trim.push(Op::Compact { prefix: "paxos".into(), range: None });
         store.apply(&[trim], true).unwrap();
         drop(store);
-        // Twice, so that table files exist, made in this format, beside a log.
+        // Open twice, so that there are SST files in this format as well as a WAL.
         drop(open(data, format).unwrap());
         let store = open(data, format).unwrap();
         let mut late = Transaction::new();
@@ -76,19 +76,19 @@ fn stock_tools_read_our_store() {
         let mut keys: Vec<&str> = listed.lines().collect();
         keys.sort_unstable();
         let store = open(data, format).unwrap();
-        let mut ours = vec!["mon_config_key\tlate".to_owned()];
-        ours.extend(
+        let mut expected = vec!["mon_config_key\tlate".to_owned()];
+        expected.extend(
             store.scan("paxos", "", usize::MAX).unwrap().into_iter().map(|(key, _)| format!("paxos\t{key}")),
         );
         drop(store);
-        ours.sort_unstable();
-        assert_eq!(keys, ours, "release {release}");
+        expected.sort_unstable();
+        assert_eq!(keys, expected, "release {release}");
         stock.run("ceph-kvstore-tool rocksdb store.db get paxos 543 out v");
         assert_eq!(std::fs::read_to_string(data.join("v")).unwrap(), "value 543 ".repeat(100));
         let last = stock.run("ceph-kvstore-tool rocksdb store.db get mon_config_key late");
         assert!(last.contains("in the log"), "{last}");
 
-        // And what the stock tool wrote, in its own format, is read by us.
+        // moncluster also reads what Ceph's tool wrote in its own format.
         stock.run("ceph-kvstore-tool rocksdb store.db set paxos stock in v");
         stock.run("ceph-kvstore-tool rocksdb store.db compact");
         let store = open(data, format).unwrap();
@@ -96,9 +96,10 @@ fn stock_tools_read_our_store() {
     }
 }
 
-/// As a killed monitor leaves them: an old log behind the last record, and a finished one that no table has.
+/// WAL files as a killed monitor leaves them: old records after the last one, and a finished file that is not
+/// flushed.
 #[test]
-fn stock_tools_replay_logs_that_were_written_over() {
+fn ceph_tools_replay_reused_wal_files() {
     for release in [16, 18, 20] {
         let Some(stock) = Stock::of(release) else { continue };
         let store =
@@ -123,7 +124,7 @@ fn stock_tools_replay_logs_that_were_written_over() {
 }
 
 #[test]
-fn we_open_what_stock_mkfs_made() {
+fn store_from_ceph_mon_mkfs_opens() {
     for release in [16, 18, 20] {
         let Some(stock) = Stock::of(release) else { continue };
         let fsid = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";

@@ -1,4 +1,4 @@
-//! The RocksDB store against the conformance tests, and what can be wrong with a directory.
+//! The conformance tests on the RocksDB store, and errors in a data directory.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ fn put(store: &RocksStore, key: &str, value: &str, sync: bool) {
     store.apply(&[transaction], sync).unwrap();
 }
 
-/// Texts that no compression makes smaller, as tests count and damage bytes of table files.
+/// Generates incompressible strings, because the tests count and damage bytes of SST files.
 fn noise(length: usize) -> impl FnMut() -> String {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     move || {
@@ -26,7 +26,7 @@ fn noise(length: usize) -> impl FnMut() -> String {
     }
 }
 
-/// A closed store with a table file and a log.
+/// Creates a closed store with an SST file and a WAL.
 fn filled(data: &Path) {
     let mut noise = noise(1600);
     let store = create(data, TableFormat::Reef).unwrap();
@@ -34,7 +34,7 @@ fn filled(data: &Path) {
         put(&store, &format!("{i:04}"), &noise(), false);
     }
     drop(store);
-    // Opening again turns the log into a table file.
+    // Reopening flushes the WAL to an SST file.
     let store = open(data, TableFormat::Reef).unwrap();
     put(&store, "late", "in the log", true);
 }
@@ -45,7 +45,7 @@ fn files(data: &Path, ending: &str) -> Vec<std::path::PathBuf> {
 }
 
 #[test]
-fn what_is_trimmed_is_read_until_that_is_revealed() {
+fn trimmed_key_is_readable_until_the_trim_is_revealed() {
     let data = tempfile::tempdir().unwrap();
     let store = create(data.path(), TableFormat::Reef).unwrap();
     put(&store, "1", "old", false);
@@ -74,7 +74,7 @@ fn conforms_in_both_formats() {
 }
 
 #[test]
-fn a_copy_keeps_what_the_store_gives_up() {
+fn checkpoint_keeps_what_the_store_deletes() {
     let data = tempfile::tempdir().unwrap();
     filled(data.path());
     let store = open(data.path(), TableFormat::Reef).unwrap();
@@ -83,7 +83,7 @@ fn a_copy_keeps_what_the_store_gives_up() {
     let mut wipe = Transaction::new();
     wipe.erase_range("p", "", "z");
     store.apply(&[wipe], true).unwrap();
-    assert_ne!(store.keep_copy().unwrap(), first, "a copy takes the place of none");
+    assert_ne!(store.keep_copy().unwrap(), first, "a copy never replaces another");
     drop(store);
     let old = tempfile::tempdir().unwrap();
     std::fs::copy(data.path().join("kv_backend"), old.path().join("kv_backend")).unwrap();
@@ -110,7 +110,7 @@ fn what_was_written_is_there_after_reopening() {
     assert_eq!(seen.read("p", "late").unwrap().unwrap(), "in the log");
     assert_eq!(seen.scan("p", "", usize::MAX).unwrap().len(), 1001);
     drop(seen);
-    assert_eq!(listing(data.path()), before, "looking writes nothing");
+    assert_eq!(listing(data.path()), before, "a read-only open writes nothing");
 
     let store = open(data.path(), TableFormat::Pacific).unwrap();
     assert_eq!(store.digest("p").unwrap().keys, 1001);
@@ -153,7 +153,7 @@ fn overwrite(path: &Path, at: usize, bytes: &[u8]) {
     std::fs::write(path, content).unwrap();
 }
 
-/// Opens a store that `damage` was done to, by looking and for writing.
+/// Applies `damage` to a store and returns the errors of a read-only and a read-write open.
 fn errors_after(damage: impl Fn(&Path)) -> [OpenError; 2] {
     let data = tempfile::tempdir().unwrap();
     filled(data.path());
@@ -162,7 +162,7 @@ fn errors_after(damage: impl Fn(&Path)) -> [OpenError; 2] {
 }
 
 #[test]
-fn damage_is_named() {
+fn damage_is_reported() {
     let check = |name: &str, damage: &dyn Fn(&Path)| {
         for error in errors_after(damage) {
             assert!(matches!(error, OpenError::Damaged { .. }), "{name}: {error:?}");
@@ -202,7 +202,7 @@ fn a_damaged_block_is_found_when_it_is_read() {
 }
 
 #[test]
-fn everything_is_compacted_when_asked_and_the_end_is_told() {
+fn full_compaction_frees_space_and_reports_completion() {
     let data = tempfile::tempdir().unwrap();
     let mut noise = noise(4000);
     let store = create(data.path(), TableFormat::Reef).unwrap();
@@ -210,7 +210,7 @@ fn everything_is_compacted_when_asked_and_the_end_is_told() {
         put(&store, &format!("{i:04}"), &noise(), false);
     }
     drop(store);
-    // Opening again turns the log into a table file.
+    // Reopening flushes the WAL to an SST file.
     let store = open(data.path(), TableFormat::Reef).unwrap();
     let mut erase = Transaction::new();
     erase.erase_range("p", "0000", "0490");

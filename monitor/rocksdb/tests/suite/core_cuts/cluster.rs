@@ -1,5 +1,5 @@
-//! A few whole monitors over real stores: a network without faults, disks that keep what is synced, time that moves when
-//! there is nothing else to do. What happens next is drawn from a seed.
+//! A cluster of complete monitors on real stores. The network has no faults, disks keep synced data, and time
+//! advances when nothing else can run. A seed determines the order of events.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -32,14 +32,14 @@ use super::files;
 use super::machine::{Machine, Running, without_hints};
 use crate::folder::{self, Files};
 
-/// How many registers are written.
+/// Number of registers that are written.
 const KEYS: u64 = 6;
-/// Requests from this number on are reads.
+/// Request IDs from this one on are reads.
 const READS: u64 = 1 << 32;
-/// More steps than anything here takes.
+/// Step limit, higher than any wait here needs.
 const STEPS_MAX: usize = 200_000;
 
-/// See the module documentation.
+/// The simulated cluster.
 pub(crate) struct Cluster {
     folder: PathBuf,
     machines: Vec<Machine>,
@@ -47,9 +47,9 @@ pub(crate) struct Cluster {
     time: Duration,
     rng: ChaCha8Rng,
     requests: u64,
-    /// The write that waits for its answer, and all that were answered.
+    /// The write that is waiting for its reply.
     open: Option<(RequestId, Key, Value)>,
-    /// The newest value of each register, and how many there were.
+    /// The last acknowledged value of each register.
     newest: BTreeMap<Key, Value>,
     acknowledged: usize,
     answers: BTreeMap<RequestId, Option<Outcome>>,
@@ -58,7 +58,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Machines with fresh stores, all of them off.
+    /// Creates machines with fresh stores, all powered off.
     pub(crate) fn new(folder: &Path, size: usize, cuts: Option<SyncSender<Cut>>) -> Self {
         let mut map = MonMap { fsid: fsid(), epoch: MapEpoch(0), ..MonMap::default() };
         for node in 0..size {
@@ -78,7 +78,7 @@ impl Cluster {
     }
 
     fn with(folder: &Path, size: usize, cuts: Option<SyncSender<Cut>>) -> Self {
-        // Small limits: values are trimmed soon, so that whoever was away must copy everything, in many chunks.
+        // Small limits: values are trimmed early, so that a monitor that was down needs a full sync in many chunks.
         let config = Config {
             paxos_min: 4,
             paxos_trim_min: 2,
@@ -115,7 +115,7 @@ impl Cluster {
         self.full_syncs
     }
 
-    /// The machine that leads.
+    /// Returns the index of the leader.
     pub(crate) fn leader(&self) -> Option<usize> {
         let running = |node: &usize| self.machines[*node].process.as_ref().map(|it| it.core.consensus());
         (0..self.machines.len())
@@ -123,7 +123,7 @@ impl Cluster {
             .max_by_key(|node| running(node).map(|it| it.epoch()))
     }
 
-    /// Starts a machine that is off, on what its folder holds.
+    /// Starts a powered-off machine on its data directory.
     pub(crate) fn start(&mut self, node: usize) {
         if self.machines[node].process.is_some() {
             return;
@@ -140,7 +140,7 @@ impl Cluster {
             inbox,
             disk: VecDeque::new(),
         });
-        // What opening did to the files is synced.
+        // Opening the store has synced its changes to the files.
         machine.durable = Arc::new(files::take(&machine.data));
         machine.expose();
         for other in (0..self.machines.len()).filter(|other| *other != node) {
@@ -164,7 +164,7 @@ impl Cluster {
         }
     }
 
-    /// Ends a process in the midst of things; with the power gone, only what was synced is left.
+    /// Kills a process. With `power_cut`, only synced data is left.
     pub(crate) fn end(&mut self, node: usize, power_cut: bool) {
         let machine = &mut self.machines[node];
         let Some(process) = machine.process.take() else { return };
@@ -184,7 +184,7 @@ impl Cluster {
         }
     }
 
-    /// Lets something happen.
+    /// Runs one randomly chosen step.
     fn step(&mut self) {
         let mut ready = Vec::new();
         for (node, machine) in self.machines.iter().enumerate() {
@@ -206,7 +206,7 @@ impl Cluster {
         }
     }
 
-    /// Nothing is under way: time goes on to the next timer.
+    /// Advances time to the next timer, when nothing is in flight.
     fn wait(&mut self) {
         let due = |machine: &Machine| Process::next_deadline(&machine.process.as_ref()?.core);
         let next = self.machines.iter().filter_map(due).min().unwrap();
@@ -234,7 +234,7 @@ impl Cluster {
         panic!("still waiting for {what}");
     }
 
-    /// Lets things happen until all that run are in one quorum that can write, and returns who leads it.
+    /// Runs until all running monitors form one writable quorum, and returns the leader.
     pub(crate) fn settle(&mut self) -> Option<usize> {
         self.until("a quorum", |cluster| {
             let running = || cluster.machines.iter().filter_map(|machine| machine.process.as_ref());
@@ -248,14 +248,14 @@ impl Cluster {
         self.leader()
     }
 
-    /// A client asks for a write, by the leader if there is one, and waits until it is done.
+    /// Sends a client write, to the leader if there is one, and waits for the reply.
     pub(crate) fn write(&mut self) {
         let key = Key(self.rng.random_range(0..KEYS));
         self.ask_to_write(key);
         self.until_answered();
     }
 
-    /// A client asks for a write that it will not hear of; to a register of its own, as it may be done at any time.
+    /// Sends a client write without waiting. It uses a separate register, because it may commit at any time.
     pub(crate) fn write_blindly(&mut self) {
         self.ask_to_write(Key(KEYS));
     }
@@ -285,8 +285,8 @@ impl Cluster {
         self.acknowledged += 1;
     }
 
-    /// Copies of all machines lose power here and now. What they are started on must, together, know every write
-    /// that was acknowledged.
+    /// Simulates a power cut of all machines on a copy of the cluster. The restarted copy must return every
+    /// acknowledged write.
     pub(crate) fn lose_all_power_elsewhere(&self, number: usize) {
         let folder = self.folder.join(format!("blackout-{number}"));
         let mut copy = Self::with(&folder, self.machines.len(), None);
@@ -350,7 +350,7 @@ impl Cluster {
         let Some((id, transaction, sync)) = process.disk.pop_front() else { return };
         let transaction = without_hints(&transaction);
         if sync {
-            // From here on less than this cannot be left.
+            // After this sync, a power cut can no longer leave the earlier states.
             machine.cut(&self.config, self.cuts.as_ref());
         }
         let Some(process) = &mut machine.process else { return };
@@ -377,7 +377,7 @@ impl Cluster {
         self.tell(node, Event::Persisted(id));
     }
 
-    /// All that is still open is cut.
+    /// Cuts the power of all machines that still run.
     pub(crate) fn finish(mut self) {
         (0..self.machines.len()).for_each(|node| self.end(node, true));
     }

@@ -1,4 +1,4 @@
-//! One disk as a cut leaves it, and the core started on it.
+//! Checks the state of one disk after a power cut, and starts the core on it.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,41 +23,41 @@ use mon_types::time::UTime;
 use super::said::{self, Said};
 use crate::folder::{self, Files};
 
-/// What a disk writes at once, whatever happens.
+/// Bytes that a disk writes atomically.
 const SECTOR: usize = 512;
-/// Cuts in the midst of one write.
+/// Maximum number of torn variants per write.
 const TEARS_MAX: usize = 2;
-/// One in so many is looked at by the whole monitor, the others by its agreeing half.
+/// One cut in this many is checked with the complete monitor, the others with its consensus layer only.
 const WHOLE_EVERY: usize = 16;
-/// After so many failures the rest is not tried.
+/// The test stops checking after this many failures.
 const FAILURES_MAX: usize = 8;
 
-/// What is left of a disk, and what must be on it.
+/// The files that a power cut left, and their expected content.
 #[derive(Debug)]
 pub(crate) struct Cut {
     pub(crate) what: String,
     pub(crate) left: Arc<Files>,
-    /// The last write goes up to a byte of this file only.
+    /// If set, the last write reached this file only in part.
     pub(crate) torn: Option<Torn>,
-    /// What every prefix holds.
+    /// The expected digest of each prefix.
     pub(crate) content: Arc<Vec<(String, Digest)>>,
     pub(crate) said: Said,
     pub(crate) identity: Identity,
     pub(crate) config: Config,
 }
 
-/// A write that got to the disk in part.
+/// A write that reached the disk only in part.
 #[derive(Debug, Clone)]
 pub(crate) struct Torn {
     path: String,
     length: usize,
-    /// The rest of it reads as zeros, rather than the file ending.
+    /// Whether the rest reads as zeros, instead of the file ending.
     zeros: bool,
 }
 
-/// Where a write to a log can be torn.
+/// Returns the points at which a WAL write can be torn.
 pub(crate) fn tears(before: &Files, after: &Files) -> Vec<Torn> {
-    // A write goes over zeros that were written ahead, or makes the file longer.
+    // A write overwrites preallocated zeros or extends the file.
     let changed = |path: &String| {
         let (old, new) = (before.get(path)?.as_ref()?, after.get(path)?.as_ref()?);
         let differs = |at: &usize| new[*at] != old.get(*at).copied().unwrap_or(0);
@@ -70,13 +70,13 @@ pub(crate) fn tears(before: &Files, after: &Files) -> Vec<Torn> {
     let boundaries: Vec<usize> = (from + 1..to).filter(|at| at % SECTOR == 0).collect();
     let each = boundaries.len().div_ceil(TEARS_MAX).max(1);
     let content = after.get(path).and_then(Option::as_ref);
-    // Where the rest is zeros anyway, the write got there whole.
+    // If the rest is zeros anyway, the write would be complete.
     let same = |length: usize| content.is_some_and(|content| content[length..].iter().all(|byte| *byte == 0));
     let torn = |(index, length)| Torn { path: path.clone(), length, zeros: index % 2 == 1 && !same(length) };
     boundaries.into_iter().step_by(each).enumerate().map(torn).collect()
 }
 
-/// What came of all cuts.
+/// The results of all cuts.
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
     cuts: AtomicUsize,
@@ -108,7 +108,7 @@ pub(crate) fn check_all(waiting: &Mutex<Receiver<Cut>>, place: &Path, verdict: &
             }
         }
         folder::put(&left, place);
-        // The services read their state like the rest, but take much longer: they parse Ceph's commands first.
+        // The services read their state in the same way, but take much longer: they parse Ceph's commands first.
         let checked = match number % WHOLE_EVERY {
             0 => check::<Monitor>(&cut, place),
             _ => check::<Registers>(&cut, place),
@@ -123,7 +123,7 @@ fn check<P: Process>(cut: &Cut, place: &Path) -> Result<(), String> {
     let store = open(place, TableFormat::Reef).map_err(|error| format!("does not open: {error}"))?;
     for (prefix, wanted) in cut.content.iter() {
         if store.digest(prefix).map_err(|error| error.to_string())? != *wanted {
-            return Err(format!("{prefix} is not as it was written"));
+            return Err(format!("{prefix} differs from what was written"));
         }
     }
     said::makes_sense(&store)?;
@@ -139,7 +139,7 @@ fn check<P: Process>(cut: &Cut, place: &Path) -> Result<(), String> {
         message: Message::Probe(ask).with_tid(0).into(),
     };
     let mut events = vec![ask, Event::Started];
-    // It starts, writes what it must, and is asked what it has; nobody else is there.
+    // The core starts, writes what it must, and is probed for its last version. It has no peers.
     for _ in 0..20 {
         let event = events.pop().unwrap_or(Event::Deadline);
         let now = Now { mono, wall: UTime::from_duration(Duration::from_secs(1_800_000_000) + mono) };
@@ -167,9 +167,9 @@ fn check<P: Process>(cut: &Cut, place: &Path) -> Result<(), String> {
     let half_synced = store.read_u64("mon_sync", "in_sync").map_err(|error| error.to_string())?.is_some();
     let last = if half_synced { 0 } else { said::number(&store, "paxos", "last_committed")? };
     let core_has = core.consensus().last_committed().0;
-    let tells = answer.map(|m| m.paxos_last_version.0);
-    if core_has != last || tells != Some(last) {
-        return Err(format!("version {last} is committed; the core has {core_has} and tells {tells:?}"));
+    let reports = answer.map(|m| m.paxos_last_version.0);
+    if core_has != last || reports != Some(last) {
+        return Err(format!("version {last} is committed; the core has {core_has} and reports {reports:?}"));
     }
     Ok(())
 }

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use crate::folder::{self, Files};
 
-/// What a store's folder holds; RocksDB's notes for people are left out. A store that was just opened may still be
-/// deleting and merging files: it is looked at until nothing changes between two looks.
+/// Reads the files of a store, except RocksDB's info log. A store that was just opened may still be deleting and
+/// compacting files, so this repeats until two reads are equal.
 pub(crate) fn take(data: &Path) -> Files {
     let mut last = None;
     for _ in 0..10_000 {
@@ -18,5 +18,5 @@ pub(crate) fn take(data: &Path) -> Files {
         }
         std::thread::yield_now();
     }
-    panic!("the files of {} do not come to rest", data.display());
+    panic!("the files of {} keep changing", data.display());
 }

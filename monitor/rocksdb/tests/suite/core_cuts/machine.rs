@@ -1,5 +1,5 @@
-//! One machine of the play: a monitor's process over a real store, the same content in memory, and which states of the
-//! disk a cut may leave until the next write is synced.
+//! One machine of the cluster: a monitor process on a real store, an in-memory model of the store, and the disk
+//! states that a power cut may leave until the next synced write.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -23,23 +23,23 @@ use super::cut::Cut;
 use super::said::Said;
 use crate::folder::Files;
 
-/// See the module documentation.
+/// A simulated machine.
 pub(crate) struct Machine {
     pub(crate) identity: Identity,
     pub(crate) data: PathBuf,
-    /// The same content in memory: what the store must be after each write.
+    /// In-memory model: the expected content of the store after each write.
     pub(crate) model: MemoryStore,
     prefixes: BTreeSet<String>,
     pub(crate) process: Option<Running>,
     pub(crate) writes: usize,
     pub(crate) said: Said,
-    /// As of the last synced write.
+    /// The files as of the last synced write.
     pub(crate) durable: Arc<Files>,
     /// States that a cut may leave until the next synced write.
     pub(crate) exposed: Vec<State>,
 }
 
-/// What dies with the process.
+/// State that is lost when the process dies.
 pub(crate) struct Running {
     pub(crate) core: Monitor,
     pub(crate) store: RocksStore,
@@ -82,7 +82,7 @@ impl Machine {
         }
     }
 
-    /// A write has been done: the model follows.
+    /// Applies a completed write to the model.
     pub(crate) fn note(&mut self, transaction: &Transaction, sync: bool) {
         self.writes += 1;
         self.model.apply(std::slice::from_ref(transaction), sync).unwrap();
@@ -102,7 +102,7 @@ impl Machine {
         self.exposed.push(State { number: self.writes, files, content });
     }
 
-    /// Offers every state that a cut at this moment may leave, for what has been said by now.
+    /// Submits for checking every state that a power cut could leave now, with the promises made so far.
     pub(crate) fn cut(&mut self, config: &Config, cuts: Option<&SyncSender<Cut>>) {
         let states = std::mem::take(&mut self.exposed);
         let last = states.last().cloned();
@@ -128,7 +128,8 @@ impl Machine {
     }
 }
 
-/// Compaction has crash points of its own (`faults`); its thread would change files while they are taken.
+/// Removes compaction hints. Compaction has its own crash points (`faults`), and its thread would change files
+/// while they are read.
 pub(crate) fn without_hints(transaction: &Transaction) -> Transaction {
     let mut plain = Transaction::new();
     for op in transaction.ops() {

@@ -1,26 +1,26 @@
-//! What a monitor has said to others that rests on its disk, and whether a disk still bears it out.
+//! The promises that a monitor has made to its peers, and the check that its store still backs them.
 
 use bytes::Bytes;
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::message::{ElectionOp, Envelope, Message, PaxosOp};
 
-/// The words of one monitor. Whatever it is started on must not fall behind them.
+/// The promises of one monitor. Any store that it restarts on must back them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Said {
-    /// The newest election epoch in which it stood, acknowledged or won.
+    /// The newest election epoch in which it proposed itself, acknowledged or won.
     epoch: u64,
-    /// The highest number that it promised to, and that it proposed under.
+    /// The highest proposal numbers that it promised and that it proposed with.
     promised: u64,
     proposed: u64,
-    /// What it accepted last: version, number and value.
+    /// The last accepted value: version, proposal number and value.
     accepted: Option<(u64, u64, Bytes)>,
-    /// What it was asked: the number of the last collect, and the last begin.
+    /// The proposal number of the last collect that it received, and the last begin.
     collect: u64,
     begin: Option<(u64, u64, Bytes)>,
 }
 
 impl Said {
-    /// It takes a message in.
+    /// Records a received message.
     pub(crate) fn heard(&mut self, message: &Envelope) {
         let Message::Paxos(m) = &message.message else { return };
         match (m.op, m.values.first_key_value()) {
@@ -32,7 +32,7 @@ impl Said {
         }
     }
 
-    /// It lets a message go.
+    /// Records a sent message.
     pub(crate) fn says(&mut self, message: &Envelope) {
         match &message.message {
             Message::Election(m) => match m.op {
@@ -43,7 +43,7 @@ impl Said {
             },
             Message::Paxos(m) => match m.op {
                 PaxosOp::Collect | PaxosOp::Begin => self.proposed = self.proposed.max(m.pn.0),
-                // A higher number than the one that was asked for is a refusal.
+                // A higher proposal number than the requested one is a rejection.
                 PaxosOp::Last if m.pn.0 == self.collect => self.promised = self.promised.max(m.pn.0),
                 PaxosOp::Accept => {
                     let of_this =
@@ -57,11 +57,11 @@ impl Said {
         }
     }
 
-    /// Whether a store bears this out; the reason if it does not.
+    /// Checks that `store` backs these promises. Returns the reason if it does not.
     pub(crate) fn is_borne_out(&self, store: &dyn KvRead) -> Result<(), String> {
         let number = |prefix, key: &str| number(store, prefix, key);
-        let least = |what: &str, there: u64, said: u64| {
-            if there < said { Err(format!("{what}: {said} was said, {there} is there")) } else { Ok(()) }
+        let least = |what: &str, stored: u64, promised: u64| {
+            if stored < promised { Err(format!("{what}: {promised} was promised, {stored} is stored")) } else { Ok(()) }
         };
         least("election epoch", number("monitor", "election_epoch")?, self.epoch)?;
         least("promise", number("paxos", "accepted_pn")?, self.promised)?;
@@ -89,15 +89,15 @@ impl Said {
     }
 }
 
-/// What a store says of itself must make sense: every committed value is there, and of what a sync is to bring
-/// back nothing is counted.
+/// Checks that a store is consistent: every committed value is present or, during a sync, the monmap needed to
+/// resume it.
 pub(crate) fn makes_sense(store: &dyn KvRead) -> Result<(), String> {
     let (first, last) =
         (number(store, "paxos", "first_committed")?, number(store, "paxos", "last_committed")?);
     if read(store, "mon_sync", "in_sync")?.is_some() {
         return match read(store, "mon_sync", "latest_monmap")? {
             Some(_) => Ok(()),
-            None => Err("half synced, without the map to find the others by".into()),
+            None => Err("half synced, without a monmap to find the peers".into()),
         };
     }
     for version in first.max(1)..=last {

@@ -19,29 +19,30 @@ use super::workload::{self, Content};
 use super::{keep, open_again};
 use crate::folder;
 
-/// How many writes are recorded; more of them, more points.
+/// Environment variable with the number of recorded writes. More writes give more crash points.
 const WRITES: &str = "MON_CRASH_WRITES";
 const WRITES_DEFAULT: u64 = 560;
-/// The process that is recorded: folder, first write, the one after the last, whether it ends well.
+/// Environment variable for the recorded process: directory, first write, end of the range, and whether it exits
+/// cleanly.
 const CHILD: &str = "MON_CRASH_CHILD";
 
-/// Cuts per write at sector boundaries; of large writes, evenly chosen ones.
+/// Maximum cuts per write, at sector boundaries. In large writes they are evenly spaced.
 const TEARS_MAX: usize = 24;
-/// Random leftovers per call.
+/// Number of random disk states per system call.
 const SCATTERED: usize = 5;
 const WORKERS: usize = 2;
 
-/// Not a test by itself: what is recorded.
+/// Not a test: the process that is recorded.
 #[test]
 fn child() {
     let Ok(orders) = std::env::var(CHILD) else { return };
     let mut orders = orders.split('|');
     let mut next = || orders.next().unwrap();
-    let (data, from, to, ends_well) = (PathBuf::from(next()), next(), next(), next());
-    workload::run(&data, from.parse().unwrap(), to.parse().unwrap(), ends_well == "well");
+    let (data, from, to, exit) = (PathBuf::from(next()), next(), next(), next());
+    workload::run(&data, from.parse().unwrap(), to.parse().unwrap(), exit == "well");
 }
 
-/// One cut: what is left, and what had been acknowledged.
+/// A crash point: the remaining files, and the last acknowledged write.
 struct Point {
     what: String,
     left: Left,
@@ -56,13 +57,13 @@ struct Counts {
     failures: Mutex<Vec<String>>,
 }
 
-/// After so many the rest is not tried.
+/// The test stops checking after this many failures.
 const FAILURES_MAX: usize = 10;
 
 #[test]
 fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
     if !recording::available() {
-        eprintln!("SKIPPED: no strace, or no right to trace: crash points are not tried");
+        eprintln!("SKIPPED: no strace, or no permission to trace: crash points are not tested");
         return;
     }
     let writes = std::env::var(WRITES).map_or(WRITES_DEFAULT, |text| text.parse().unwrap());
@@ -79,7 +80,7 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
             let place = scratch.path().join(format!("cut-{worker}"));
             scope.spawn(move || check_all(waiting, &place, contents, counts));
         }
-        // A fresh store that ends well, one that dies, one that finds what the dead one left, and the end.
+        // Four runs: a fresh store with a clean exit, a crash, a crash after recovery, and a clean exit.
         let (a, b, c) = (writes / 4, writes / 2, writes * 3 / 4);
         let (mut cutter, mut reused) = (Cutter::new(points), 0);
         for (from, to, ends) in [(1, a, "well"), (a, b, "dead"), (b, c, "dead"), (c, writes + 1, "well")] {
@@ -90,9 +91,9 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
                 reused += u64::from(matches!(&call, Call::Rename { from, .. } if from.ends_with("SPARE")));
                 cutter.play(&call);
             }
-            assert_eq!(cutter.disk.all(), folder::take(&data).unwrap(), "the play is not what happened");
+            assert_eq!(cutter.disk.all(), folder::take(&data).unwrap(), "the replayed files differ from the real ones");
         }
-        assert!(reused > 0, "no log was written over");
+        assert!(reused > 0, "no WAL file was reused");
         assert_eq!(cutter.acknowledged, writes - writes % 3);
     });
     let failures = counts.failures.into_inner().unwrap();
@@ -109,12 +110,12 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
     assert!(count(&counts.points) >= per_write * writes, "too few cuts: is something not recorded?");
 }
 
-/// The gate takes a third of the cuts, another one in each rotation.
+/// Returns which third of the cuts to test. The gate tests a different third in each rotation.
 fn third() -> Option<usize> {
     std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
 }
 
-/// Plays calls and offers what a cut after each of them may leave.
+/// Replays system calls and generates the states that a power cut after each may leave.
 struct Cutter {
     disk: Disk,
     acknowledged: u64,
@@ -145,7 +146,7 @@ impl Cutter {
                 self.offer("acknowledged, then cut", self.disk.only_durable(NamesLeft::None));
             }
             Call::SyncBegins { .. } => {}
-            // RocksDB's notes for people are no data.
+            // RocksDB's info log holds no data.
             Call::Append { path, .. } if path.contains("/LOG") => {}
             Call::Append { path, .. } | Call::WriteAt { path, .. } => {
                 if path.ends_with(".log") {
@@ -164,8 +165,8 @@ impl Cutter {
         }
     }
 
-    /// Found by a cut: the mark had never been synced, and with it went the proof that a lost end of one log, before
-    /// another that was begun meanwhile, was nobody's.
+    /// Asserts that the mark is durable. Regression: it had never been synced, so nothing proved that the lost tail
+    /// of a WAL file, followed by a newer file, was unacknowledged.
     fn mark_is_durable(&self) {
         let left = self.disk.only_durable(NamesLeft::None);
         let mark = left.get("store.db/SYNCED").and_then(Option::as_deref);
@@ -200,13 +201,13 @@ impl Cutter {
         }
     }
 
-    /// Each leftover once for what had been acknowledged by then.
+    /// Submits a state for checking, once per acknowledged write.
     fn offer(&mut self, what: &str, left: Left) {
         let mut hasher = DefaultHasher::new();
         (&left, self.acknowledged).hash(&mut hasher);
         if self.seen.insert(hasher.finish()) && third().is_none_or(|third| self.seen.len() % 3 == third) {
             let what = format!("call {}: {what}", self.number);
-            // Fails when a worker has failed: the test is failing then.
+            // Sending fails only if a worker has failed, and then the test fails anyway.
             let _ = self.points.send(Point { what, left, acknowledged: self.acknowledged });
         }
     }
@@ -241,18 +242,18 @@ fn check(
         Ok(store) => store,
         Err(_) if point.acknowledged == 0 => {
             counts.made_again.fetch_add(1, Ordering::Relaxed);
-            create(place, TableFormat::Reef).map_err(|error| format!("cannot be made again: {error}"))?
+            create(place, TableFormat::Reef).map_err(|error| format!("cannot be recreated: {error}"))?
         }
         Err(error) => return Err(format!("does not open: {error}")),
     };
     let there = workload::writes_in(&store).map_err(|error| error.to_string())?;
-    let there = there.ok_or("a write is there in part")?;
+    let there = there.ok_or("a write is only partly present")?;
     if there < point.acknowledged {
         return Err(format!("{} were acknowledged, {there} are there", point.acknowledged));
     }
     let content = |store: &RocksStore| workload::content(store).map_err(|error| error.to_string());
     if content(&store)? != contents[there as usize] {
-        return Err(format!("what is there is not what {there} writes leave"));
+        return Err(format!("the content differs from the result of {there} writes"));
     }
     if number.is_multiple_of(8) && there + 1 < contents.len() as u64 {
         counts.written_on.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! One damage at a time to the files of a store at rest: it is refused, or noticed by who reads, or changes nothing.
+//! Corrupts the files of a closed store, one damage at a time. Each must be rejected on open, detected on read, or
+//! harmless.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,14 +18,14 @@ use super::disk::Left;
 use super::{keep, open_again, workload};
 use crate::folder;
 
-/// How thorough: bits and places per file are multiplied by it.
+/// Environment variable that multiplies the number of damaged bits and positions per file.
 const EFFORT: &str = "MON_DAMAGE_EFFORT";
 const WRITES: u64 = 330;
 const WORKERS: usize = 2;
 const FAILURES_MAX: usize = 10;
 const BLOCK: usize = 4096;
 
-/// What happened to one file.
+/// A corruption of one file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Damage {
     Bit {
@@ -34,7 +35,7 @@ enum Damage {
     Zeros {
         at: usize,
     },
-    /// A block holds what belongs elsewhere in the file.
+    /// A block holds data from another offset of the file.
     Misdirected {
         from: usize,
         to: usize,
@@ -55,14 +56,14 @@ enum End {
 type Counts = BTreeMap<(String, &'static str), BTreeMap<End, usize>>;
 type Content = Vec<(String, String, Bytes)>;
 
-/// Which files of a store come about.
+/// The file layout of the store under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Shape {
-    /// Everything in one table, by compactions, and a log.
+    /// One compacted SST file, and a WAL.
     Compacted,
-    /// Tables that overlap, with removed ranges in them, and a log.
+    /// Overlapping SST files with range tombstones, and a WAL.
     Layered,
-    /// A table that was written while the store was open, its edit the manifest's last, and a log behind it.
+    /// An SST file that was flushed while the store was open, as the manifest's last edit, and a WAL after it.
     Flushed,
 }
 
@@ -92,7 +93,8 @@ fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usi
         .filter_map(|(path, content)| Some((path, content.as_ref()?)))
         .flat_map(|(path, content)| {
             let damages = all_damages(content, effort, &mut rng);
-            // Nobody reads these; the tables of the last shape are large and like those of the others.
+            // The store never reads LOG and OPTIONS. The SST files of the last shape are large and like those of
+            // the others.
             let keep = match kind_of(path).as_str() {
                 "LOG" | "OPTIONS" => 30,
                 "*.sst" | "*.log" if shape == Shape::Flushed => 1,
@@ -121,14 +123,14 @@ fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usi
     count
 }
 
-/// A closed store of a shape; its content.
+/// Creates a closed store of the given shape and returns its content.
 fn fill(data: &Path, shape: Shape) -> Content {
     std::fs::create_dir(data).unwrap();
     let expected = MemoryStore::new();
     let mut store = create(data, TableFormat::Reef).unwrap();
     for n in 1..=WRITES {
         if n.is_multiple_of(110) && n < WRITES {
-            // Opening turns the log into a table.
+            // Opening flushes the WAL to an SST file.
             drop(store);
             store = open_again(data).unwrap();
         }
@@ -140,7 +142,7 @@ fn fill(data: &Path, shape: Shape) -> Content {
             write = plain;
         }
         if shape == Shape::Flushed && n > WRITES - 20 {
-            // More than a log holds.
+            // More than a WAL file holds.
             write.put("p", format!("filler{}", n % 3), vec![n as u8; 500_000]);
         }
         expected.apply(std::slice::from_ref(&write), true).unwrap();
@@ -150,7 +152,7 @@ fn fill(data: &Path, shape: Shape) -> Content {
     let tables = || names().filter(|name| name.to_string_lossy().ends_with(".sst")).count();
     let deadline = Instant::now() + Duration::from_secs(20);
     while shape == Shape::Flushed && tables() < 3 {
-        assert!(Instant::now() < deadline, "no table was written");
+        assert!(Instant::now() < deadline, "no SST file was written");
         std::thread::yield_now();
     }
     drop(store);
@@ -191,7 +193,7 @@ fn all_damages(content: &[u8], effort: usize, rng: &mut ChaCha8Rng) -> Vec<Damag
     damages
 }
 
-/// At most `most` of `0..count`, evenly chosen.
+/// Returns at most `most` evenly spaced numbers of `0..count`.
 fn evenly(count: usize, most: usize) -> impl Iterator<Item = usize> {
     (0..count).step_by(count.div_ceil(most).max(1))
 }
@@ -259,7 +261,7 @@ fn try_all(
     }
 }
 
-/// Twice, since opening may itself change files.
+/// Opens and reads the store twice, because opening may itself change files.
 fn look(place: &Path, expected: &Content) -> Result<End, String> {
     for _ in 0..2 {
         let store = match open_again(place) {
@@ -269,7 +271,7 @@ fn look(place: &Path, expected: &Content) -> Result<End, String> {
         };
         match read_all(&store, expected) {
             Ok(None) => {}
-            Ok(Some(wrong)) => return Err(format!("serves what is wrong: {wrong}")),
+            Ok(Some(wrong)) => return Err(format!("returns wrong data: {wrong}")),
             Err(StoreError::Damaged { .. }) => return Ok(End::FoundWhenRead),
             Err(error) => return Err(format!("reading fails, but not as damaged: {error}")),
         }
@@ -277,7 +279,7 @@ fn look(place: &Path, expected: &Content) -> Result<End, String> {
     Ok(End::Harmless)
 }
 
-/// Everything in order, every key by itself, and keys that were removed; what differs.
+/// Scans all keys, then reads each key, including deleted ones. Returns the first difference.
 fn read_all(store: &dyn KvStore, expected: &Content) -> Result<Option<String>, StoreError> {
     let mut found = Content::new();
     for prefix in ["p", "q"] {
@@ -299,7 +301,7 @@ fn read_all(store: &dyn KvStore, expected: &Content) -> Result<Option<String>, S
     Ok(None)
 }
 
-/// A file's name without its number.
+/// Returns a file's name without its number.
 fn kind_of(path: &str) -> String {
     let name = path.rsplit('/').next().unwrap_or(path);
     match name.rsplit_once('.') {

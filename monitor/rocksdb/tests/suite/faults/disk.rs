@@ -1,11 +1,11 @@
-//! A disk of which a power cut leaves only what must be there, or anything between that and everything.
+//! A disk model. A power cut leaves the durable data, and any subset of the rest.
 //!
-//! The rules are those that a program may rely on, and no kinder:
-//! * data is durable once a sync of its file, which began after the write, has ended;
-//! * names (made, renamed, removed) are durable once a sync of their folder has ended. Names that are not may have
-//!   reached the disk in the order in which they were made (a journal), up to any point;
-//! * data that is not durable may be there or not, sector by sector, in any order; what is not there reads as zeros, as
-//!   rubbish, or the file ends before it.
+//! It guarantees only what a program may rely on:
+//! * Data is durable once a sync of its file, which began after the write, has completed.
+//! * Directory entries (created, renamed, removed) are durable once a sync of their directory has completed. Other
+//!   entries may have reached the disk in their original order (a file system journal), up to any point.
+//! * Data that is not durable may be present or not, sector by sector, in any order. Missing data reads as zeros or
+//!   garbage, or the file ends before it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,19 +14,20 @@ use rand::{Rng, RngExt};
 use super::recording::Call;
 use crate::folder::Files;
 
-/// What a disk writes at once, whatever happens.
+/// Bytes that a disk writes atomically.
 pub(crate) const SECTOR: usize = 512;
 
-/// See the module documentation.
+/// The modelled disk.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Disk {
     files: Vec<File>,
-    /// As a process sees them now, and as they are durable: path to index in `files`, none for folders.
+    /// The current and the durable directory entries: path to index in `files`, or `None` for a directory.
     names: Names,
     durable_names: Names,
-    /// Changes of names that are not durable.
+    /// Directory changes that are not durable yet.
     pending_names: Vec<NameChange>,
-    /// What syncs that have begun will make durable: the file and how many of its changes, or a folder.
+    /// The changes that each running sync will make durable: a file and a count of its changes, or a directory's
+    /// changes.
     syncs: BTreeMap<usize, Sync>,
 }
 
@@ -37,7 +38,7 @@ type Names = BTreeMap<String, Option<usize>>;
 struct File {
     durable: Vec<u8>,
     pending: Vec<Change>,
-    /// How many changes became durable, ever: `pending` starts behind them.
+    /// Total number of changes that became durable. `pending` starts after them.
     settled: usize,
     length: u64,
 }
@@ -61,7 +62,7 @@ enum Sync {
     Folder(Vec<NameChange>),
 }
 
-/// Which of the names that are not durable are there after a cut.
+/// The non-durable directory changes that survive a power cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NamesLeft {
     None,
@@ -69,7 +70,7 @@ pub(crate) enum NamesLeft {
     All,
 }
 
-/// What is where un-synced data was lost inside of a file.
+/// The content of a file region whose unsynced data was lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hole {
     /// The file ends before it.
@@ -78,11 +79,11 @@ pub(crate) enum Hole {
     Rubbish,
 }
 
-/// What a cut leaves: content by path, none for a folder.
+/// The files after a power cut: content by path, `None` for a directory.
 pub(crate) type Left = Files;
 
 impl Disk {
-    /// Carries out a call.
+    /// Applies a system call.
     pub(crate) fn play(&mut self, call: &Call) {
         match call {
             Call::Open { path, empties } => match self.names.get(path) {
@@ -109,7 +110,7 @@ impl Disk {
             Call::SyncBegins { number, path } => {
                 let sync = match self.names.get(path) {
                     Some(Some(file)) => Sync::File(*file, self.files[*file].changes()),
-                    // The root, which has no name, or a folder in it.
+                    // The root, which has no name, or a directory in it.
                     Some(None) | None => {
                         let of_folder = self.pending_names.iter().filter(|change| change.folder() == path);
                         Sync::Folder(of_folder.cloned().collect())
@@ -120,7 +121,7 @@ impl Disk {
             Call::SyncEnds { number } => match self.syncs.remove(number) {
                 Some(Sync::File(file, changes)) => self.files[file].settle(changes),
                 Some(Sync::Folder(changes)) => {
-                    // Whatever was made durable meanwhile is so already: the order within a folder stays.
+                    // Changes that became durable meanwhile stay so: the order within a directory is preserved.
                     let count = changes.len();
                     let folder = changes.first().map(|change| change.folder().to_owned());
                     let mut left = count;
@@ -155,23 +156,23 @@ impl Disk {
         self.pending_names.push(change);
     }
 
-    /// How many changes of names a cut may undo.
+    /// Returns the number of directory changes that a power cut may undo.
     pub(crate) fn names_pending(&self) -> usize {
         self.pending_names.len()
     }
 
-    /// What is there when the process dies and the machine does not.
+    /// Returns the files after a process crash without a power cut.
     pub(crate) fn all(&self) -> Left {
         self.left(NamesLeft::All, |file| file.with(usize::MAX))
     }
 
-    /// Nothing that does not have to be there.
+    /// Returns only the durable data.
     pub(crate) fn only_durable(&self, names: NamesLeft) -> Left {
         self.left(names, |file| file.durable.clone())
     }
 
-    /// The last write to a file got to the disk up to some byte, all before it did; of other files everything is
-    /// there, or only what must be.
+    /// Returns the files with the last write to `path` torn after `keep` bytes, and its earlier writes complete.
+    /// Other files are complete if `others` is set, and otherwise have only their durable data.
     pub(crate) fn torn(&self, path: &str, keep: usize, hole: Hole, others: bool) -> Left {
         let torn = self.names.get(path).copied().flatten();
         let mut left = self.left(NamesLeft::All, |file| match others {
@@ -192,7 +193,7 @@ impl Disk {
         left
     }
 
-    /// Sectors and names that happened to get there.
+    /// Returns the files with a random subset of the unsynced sectors and directory changes.
     pub(crate) fn scattered(&self, rng: &mut impl Rng) -> Left {
         let names = NamesLeft::First(rng.random_range(0..=self.pending_names.len()));
         let share = rng.random_range(0.1..0.95);
@@ -219,7 +220,7 @@ impl Disk {
             .collect()
     }
 
-    /// The size of the last write to a file, if it is not durable.
+    /// Returns the offset and size of the last write to a file, if it is not durable.
     pub(crate) fn last_write(&self, path: &str) -> Option<(u64, usize)> {
         let file = self.names.get(path).copied().flatten()?;
         match self.files[file].pending.last()? {

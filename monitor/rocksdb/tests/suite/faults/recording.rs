@@ -1,18 +1,18 @@
-//! What a process did to its files, call by call, as `strace` saw it.
+//! Records the file system calls of a process with `strace`.
 //!
-//! The program itself runs unchanged: RocksDB's own threads, its own order of writes, syncs and renames. Whatever it
-//! did is then played into a [`Disk`](super::disk::Disk), which can be cut off after every call. That the play is
-//! faithful is checked: in the end the played files must be the real ones, byte by byte.
+//! The program runs unchanged, with RocksDB's own threads and its own order of writes, syncs and renames. The calls
+//! are then replayed into a [`Disk`](super::disk::Disk), which can lose power after every call. The replay is
+//! verified: at the end the replayed files must equal the real ones, byte for byte.
 
 use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Command;
 
-/// A call that matters to what a power cut leaves, in the order of the calls.
+/// A system call that affects what a power cut leaves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// A file was made, or found (`empties` says whether it was emptied).
+    /// A file was created or opened. `empties` is set if it was truncated.
     Open {
         path: String,
         empties: bool,
@@ -30,7 +30,7 @@ pub(crate) enum Call {
         path: String,
         length: u64,
     },
-    /// A sync began; it covers what was written before. Number, then file or folder.
+    /// A sync of a file or directory began. It covers the earlier writes.
     SyncBegins {
         number: usize,
         path: String,
@@ -51,24 +51,24 @@ pub(crate) enum Call {
     RemoveFolder {
         path: String,
     },
-    /// What the process said on standard output: its acknowledgements.
+    /// The process's standard output, which holds its acknowledgements.
     Said(String),
 }
 
-/// Everything that can change files. Shared writable mappings could, too, unseen: they are refused.
+/// All system calls that can change files. Shared writable mappings could too, invisibly, so they fail the test.
 const CALLS: &str = "write,pwrite64,writev,pwritev,pwritev2,fsync,fdatasync,syncfs,sync,msync,openat,open,creat,rename,\
     renameat,renameat2,link,linkat,symlink,symlinkat,unlink,unlinkat,rmdir,mkdir,mkdirat,ftruncate,truncate,fallocate,\
     copy_file_range,sendfile,splice,mmap";
 
-/// Whether recording is possible here.
+/// Returns whether `strace` works here.
 pub(crate) fn available() -> bool {
     let tried = Command::new("strace").args(["-f", "-o", "/dev/null", "true"]).output();
     tried.is_ok_and(|tried| tried.status.success())
 }
 
-/// Runs a command and returns what it did below `root`, with paths relative to it. It must end well, or by a SIGKILL of
-/// its own, which strace passes on.
-pub(crate) fn record(root: &Path, command: &Command, ends_well: bool) -> Vec<Call> {
+/// Runs a command and returns its calls below `root`, with relative paths. It must exit successfully, or send
+/// itself SIGKILL, which strace passes on.
+pub(crate) fn record(root: &Path, command: &Command, exits_cleanly: bool) -> Vec<Call> {
     let trace = tempfile::NamedTempFile::new().unwrap();
     let mut traced = Command::new("strace");
     traced.args(["-f", "--seccomp-bpf", "-qq", "-y", "-xx", "-s", "100000000", "-e", "signal=none"]);
@@ -79,14 +79,14 @@ pub(crate) fn record(root: &Path, command: &Command, ends_well: bool) -> Vec<Cal
     }
     let output = traced.output().unwrap();
     let status = output.status;
-    let as_expected = if ends_well { status.success() } else { status.signal() == Some(9) };
+    let as_expected = if exits_cleanly { status.success() } else { status.signal() == Some(9) };
     assert!(as_expected, "{status}: {}", String::from_utf8_lossy(&output.stderr));
     Reader::new(root).read(&std::fs::read_to_string(trace.path()).unwrap())
 }
 
 struct Reader {
     root: String,
-    /// Calls that have begun, by thread: the text so far, and its sync if it is one.
+    /// Unfinished calls by thread: the text so far, and the sync number if it is a sync.
     begun: BTreeMap<u64, (String, Option<usize>)>,
     syncs: usize,
     calls: Vec<Call>,
@@ -103,7 +103,7 @@ impl Reader {
             let (thread, text) = line.trim_start().split_once(' ').unwrap();
             let (thread, text) = (thread.parse().unwrap(), text.trim_start());
             if let Some(text) = text.strip_suffix(" <unfinished ...>") {
-                // From here on the disk may have it.
+                // From here on the data may be on disk.
                 let sync = self.begin(text);
                 self.begun.insert(thread, (text.to_owned(), sync));
             } else if text.starts_with("<... ") {
@@ -118,7 +118,7 @@ impl Reader {
         self.calls
     }
 
-    /// The effects that count from the beginning of a call: its data may reach the disk any time after.
+    /// Records the effects that count from the start of a call: its data may reach the disk at any later time.
     fn begin(&mut self, text: &str) -> Option<usize> {
         let (name, arguments) = text.split_once('(')?;
         let arguments = split(arguments);
@@ -151,7 +151,7 @@ impl Reader {
         None
     }
 
-    /// The effects that count from the end of a call, which tells whether it worked.
+    /// Records the effects that count from the end of a call, when its result is known.
     fn end(&mut self, text: &str, sync: Option<usize>) {
         let Some((name, rest)) = text.split_once('(') else { return };
         let result = rest.rsplit_once(" = ").unwrap().1.to_owned();
@@ -193,7 +193,7 @@ impl Reader {
             "ftruncate" => {
                 self.inside(&arguments[0]).map(|path| Call::SetLength { path, length: number(&arguments[1]) })
             }
-            // Space set aside behind the end changes nothing that can be read.
+            // Preallocating beyond the end of the file changes no readable data.
             "fallocate" if arguments[1].contains("KEEP_SIZE") => None,
             "mmap" => {
                 let writes = arguments[2].contains("PROT_WRITE") && arguments[3].contains("MAP_SHARED");
@@ -202,21 +202,21 @@ impl Reader {
                 None
             }
             _ => {
-                let ours = arguments.iter().any(|a| self.inside(a).is_some() || self.named(a).is_some());
-                assert!(!ours, "a call that the recording does not understand: {text}");
+                let below_root = arguments.iter().any(|a| self.inside(a).is_some() || self.named(a).is_some());
+                assert!(!below_root, "a call that the recording does not understand: {text}");
                 None
             }
         };
         self.calls.extend(call);
     }
 
-    /// The path of a descriptor (`7</path>`), if it is below the root.
+    /// Returns the path of a descriptor (`7</path>`), if it is below the root.
     fn inside(&self, argument: &str) -> Option<String> {
         let path = argument.split_once('<')?.1.strip_suffix('>')?;
         self.relative(&String::from_utf8(unescape(path)).ok()?)
     }
 
-    /// The path in a string argument, if it is below the root.
+    /// Returns the path in a string argument, if it is below the root.
     fn named(&self, argument: &str) -> Option<String> {
         if !argument.starts_with('"') {
             return None;
@@ -229,12 +229,12 @@ impl Reader {
         if rest.is_empty() {
             return Some(String::new());
         }
-        // RocksDB doubles a slash here and there.
+        // Some of RocksDB's paths have a double slash.
         Some(rest.strip_prefix('/')?.replace("//", "/").trim_end_matches('/').to_owned())
     }
 }
 
-/// The arguments of a call. With every byte written in hexadecimal, no comma is part of a string.
+/// Splits the arguments of a call. Strings are printed in hexadecimal, so they contain no commas.
 fn split(arguments: &str) -> Vec<String> {
     let end = arguments.rfind(')').unwrap_or(arguments.len());
     arguments[..end].split(", ").map(str::to_owned).collect()

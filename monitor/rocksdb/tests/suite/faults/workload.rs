@@ -1,4 +1,4 @@
-//! The writes that are recorded, and what must be there after any number of them.
+//! The recorded workload, and the expected content after any number of its writes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use mon_rocksdb::{TableFormat, create, is_made, open};
 use mon_store::{Digest, KvStore, MemoryStore, Writer};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
-/// Says what is durable, on standard output.
+/// Prefix of the lines on standard output that report a durable write.
 const SAYS: &str = "durable ";
 
-/// So few that each life of the store finishes logs, and writes over them.
+/// Pages per WAL file: few enough that each run finishes and reuses WAL files.
 const LOG_PAGES: u64 = 16;
 
-/// Write number `n`: counters, small and large values, removals of one key and of ranges, hints to compact.
+/// Builds write number `n`: counters, small and large values, key and range deletes, compaction hints.
 pub(crate) fn write(n: u64) -> Transaction {
     let mut write = Transaction::new();
     write.put_u64("p", "first", n);
@@ -49,8 +49,8 @@ fn text(n: u64, length: usize) -> Vec<u8> {
     (0..length as u64).map(|at| (n * 131 + at * 17 + at / 251) as u8).collect()
 }
 
-/// Does writes `from..to` as the daemon does, and ends well or all of a sudden.
-pub(crate) fn run(data: &Path, from: u64, to: u64, ends_well: bool) {
+/// Performs writes `from..to` as the daemon does, then exits cleanly or kills itself.
+pub(crate) fn run(data: &Path, from: u64, to: u64, exits_cleanly: bool) {
     let store = if is_made(data) { open(data, TableFormat::Reef) } else { create(data, TableFormat::Reef) };
     let store = Arc::new(store.unwrap().with_log_pages(LOG_PAGES));
     let (reports, reported) = channel();
@@ -75,23 +75,23 @@ pub(crate) fn run(data: &Path, from: u64, to: u64, ends_well: bool) {
             }
         }
     }
-    if ends_well {
+    if exits_cleanly {
         drop((writer, store));
     } else {
-        // Nothing is closed, and RocksDB's threads do not see its statics go, as they would in an orderly exit. But no call
-        // is cut short: strace cannot tell whether such a one was carried out.
+        // Nothing is closed, and RocksDB's statics are not destroyed under its threads, as they would be in an
+        // orderly exit. But no system call is interrupted: strace cannot report whether such a call took effect.
         wait_for_other_threads();
         rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL).unwrap();
     }
 }
 
-/// Waits until all other threads wait for work: then none will find any.
+/// Waits until all other threads are idle. Nothing can wake them after that.
 fn wait_for_other_threads() {
     let own = std::fs::read_link("/proc/thread-self").unwrap();
     let is_busy = || {
         let threads = std::fs::read_dir("/proc/self/task").unwrap().map(|entry| entry.unwrap());
         let mut others = threads.filter(|thread| Some(&*thread.file_name()) != own.file_name());
-        // One that has ended meanwhile does nothing.
+        // A thread that has exited meanwhile counts as idle.
         let state = |thread: std::fs::DirEntry| {
             let stat = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
             stat.rsplit_once(") ").map_or('S', |(_, rest)| rest.chars().next().unwrap_or('S'))
@@ -99,21 +99,21 @@ fn wait_for_other_threads() {
         others.any(|thread| state(thread) != 'S')
     };
     let deadline = Instant::now() + Duration::from_secs(60);
-    // Between two calls one may seem to wait.
+    // A thread may look idle between two calls.
     let mut idle = 0;
     while idle < 20 {
-        assert!(Instant::now() < deadline, "RocksDB does not come to rest");
+        assert!(Instant::now() < deadline, "RocksDB does not become idle");
         idle = if is_busy() { 0 } else { idle + 1 };
         std::thread::sleep(Duration::from_millis(1)); // allowed: polls the system, with a deadline
     }
 }
 
-/// The number of the write that this acknowledges, and with it all before it.
-pub(crate) fn acknowledged(said: &str) -> Option<u64> {
-    said.lines().filter_map(|line| line.strip_prefix(SAYS)?.trim().parse().ok()).next_back()
+/// Returns the last write that the output acknowledges, which implies all earlier ones.
+pub(crate) fn acknowledged(output: &str) -> Option<u64> {
+    output.lines().filter_map(|line| line.strip_prefix(SAYS)?.trim().parse().ok()).next_back()
 }
 
-/// What a store holds, short enough to keep one for each number of writes.
+/// A digest of a store's content, small enough to keep one per write count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Content([Digest; 2]);
 
@@ -121,7 +121,7 @@ pub(crate) fn content(store: &dyn KvStore) -> Result<Content, StoreError> {
     Ok(Content([store.digest("p")?, store.digest("q")?]))
 }
 
-/// What must be there after each number of writes, none included.
+/// Returns the expected content after each number of writes, starting at zero.
 pub(crate) fn contents(count: u64) -> Vec<Content> {
     let store = MemoryStore::new();
     let mut contents = vec![content(&store).unwrap()];
@@ -132,7 +132,7 @@ pub(crate) fn contents(count: u64) -> Vec<Content> {
     contents
 }
 
-/// How many writes a store shows, by itself; none when a write is there in part.
+/// Returns the write count that a store records, or `None` if a write is only partly present.
 pub(crate) fn writes_in(store: &impl KvRead) -> Result<Option<u64>, StoreError> {
     let (first, last) = (store.read_u64("p", "first")?, store.read_u64("p", "last")?);
     Ok((first == last).then(|| first.unwrap_or(0)))
