@@ -1,19 +1,19 @@
 //! Server-side apply and merge patches.
 //!
-//! What a manager applied last is kept whole; what it leaves out of its next configuration goes, unless another
-//! manager applies it, too. Lists are replaced as a whole, except those whose items have keys that several
+//! Each field manager's last applied configuration is stored. Fields that it omits from the next one are removed,
+//! unless another manager applies them too. Lists are replaced as a whole, except the keyed lists that several
 //! managers share: owner references, conditions and finalizers.
 
 use serde_json::{Map, Value};
 
 use crate::object::text;
 
-/// Puts a manager's configuration over an object; `before` is what it applied last.
+/// Applies a field manager's configuration to an object. `before` is its last applied configuration.
 pub(crate) fn apply(live: &mut Value, before: Option<&Value>, config: &Value) {
     merge("", live, before, config);
 }
 
-/// RFC 7386.
+/// Applies a JSON merge patch (RFC 7386).
 pub(crate) fn merge_patch(live: &mut Value, patch: &Value) {
     let Some(patch) = patch.as_object() else {
         *live = patch.clone();
@@ -49,8 +49,8 @@ fn merge(field: &str, live: &mut Value, before: Option<&Value>, config: &Value) 
             let same = |a: &Value, b: &Value| same_item(field, a, b);
             let before = before.and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
             live.retain(|item| {
-                let was_ours = before.iter().any(|other| same(item, other));
-                !was_ours || config.iter().any(|other| same(item, other))
+                let was_applied = before.iter().any(|other| same(item, other));
+                !was_applied || config.iter().any(|other| same(item, other))
             });
             for item in config {
                 match live.iter_mut().find(|other| same(other, item)) {
@@ -63,7 +63,7 @@ fn merge(field: &str, live: &mut Value, before: Option<&Value>, config: &Value) 
     }
 }
 
-/// Takes out what a manager no longer wants; what others put beside it stays.
+/// Removes the fields that a manager no longer applies, and keeps those of other managers.
 fn withdraw(live: &mut Map<String, Value>, key: &str, before: &Value) {
     match (live.get_mut(key), before) {
         (Some(Value::Object(inner)), Value::Object(before)) => {
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_out_goes_and_what_others_own_stays() {
+    fn omitted_fields_are_removed_and_foreign_fields_kept() {
         let mut live = json!({"spec": {"clusterIP": "10.0.0.1"}, "metadata": {"finalizers": ["theirs"]}});
         let first = json!({"spec": {"ports": [1, 2], "selector": {"a": "1", "b": "2"}}, "metadata": {"finalizers": ["ours"]}});
         apply(&mut live, None, &first);

@@ -1,4 +1,4 @@
-//! The controllers beside the API server, as far as monitors need them.
+//! The built-in Kubernetes controllers, as far as monitors need them.
 
 mod kubelet;
 mod load_balancers;
@@ -15,7 +15,7 @@ use crate::object::{array, is_deleted, text, uid};
 use crate::server;
 use crate::world::State;
 
-/// One round of all of them.
+/// Runs each controller once.
 pub(crate) fn step(state: &mut State) {
     collect_garbage(state);
     nodes::step(state);
@@ -27,7 +27,7 @@ pub(crate) fn step(state: &mut State) {
     server::show_budget(state);
 }
 
-/// Objects whose owners have all gone, go.
+/// Deletes objects whose owners no longer exist.
 fn collect_garbage(state: &mut State) {
     let present: BTreeSet<String> = state.store.all().map(|(_, _, object)| uid(object).to_owned()).collect();
     let is_orphan = |object: &Value| {
@@ -41,7 +41,7 @@ fn collect_garbage(state: &mut State) {
         .map(|(key, kind, _)| (key.clone(), kind))
         .collect();
     for (key, kind) in orphans {
-        // One that went meanwhile is what we want.
+        // It may already have been deleted.
         let _ = state.store.delete(kind, &key, &Value::Null);
     }
 }

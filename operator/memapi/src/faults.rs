@@ -1,4 +1,4 @@
-//! Faults between an operator and the cluster, and the point where the operator dies.
+//! Fault injection between the operator and the cluster, including operator crashes.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,28 +12,28 @@ use crate::{Random, Snapshot, World};
 pub struct Faults {
     /// Calls that fail with 409, 429 or 500, or are lost.
     pub errors: u64,
-    /// Calls that are carried out and whose answer is lost.
+    /// Calls that take effect but whose response is lost.
     pub lost_answers: u64,
-    /// Watches come late by up to this.
+    /// Maximum delay of watch events.
     pub watch_delay_max: Duration,
-    /// Watch events that come twice.
+    /// Watch events that are delivered twice.
     pub duplicates: u64,
-    /// Watch events that do not come; the watch breaks some time later.
+    /// Watch events that are dropped. The watch breaks some time later.
     pub gaps: u64,
-    /// Requests to monitors that fail, before or after they are carried out.
+    /// Requests to monitors that fail, before or after they take effect.
     pub monitor_errors: u64,
 }
 
-/// Before or after a call.
+/// Whether a crash happens before or after a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// The call is not made.
     Before,
-    /// The call is made, but its answer is lost.
+    /// The call is made, but its response is lost.
     After,
 }
 
-/// Where the operator dies.
+/// The point at which the operator crashes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Crash {
     /// The number of the call, from 0. Watches are not counted.
@@ -41,7 +41,7 @@ pub struct Crash {
     pub side: Side,
 }
 
-/// All calls of one operator pass through this.
+/// A proxy that injects faults into all calls of one operator.
 #[derive(Debug, Clone)]
 pub struct FaultProxy {
     inner: Arc<Mutex<Inner>>,
@@ -49,13 +49,13 @@ pub struct FaultProxy {
     moments: Option<Moments>,
 }
 
-/// The cluster before each call.
+/// Snapshots of the cluster before each call.
 #[derive(Clone, Default)]
 struct Moments(Arc<Mutex<Vec<Snapshot>>>);
 
 impl std::fmt::Debug for Moments {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Moments").field(&self.0.lock().unwrap().len()).finish()
+        f.debug_tuple("Snapshots").field(&self.0.lock().unwrap().len()).finish()
     }
 }
 
@@ -67,11 +67,11 @@ struct Inner {
     random: Random,
 }
 
-/// Result of a call.
+/// The injected outcome of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Done,
-    /// With this status.
+    /// Rejected with this HTTP status.
     Refused(u16),
     NotSent,
     AnswerLost,
@@ -97,14 +97,14 @@ impl FaultProxy {
         Self { inner: Arc::new(Mutex::new(inner)), dead: watch::Sender::new(false), moments: None }
     }
 
-    /// Keeps a copy of the cluster before each call. So a test can continue from a death at that point without starting
-    /// again.
+    /// Takes a snapshot of the cluster before each call, so that a test can resume from a crash at that point
+    /// without starting over.
     #[must_use]
     pub fn recording(self) -> Self {
         Self { moments: Some(Moments::default()), ..self }
     }
 
-    /// What was kept, by the number of the call.
+    /// Returns the recorded snapshots, indexed by call number.
     #[must_use]
     pub fn take_moments(&self) -> Vec<Snapshot> {
         self.moments
@@ -113,25 +113,25 @@ impl FaultProxy {
             .unwrap_or_default()
     }
 
-    /// How many calls have been made.
+    /// Returns the number of calls so far.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.inner.lock().unwrap().calls
     }
 
-    /// Ends all faults.
+    /// Stops injecting faults.
     pub fn heal(&self) {
         self.inner.lock().unwrap().faults = Faults::default();
     }
 
-    /// Completes when the operator must die.
+    /// Completes when the operator must crash.
     pub async fn died(&self) {
         let mut dead = self.dead.subscribe();
-        // The sender is ours, so it does not go away.
+        // `self` holds the sender, so this cannot fail.
         let _ = dead.wait_for(|dead| *dead).await;
     }
 
-    /// The operator is dead: its calls get no answer any more.
+    /// Marks the operator as crashed. The call never returns.
     pub(crate) async fn die(&self) -> ! {
         self.dead.send_replace(true);
         std::future::pending().await
@@ -164,7 +164,7 @@ impl FaultProxy {
         }
     }
 
-    /// How late a watch is.
+    /// Returns a random delay for a watch.
     pub(crate) fn watch_delay(&self) -> Duration {
         let mut inner = self.inner.lock().unwrap();
         match inner.faults.watch_delay_max.as_millis() as u64 {
@@ -183,7 +183,7 @@ impl FaultProxy {
         }
     }
 
-    /// Until a watch with a gap breaks.
+    /// Returns the time until a watch that dropped an event breaks.
     pub(crate) fn gap(&self) -> Duration {
         Duration::from_secs(1 + self.inner.lock().unwrap().random.below(20))
     }

@@ -1,13 +1,13 @@
-//! The kinds of objects that there are.
+//! The supported resource kinds.
 
-/// A kind and where it is found.
+/// A resource kind with its API group and version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Kind {
     pub(crate) group: &'static str,
     pub(crate) version: &'static str,
     pub(crate) plural: &'static str,
     pub(crate) kind: &'static str,
-    /// Whether status is written apart from the rest.
+    /// Whether it has a status subresource.
     pub(crate) has_status: bool,
 }
 
@@ -59,7 +59,7 @@ pub(crate) const KINDS: &[Kind] = &[
 ];
 
 impl Kind {
-    /// What is at a path of the API.
+    /// Looks up the kind of an API path.
     pub(crate) fn find(group: &str, version: &str, plural: &str) -> Option<Self> {
         let is = |kind: &&Self| kind.group == group && kind.version == version && kind.plural == plural;
         KINDS.iter().find(is).copied()

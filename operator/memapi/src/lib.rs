@@ -1,19 +1,19 @@
 //! A Kubernetes cluster in memory, for tests of the operator.
 //!
 //! ```text
-//!  kube::Client --> [Service] --> Faults --> server::answer --> Store (objects, history, field owners)
+//!  kube::Client --> [Service] --> Faults --> server::handle --> Store (objects, history, field owners)
 //!  operator's probes ----------> Faults --> monitor::answer --> Quorum (a model of the monitors)
 //!                     every simulated second: step() = StatefulSets, scheduler, kubelets, PVs, GC, monitors
 //! ```
 //!
-//! The API server keeps JSON, whatever its kind; the controllers beside it do as much as a monitor cluster needs.
-//! Everything happens in one thread under tokio's paused clock and comes from one seed, so a run can be repeated.
-//! [`World::violations`] tells which promises were broken on the way.
+//! The API server stores every kind as JSON. The controllers do only as much as a monitor cluster needs. Everything
+//! runs on one thread under tokio's paused clock and is driven by one seed, so a run is reproducible.
+//! [`World::violations`] lists the invariants that were violated.
 
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "a test's world: a broken assumption is a failed test"
+    reason = "test support: a broken assumption is a failed test"
 )]
 
 mod apply;

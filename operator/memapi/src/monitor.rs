@@ -1,4 +1,4 @@
-//! What the monitors answer over HTTP: as docs/reference/http.md says, as far as the operator asks.
+//! A model of the monitors' HTTP API (docs/reference/http.md), as far as the operator uses it.
 
 use serde_json::{Value, json};
 
@@ -8,18 +8,18 @@ use crate::object::text;
 use crate::quorum::{Quorum, socket};
 use crate::world::State;
 
-/// A status and a body.
+/// An HTTP status and a body.
 pub type MonitorAnswer = (u16, Value);
 
-/// Nobody answered.
+/// The monitor did not respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unreachable;
 
 impl World {
-    /// Asks the monitor at a pod's address.
+    /// Sends a request to the monitor at a pod's address.
     ///
     /// # Errors
-    /// When nobody is there, or the network fails.
+    /// If no monitor runs there, or the network fails.
     pub async fn ask_monitor(
         &self,
         proxy: &FaultProxy,
@@ -126,7 +126,7 @@ fn command(quorum: &mut Quorum, body: &Value) -> MonitorAnswer {
     (200, json!({"message": "", "output": output}))
 }
 
-/// A change, guarded and remembered as the monitor does it.
+/// Applies a membership change, with the monitor's epoch guard and operation ID deduplication.
 fn change(quorum: &mut Quorum, method: &str, parts: &[&str], arguments: &Value) -> MonitorAnswer {
     let id = text(arguments, "/operation_id").to_owned();
     let mut request = arguments.clone();
@@ -222,7 +222,7 @@ fn replace(quorum: &mut Quorum, voter: &str, learner: &str) -> MonitorAnswer {
     done("replaced")
 }
 
-/// A leader that leaves hands over.
+/// Removes a monitor from the quorum. A leader steps down first.
 fn leave(quorum: &mut Quorum, name: &str) {
     if quorum.view.as_ref().is_some_and(|view| view.leader == name) {
         quorum.step_down();
@@ -282,7 +282,7 @@ fn status(quorum: &Quorum, pod: &str, name: &str) -> Value {
     let process = &quorum.processes[pod];
     let disk = quorum.disks.get(&process.claim).cloned().unwrap_or_default();
     let is_in = quorum.is_in_quorum(name, pod);
-    // One that hears nobody knows no leader.
+    // An isolated monitor knows no leader.
     let view = quorum.view.as_ref().filter(|_| !quorum.muted.contains_key(name));
     let leads = is_in && view.is_some_and(|view| view.leader == name);
     let follows = view.is_some()

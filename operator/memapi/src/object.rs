@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-/// Where an object is: kind (group and plural), namespace (empty for none), name.
+/// Identifies an object: kind (group and plural), namespace (empty if cluster-scoped) and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key {
     pub(crate) group: &'static str,
@@ -11,7 +11,8 @@ pub(crate) struct Key {
     pub(crate) name: String,
 }
 
-/// What is at a path of plain keys and indices, as `/a/b/0`. `Value::pointer` makes a string of every key.
+/// Looks up a path of plain keys and indices, such as `/a/b/0`. Unlike `Value::pointer`, it allocates no string per
+/// key.
 pub(crate) trait Look {
     fn look(&self, path: &str) -> Option<&Value>;
 }
@@ -58,7 +59,7 @@ pub(crate) fn finalizers(object: &Value) -> Vec<&str> {
     array(object, "/metadata/finalizers").iter().filter_map(Value::as_str).collect()
 }
 
-/// The object, made if need be, at a path of plain keys.
+/// Returns the value at a path of plain keys, creating it if needed.
 pub(crate) fn at<'a>(object: &'a mut Value, path: &[&str]) -> &'a mut Value {
     path.iter().fold(object, |inner, key| {
         if !inner.is_object() {
@@ -80,7 +81,7 @@ pub(crate) fn unset(object: &mut Value, path: &[&str]) {
     }
 }
 
-/// The state of a condition: `True`, `False`, `Unknown` or empty.
+/// Returns the status of a condition: `True`, `False`, `Unknown` or empty.
 pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> &'a str {
     let of_kind = |condition: &&Value| condition.get("type").and_then(Value::as_str) == Some(kind);
     array(object, "/status/conditions").iter().find(of_kind).map_or("", |found| text(found, "/status"))

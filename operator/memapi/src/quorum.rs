@@ -1,8 +1,7 @@
 //! A model of the monitors: voters, running processes, the quorum, and the content of each store.
 //!
-//! While there is a quorum, every step commits a value, and every store remembers the newest one that it has. So a
-//! quorum without the newest value shows that data was lost: an empty store got the identity of a monitor that has
-//! voted.
+//! While there is a quorum, every step commits a value, and every store records the newest one that it has. So a
+//! quorum without the newest value shows data loss: an empty store got the identity of a monitor that has voted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,36 +22,36 @@ pub(crate) struct Quorum {
     /// The key of client.admin.
     pub(crate) admin_key: Option<String>,
     pub(crate) ever_voted: BTreeSet<String>,
-    /// Results of operations by their ids.
+    /// Request and result of each completed operation, by operation ID.
     pub(crate) done: BTreeMap<String, (String, String)>,
     pub(crate) committed: u64,
-    /// By the uid of the claim.
+    /// Stores by PVC UID.
     pub(crate) disks: BTreeMap<String, Disk>,
-    /// By the uid of the pod.
+    /// Running monitors by pod UID.
     pub(crate) processes: BTreeMap<String, Process>,
     pub(crate) view: Option<View>,
-    /// When the quorum was lost or a leader went.
+    /// Start of the current election, in simulated milliseconds.
     electing_since: Option<u64>,
-    /// Monitors that run and hear nobody, until when.
+    /// Running monitors that are isolated, with the end of the isolation.
     pub(crate) muted: BTreeMap<String, u64>,
 }
 
-/// What a volume holds.
+/// The store on a volume.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) name: String,
     pub(crate) fsid: String,
     pub(crate) version: u64,
-    /// What its monmap was changed to, as long as that of others was not.
+    /// An edit of its monmap that the other remaining stores do not have yet.
     pub(crate) left: Option<Left>,
 }
 
-/// A monmap that was changed in a store.
+/// An offline edit of the monmap in a store.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Left {
-    /// Its members.
+    /// The members that remain.
     pub(crate) keep: Vec<String>,
-    /// New addresses, each with the name.
+    /// Names and new addresses of the members that move.
     pub(crate) moved: Vec<(String, String)>,
 }
 
@@ -71,7 +70,7 @@ pub(crate) struct Process {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct View {
     pub(crate) leader: String,
-    /// Names with the pod that each runs in.
+    /// Member names, each with the UID of its pod.
     pub(crate) members: BTreeMap<String, String>,
 }
 
@@ -82,12 +81,12 @@ pub(crate) enum Started {
     Ends(u8),
 }
 
-/// Stands in for the pod, the claim and the node of a monitor that runs outside of Kubernetes.
+/// Placeholder for the pod, PVC and node of a monitor that runs outside Kubernetes.
 pub(crate) const EXTERNAL: &str = "external";
 
-/// How long an election takes.
+/// Duration of an election.
 const ELECTION_MS: u64 = 1000;
-/// How long a monitor needs from its start until it has what the others have.
+/// Time that a started monitor needs to catch up.
 const CATCH_UP_MS: u64 = 1500;
 
 impl Quorum {
@@ -116,7 +115,7 @@ impl Quorum {
         self.wipe(claim);
     }
 
-    /// A container starts with this configuration.
+    /// Starts a monitor container with this configuration.
     pub(crate) fn start(
         &mut self,
         pod: &str,
@@ -142,7 +141,7 @@ impl Quorum {
             if self.ever_voted.contains(&name) {
                 violations.push(format!("mon.{name} has voted, and was given an empty store"));
             }
-            // Without anybody to ask it makes a cluster of its own, learner or not.
+            // Without `mon_host` it bootstraps a new cluster, even as a learner.
             if option("mon_host").is_empty() {
                 violations.extend(self.bootstrap(&name, &fsid, &option("public_addrv")));
             }
@@ -157,7 +156,7 @@ impl Quorum {
             violations.push(format!("mon.{name} was started on the store of mon.{}", disk.name));
         }
         if disk.left.is_some() {
-            violations.push(format!("mon.{name} went on with another map before all others had it"));
+            violations.push(format!("mon.{name} started with an edited monmap before all others had it"));
         }
         let process = Process {
             name,
@@ -181,7 +180,7 @@ impl Quorum {
 
     fn bootstrap(&mut self, name: &str, fsid: &str, address: &str) -> Vec<String> {
         if !self.voters.is_empty() {
-            return vec![format!("mon.{name} began a second cluster beside the first one")];
+            return vec![format!("mon.{name} bootstrapped a second cluster beside the first one")];
         }
         self.fsid = fsid.into();
         self.epoch = 1;
@@ -191,13 +190,13 @@ impl Quorum {
         Vec::new()
     }
 
-    /// `mon shrink-monmap` in a store. Once it was done in all that stay, they are the cluster, and what the others alone knew
-    /// is lost.
+    /// Runs `mon shrink-monmap` on a store. Once it has run on all remaining stores, they form the cluster, and
+    /// values that only the removed monitors had are lost.
     pub(crate) fn shrink(&mut self, claim: &str, left: Left) -> Started {
         let keep = left.keep.clone();
         let is_used = self.processes.values().any(|process| process.claim == claim);
         let Some(disk) = self.disks.get_mut(claim) else { return Started::Ends(20) };
-        // The lock of the store.
+        // The store is locked while a monitor runs on it.
         if is_used || !keep.contains(&disk.name) {
             return Started::Ends(1);
         }
@@ -222,7 +221,7 @@ impl Quorum {
         Started::Ends(0)
     }
 
-    /// Whether all who stay have the same changed map.
+    /// Returns whether all remaining members have the same monmap edit.
     fn has_left(&self, left: &Left) -> bool {
         let has = |name: &String| {
             self.disks.values().any(|disk| disk.name == *name && disk.left.as_ref() == Some(left))
@@ -230,7 +229,7 @@ impl Quorum {
         left.keep.iter().all(has)
     }
 
-    /// One round; tells what was lost.
+    /// Advances the quorum by one step, and returns any data loss.
     pub(crate) fn step(
         &mut self,
         now_ms: u64,
@@ -240,7 +239,7 @@ impl Quorum {
     ) -> Vec<String> {
         self.muted.retain(|_, until| *until > now_ms);
         let muted = &self.muted;
-        let hears = |process: &Process| {
+        let is_reachable = |process: &Process| {
             !cut_off.contains(&process.node)
                 && !dead.contains_key(&process.node)
                 && !muted.contains_key(&process.name)
@@ -250,7 +249,7 @@ impl Quorum {
             .processes
             .iter()
             .filter(|(_, process)| {
-                hears(process) && self.voters.iter().any(|(name, _)| *name == process.name)
+                is_reachable(process) && self.voters.iter().any(|(name, _)| *name == process.name)
             })
             .map(|(pod, process)| (process.name.clone(), (pod.clone(), process.clone())))
             .collect();
@@ -293,7 +292,7 @@ impl Quorum {
         lost
     }
 
-    /// With a quorum: who has come back joins, a value is committed, learners follow.
+    /// Advances a quorum: returning monitors join, a value is committed, and learners follow.
     fn go_on(&mut self, up: &BTreeMap<String, (String, Process)>, now_ms: u64) {
         let Some(view) = &mut self.view else { return };
         let caught_up = |process: &Process| now_ms >= process.since_ms + CATCH_UP_MS;
@@ -315,7 +314,7 @@ impl Quorum {
         }
     }
 
-    /// Whether a learner runs and has everything.
+    /// Returns how many committed values a learner lacks, or `None` if it is not running or is isolated.
     pub(crate) fn lacks(&self, name: &str) -> Option<u64> {
         let process = self.processes.values().find(|process| process.name == name)?;
         let disk = self.disks.get(&process.claim)?;
@@ -323,13 +322,13 @@ impl Quorum {
         (self.learners.contains_key(name) && !self.muted.contains_key(name)).then_some(lacks)
     }
 
-    /// Whether a monitor has all but the newest two values.
+    /// Returns whether a monitor lacks at most the newest two values.
     pub(crate) fn has_caught_up(&self, process: &Process) -> bool {
         let version = self.disks.get(&process.claim).map_or(0, |disk| disk.version);
         version + 2 >= self.committed && !self.muted.contains_key(&process.name)
     }
 
-    /// Another leads, if there is another.
+    /// Hands leadership to another quorum member. Returns `false` if there is none.
     pub(crate) fn step_down(&mut self) -> bool {
         let Some(view) = &mut self.view else { return false };
         let next = self
@@ -348,14 +347,14 @@ impl Quorum {
     }
 }
 
-/// `IP` or `IP:PORT` or `v2:IP:PORT/0` as `IP:PORT`.
+/// Normalizes `IP`, `IP:PORT` or `v2:IP:PORT/0` to `IP:PORT`.
 pub(crate) fn socket(address: &str) -> String {
     let address = address.trim_matches(['[', ']']).trim_start_matches("v2:");
     let address = address.split(['/', ',']).next().unwrap_or_default();
     if address.contains(':') { address.into() } else { format!("{address}:3300") }
 }
 
-/// An option of `mon.yaml`, nested or not.
+/// Reads an option from `mon.yaml`, nested or not.
 fn option(config: &Value, name: &str) -> String {
     let short = name.strip_prefix("mon_").unwrap_or(name);
     let pointers = [format!("/{name}"), format!("/mon/{short}")];

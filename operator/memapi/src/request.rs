@@ -1,15 +1,15 @@
-//! What a request asks for.
+//! Parsing of API requests.
 
 use serde_json::Value;
 
 use crate::kind::Kind;
 
-/// A request of the Kubernetes API, read.
+/// A parsed Kubernetes API request.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) method: String,
     pub(crate) kind: Kind,
-    /// Empty: of the cluster, or of all namespaces.
+    /// Empty for cluster-scoped resources and for all namespaces.
     pub(crate) namespace: String,
     /// Empty for a collection.
     pub(crate) name: String,
@@ -20,7 +20,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// None where nothing is at the path.
+    /// Parses a request. Returns `None` if the path names no known resource.
     pub(crate) fn read(
         method: &str,
         path: &str,
@@ -63,7 +63,7 @@ impl Request {
         self.method == "GET" && matches!(self.parameter("watch"), "true" | "1")
     }
 
-    /// Server-side apply, which makes what is not there.
+    /// Returns whether this is a server-side apply, which creates a missing object.
     pub(crate) fn is_apply(&self) -> bool {
         self.method == "PATCH" && self.content_type.contains("apply-patch")
     }
@@ -72,13 +72,13 @@ impl Request {
         self.method != "GET"
     }
 
-    /// Whether it can touch a monitor or its store. What only tells others something cannot.
+    /// Returns whether the request can affect a monitor or its store. Purely informational writes cannot.
     pub(crate) fn can_harm(&self) -> bool {
         !matches!(self.kind.plural, "events" | "leases" | "configmaps" | "secrets")
             && self.subresource != "status"
     }
 
-    /// For people.
+    /// Formats the request for logs and failure messages.
     pub(crate) fn shown(&self) -> String {
         let Self { method, kind, name, subresource, .. } = self;
         let verb = if self.is_watch() { "WATCH" } else { method };
@@ -86,7 +86,7 @@ impl Request {
     }
 }
 
-/// `%2C` and `+` of a query.
+/// Decodes `%2C` and `+` in a query string.
 fn decoded(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = text.bytes();

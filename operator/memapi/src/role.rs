@@ -1,5 +1,5 @@
-//! The permissions of a role, and which of them the operator has used. On a real cluster missing permissions show late,
-//! and unnecessary ones never; here tests find both.
+//! RBAC: the permissions of a role, and which of them the operator has used. On a real cluster, missing permissions
+//! are noticed late and unnecessary ones never; here tests find both.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,11 +11,11 @@ use crate::request::Request;
 /// A verb on a resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Right {
-    /// The API group; empty for the core.
+    /// The API group; empty for the core group.
     pub group: String,
-    /// The plural, and `/` and a subresource if it is about one.
+    /// The resource's plural name, followed by `/` and the subresource if there is one.
     pub resource: String,
-    /// As rules name it.
+    /// The verb as RBAC rules name it.
     pub verb: String,
 }
 
@@ -26,16 +26,16 @@ impl fmt::Display for Right {
     }
 }
 
-/// A role and its use.
+/// The granted and the used permissions of a role.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Role {
-    /// None: whatever is asked for.
+    /// `None` grants everything.
     pub(crate) granted: Option<BTreeSet<Right>>,
     pub(crate) used: BTreeSet<Right>,
 }
 
 impl Role {
-    /// Notes what a request takes; gives what of it the role lacks.
+    /// Records the permissions that a request needs, and returns one that the role lacks.
     pub(crate) fn lacks(&mut self, request: &Request, is_new: bool) -> Option<Right> {
         let needed = needed(request, is_new);
         let granted = self.granted.as_ref()?;
@@ -45,7 +45,7 @@ impl Role {
     }
 }
 
-/// As the API server's authorizer asks.
+/// Returns the permissions that the API server's authorizer would check.
 fn needed(request: &Request, is_new: bool) -> Vec<Right> {
     let resource = match request.subresource.as_str() {
         "" => request.kind.plural.to_owned(),
@@ -69,8 +69,8 @@ fn needed(request: &Request, is_new: bool) -> Vec<Right> {
     if request.is_apply() && is_new {
         all.push(right("create"));
     }
-    // The admission plugin OwnerReferencesPermissionEnforcement: whoever holds up an owner's deletion must be one who
-    // could do so by its finalizers.
+    // The admission plugin OwnerReferencesPermissionEnforcement: setting `blockOwnerDeletion` requires permission
+    // to update the owner's finalizers.
     let owners = array(&request.body, "/metadata/ownerReferences").iter();
     let held_up = owners.filter(|owner| owner.get("blockOwnerDeletion").is_some_and(|it| it == true));
     all.extend(held_up.filter_map(|owner| {

@@ -1,4 +1,4 @@
-//! Rules that an operator must never break, checked before and after each of its calls.
+//! Invariants that the operator must never violate, checked before and after each of its calls.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use crate::object::{array, is_deleted, label, text, uid};
 use crate::quorum::EXTERNAL;
 use crate::world::State;
 
-/// How the quorum stands, were nothing else to happen.
+/// The state of the quorum, assuming that nothing else happens.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Standing {
     voters: Vec<String>,
     epoch: u64,
-    /// Voters whose monitor is in quorum or could be at once, and goes on running.
+    /// Voters that keep running and are in quorum or could join at once.
     live: Vec<String>,
-    /// Claims by uid that are not being deleted, with the monitor whose store they hold.
+    /// PVCs that are not being deleted, by UID, with the monitor whose store they hold.
     claims: BTreeMap<String, String>,
     /// StatefulSets of voters.
     sets: Vec<String>,
-    /// Those whom people have given up.
+    /// Monitors that an administrator has declared lost.
     lost: Vec<String>,
     /// Whether the cluster is being deleted, is gone, or hibernates.
     ends: bool,
@@ -88,7 +88,7 @@ impl Standing {
     }
 }
 
-/// What one call of the operator broke.
+/// Returns the invariants that one call of the operator violated.
 pub(crate) fn judge(before: &Standing, after: &Standing, call: &str) -> Vec<String> {
     let mut broken = Vec::new();
     let had = before.live.len() >= before.majority() && !before.voters.is_empty();
@@ -96,7 +96,7 @@ pub(crate) fn judge(before: &Standing, after: &Standing, call: &str) -> Vec<Stri
     let was_alone = before.voters.len() == 1;
     if had && after.live.len() < after.majority() && !was_alone && !before.ends {
         broken.push(format!(
-            "{call}: the quorum is lost by it: {:?} of {:?} live before, {:?} of {:?} after",
+            "{call}: the call lost the quorum: {:?} of {:?} live before, {:?} of {:?} after",
             before.live, before.voters, after.live, after.voters
         ));
     }
@@ -106,7 +106,7 @@ pub(crate) fn judge(before: &Standing, after: &Standing, call: &str) -> Vec<Stri
     if !before.ends {
         for (claim, name) in &before.claims {
             if !after.claims.contains_key(claim) && after.voters.contains(name) {
-                broken.push(format!("{call}: the claim of voter mon.{name} was deleted"));
+                broken.push(format!("{call}: the PVC of voter mon.{name} was deleted"));
             }
         }
         for name in &before.sets {

@@ -4,12 +4,12 @@ use serde_json::Value;
 
 use crate::object::{Look, label, text};
 
-/// Whether an object fits `a=b,c!=d,e,!f`, `g in (h,i)`.
+/// Returns whether an object matches a label selector such as `a=b,c!=d,e,!f` or `g in (h,i)`.
 pub(crate) fn labels_match(object: &Value, selector: &str) -> bool {
     split(selector).into_iter().all(|term| label_matches(object, term.trim()))
 }
 
-/// Whether an object fits `metadata.name=a,spec.nodeName!=b`.
+/// Returns whether an object matches a field selector such as `metadata.name=a,spec.nodeName!=b`.
 pub(crate) fn fields_match(object: &Value, selector: &str) -> bool {
     let terms = selector.split(',').filter(|term| !term.is_empty());
     terms.into_iter().all(|term| {
@@ -25,7 +25,7 @@ pub(crate) fn fields_match(object: &Value, selector: &str) -> bool {
     })
 }
 
-/// Commas inside of parentheses separate values, not terms.
+/// Splits a selector into terms. Commas inside parentheses separate values, not terms.
 fn split(selector: &str) -> Vec<&str> {
     let (mut terms, mut depth, mut start) = (Vec::new(), 0, 0);
     for (at, letter) in selector.char_indices() {

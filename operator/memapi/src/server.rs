@@ -1,4 +1,4 @@
-//! What the API server answers.
+//! The request handlers of the API server.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::world::State;
 
 type Answer = Result<(u16, Value), Refused>;
 
-/// Carries out a request.
+/// Handles a request.
 pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
     permit(state, request)?;
     match (request.method.as_str(), request.subresource.as_str()) {
@@ -49,7 +49,8 @@ pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
     }
 }
 
-/// Refuses what the operator's role does not allow: that it asks at all is a mistake, of its own or of the chart.
+/// Rejects a request that the operator's role does not allow, and records a violation: it is a bug in the operator
+/// or the chart.
 pub(crate) fn permit(state: &mut State, request: &Request) -> Result<(), Refused> {
     let is_new = state.store.get(&Store::key(request.kind, &request.namespace, &request.name)).is_none();
     let Some(right) = state.role.lacks(request, is_new) else { return Ok(()) };
@@ -94,7 +95,7 @@ fn create(state: &mut State, request: &Request) -> Answer {
     state.store.create(request.kind, &key, object).map(|object| (201, (*object).clone()))
 }
 
-/// Quotas and policies; and no two Services have one address.
+/// Admission: enforces quotas and policies, and that each Service has a unique, valid cluster IP.
 fn admit(state: &State, request: &Request) -> Result<(), Refused> {
     if let Some(why) = state.refused.get(request.kind.plural) {
         return Err(Refused::new(403, "Forbidden", why.as_str()));
@@ -112,7 +113,7 @@ fn admit(state: &State, request: &Request) -> Result<(), Refused> {
     Ok(())
 }
 
-/// What the server fills in.
+/// Fills in the fields that the server defaults.
 fn default_fields(state: &mut State, request: &Request, object: &mut Value) {
     if request.kind == SERVICES && text(object, "/spec/clusterIP").is_empty() {
         let address = state.address(&state.range.clone());
@@ -140,7 +141,7 @@ fn patch(state: &mut State, request: &Request, part: Part) -> Answer {
         }
         let applied = state.store.apply(kind, &key, part, request.parameter("fieldManager"), &config)?;
         if is_new && kind == SERVICES && asked.is_empty() {
-            // The address is the server's, so leaving it out later does not take it away.
+            // The server owns the address, so omitting it from a later apply does not remove it.
             state.store.disown(&key, request.parameter("fieldManager"), &["clusterIP", "clusterIPs"]);
         }
         applied
@@ -189,7 +190,7 @@ pub(crate) fn evict(state: &mut State, namespace: &str, name: &str, body: &Value
     Ok((201, json!({"kind": "Status", "apiVersion": "v1", "status": "Success"})))
 }
 
-/// Whether a budget is for a pod. Of expressions there is `NotIn`.
+/// Returns whether a PodDisruptionBudget selects a pod. `NotIn` is the only supported expression.
 fn selects(budget: &Value, pod: &Value) -> bool {
     let labels = budget.look("/spec/selector/matchLabels").and_then(Value::as_object);
     let not_in = object::array(budget, "/spec/selector/matchExpressions").iter().all(|term| {
@@ -203,13 +204,14 @@ fn selects(budget: &Value, pod: &Value) -> bool {
         })
 }
 
-/// How many pods may go.
+/// Returns how many pods may be evicted.
 fn disruptions_allowed(state: &State, budget: &Value) -> u64 {
     health(state, budget).map_or(0, |(healthy, wanted)| healthy.saturating_sub(wanted))
 }
 
-/// How many pods are healthy, and how many must be. With `maxUnavailable` the disruption controller counts what the pods'
-/// controllers want; where it does not find the controller of one, it does not know, and nothing may go.
+/// Returns how many pods are healthy and how many must be. With `maxUnavailable`, the disruption controller sums
+/// the replicas of the pods' controllers. If it cannot find a pod's controller, the result is `None` and no
+/// eviction is allowed.
 fn health(state: &State, budget: &Value) -> Option<(u64, u64)> {
     let namespace = object::namespace(budget);
     let pods: Vec<_> = state
@@ -236,7 +238,7 @@ fn health(state: &State, budget: &Value) -> Option<(u64, u64)> {
     Some((healthy, wanted))
 }
 
-/// Writes what a budget's status shows.
+/// Updates the status of each PodDisruptionBudget.
 pub(crate) fn show_budget(state: &mut State) {
     let budgets: Vec<_> = state.store.list(PDBS).map(|(key, budget)| (key.clone(), budget.clone())).collect();
     for (key, budget) in budgets {

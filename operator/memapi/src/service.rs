@@ -20,14 +20,14 @@ use crate::store::Refused;
 use crate::watch;
 use crate::world::State;
 
-/// The server as one client sees it.
+/// One client's connection to the API server.
 #[derive(Clone)]
 pub(crate) struct ApiServer {
     world: World,
     proxy: FaultProxy,
 }
 
-/// A call that did not arrive, or whose answer was lost.
+/// A request or its response was lost.
 #[derive(Debug)]
 pub(crate) struct Broken;
 

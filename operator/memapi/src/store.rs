@@ -1,4 +1,4 @@
-//! The objects, what happened to them, and who owns which fields.
+//! The object store: objects, their change history, and field ownership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,16 +9,16 @@ use crate::apply;
 use crate::kind::{Kind, PODS, STATEFUL_SETS};
 use crate::object::{Key, Look, finalizers, is_deleted, set, text, uid};
 
-/// Something that happened to an object.
+/// A change of an object.
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
     pub(crate) version: u64,
-    /// When, in simulated milliseconds.
+    /// Time of the change, in simulated milliseconds.
     pub(crate) at: u64,
     pub(crate) what: What,
     pub(crate) key: Key,
     pub(crate) object: Arc<Value>,
-    /// The object before, so that a selector that it no longer fits sees it go.
+    /// The previous object, so that a watch whose selector no longer matches gets a delete event.
     pub(crate) before: Option<Arc<Value>>,
 }
 
@@ -36,15 +36,15 @@ pub(crate) struct Store {
     pub(crate) now_ms: u64,
     pub(crate) now: String,
     objects: BTreeMap<Key, (Kind, Arc<Value>)>,
-    /// What each manager applied last.
+    /// The last applied configuration of each field manager.
     applied: BTreeMap<(Key, String), Value>,
     pub(crate) history: Vec<Change>,
-    /// Watches from before this version are told 410.
+    /// Watches from before this resource version get status 410.
     pub(crate) compacted: u64,
     uids: u64,
 }
 
-/// Why a write was refused.
+/// The error status of a rejected request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Refused {
     pub(crate) code: u16,
@@ -79,7 +79,7 @@ impl Store {
         self.objects.get(key).map(|(_, object)| object)
     }
 
-    /// The objects of a kind, in order.
+    /// Returns the objects of a kind, sorted by key.
     pub(crate) fn list(&self, kind: Kind) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
         let first =
             Key { group: kind.group, plural: kind.plural, namespace: String::new(), name: String::new() };
@@ -90,7 +90,7 @@ impl Store {
             .map(|(key, (_, object))| (key, object))
     }
 
-    /// Every object, with its kind.
+    /// Returns every object with its kind.
     pub(crate) fn all(&self) -> impl Iterator<Item = (&Key, Kind, &Arc<Value>)> {
         self.objects.iter().map(|(key, (kind, object))| (key, *kind, object))
     }
@@ -121,7 +121,7 @@ impl Store {
         Ok(self.put(kind, key, object, What::Added))
     }
 
-    /// Replaces an object; the version that it names must be the present one.
+    /// Replaces an object. Its `resourceVersion`, if set, must be the current one.
     pub(crate) fn replace(
         &mut self,
         kind: Kind,
@@ -194,7 +194,7 @@ impl Store {
         Ok(result)
     }
 
-    /// Fields of the spec that a manager does not own, though they are in what it applied.
+    /// Removes spec fields from a manager's last applied configuration, so that it does not own them.
     pub(crate) fn disown(&mut self, key: &Key, manager: &str, fields: &[&str]) {
         if let Some(config) = self.applied.get_mut(&(key.clone(), format!("{manager}/{:?}", Part::Main))) {
             for field in fields {
@@ -203,7 +203,7 @@ impl Store {
         }
     }
 
-    /// Deletes, or marks as to be deleted.
+    /// Deletes an object, or sets its `deletionTimestamp`.
     pub(crate) fn delete(&mut self, kind: Kind, key: &Key, options: &Value) -> Result<Arc<Value>, Refused> {
         let present = self.get(key).ok_or_else(|| Refused::not_found(key))?.clone();
         for (field, actual) in
@@ -229,7 +229,7 @@ impl Store {
         Ok(self.get(key).cloned().unwrap_or(present))
     }
 
-    /// Takes an object away, whatever waits for it.
+    /// Removes an object, ignoring its finalizers.
     pub(crate) fn remove(&mut self, kind: Kind, key: &Key) -> Arc<Value> {
         self.applied.retain(|(of, _), _| of != key);
         let object = self.objects.get(key).map(|(_, object)| (**object).clone()).unwrap_or_default();
@@ -268,7 +268,7 @@ impl Store {
         present: &Value,
         mut object: Value,
     ) -> Result<Arc<Value>, Refused> {
-        // What belongs to the other part, and what nobody may change, stays as it is.
+        // Keep the immutable fields, and those of the other part (main or status).
         for field in ["uid", "creationTimestamp", "deletionTimestamp", "name", "namespace", "generation"] {
             keep(&mut object, present, &["metadata", field]);
         }
@@ -288,7 +288,7 @@ impl Store {
         Ok(self.finish(kind, key, present, object))
     }
 
-    /// Stores a changed object, if it is changed; it goes when the last finalizer has gone.
+    /// Stores an object if it has changed. A terminating object is removed when its last finalizer is gone.
     fn finish(&mut self, kind: Kind, key: &Key, present: &Value, mut object: Value) -> Arc<Value> {
         keep(&mut object, present, &["metadata", "resourceVersion"]);
         if object == *present {
@@ -349,7 +349,7 @@ fn keep(object: &mut Value, present: &Value, path: &[&str]) {
     }
 }
 
-/// Fields of a StatefulSet that cannot be changed.
+/// Rejects changes of a StatefulSet's immutable fields.
 fn check_stateful_set(key: &Key, present: &Value, object: &Value) -> Result<(), Refused> {
     for field in ["selector", "serviceName", "volumeClaimTemplates", "podManagementPolicy"] {
         let pointer = format!("/spec/{field}");

@@ -1,4 +1,4 @@
-//! Watches: what happened after a version, late, twice or not at all.
+//! Watches: the changes after a resource version, which may be delayed, duplicated or dropped.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,12 +23,12 @@ struct Watch {
     delay: Duration,
     ends: Instant,
     queue: VecDeque<Value>,
-    /// Whether something was left out: what follows must be listed anew.
+    /// Whether an event was dropped, so that the client must relist.
     skipped: bool,
     over: bool,
 }
 
-/// The events of a watch.
+/// Returns the event stream of a watch.
 pub(crate) fn follow(world: World, proxy: FaultProxy, request: Request) -> impl Stream<Item = Value> + Send {
     let after = request.parameter("resourceVersion").parse().unwrap_or(0);
     let seconds = request.parameter("timeoutSeconds").parse().unwrap_or(300);
@@ -71,7 +71,7 @@ impl Watch {
                 Next::Changes => {
                     tokio::select! {
                         biased;
-                        // The world, which holds the sender, is ours.
+                        // `self.world` holds the sender, so this cannot fail.
                         _ = changed.changed() => {}
                         () = tokio::time::sleep_until(self.ends) => {}
                     }
@@ -83,7 +83,7 @@ impl Watch {
         }
     }
 
-    /// Takes what has happened.
+    /// Queues the events that are due.
     fn look(&mut self) -> Next {
         let world = self.world.clone();
         let state = world.lock();
@@ -107,7 +107,7 @@ impl Watch {
             match self.proxy.delivery() {
                 Delivery::Once => self.queue.push_back(event),
                 Delivery::Twice => self.queue.extend([event.clone(), event]),
-                // A watch that skips something does not live long.
+                // A watch that drops an event ends soon after.
                 Delivery::Never => {
                     self.skipped = true;
                     self.ends = self.ends.min(Instant::now() + self.proxy.gap());

@@ -1,4 +1,4 @@
-//! The cluster as a whole: objects, nodes, monitors, time.
+//! The simulated cluster: objects, nodes, monitors and time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,22 +17,22 @@ use crate::rules::{self, Standing};
 use crate::store::Store;
 use crate::{Crash, Faults};
 
-/// A simulated cluster. Clones are the same cluster.
+/// A simulated cluster. Clones share the same state.
 #[derive(Clone)]
 pub struct World {
     state: Arc<Mutex<State>>,
     began: Instant,
     offset_ms: u64,
-    /// Tells watches that something has changed.
+    /// Notifies watches of changes.
     pub(crate) changed: watch::Sender<u64>,
 }
 
-/// A cluster at a moment, to go on from as often as one likes.
+/// A snapshot of a cluster, which can be restored any number of times.
 #[derive(Clone)]
 pub struct Snapshot(State);
 
 impl Snapshot {
-    /// The simulated time of it.
+    /// Returns the simulated time of the snapshot.
     #[must_use]
     pub fn now(&self) -> jiff::Timestamp {
         timestamp(self.0.store.now_ms)
@@ -43,28 +43,28 @@ impl Snapshot {
 pub(crate) struct State {
     pub(crate) store: Store,
     pub(crate) quorum: Quorum,
-    /// Nodes that do not run; their objects may be there.
+    /// Nodes that are down, with the time when they failed. Their Node objects may still exist.
     pub(crate) dead: BTreeMap<String, u64>,
-    /// Nodes whose pods reach nobody, and whom nobody reaches.
+    /// Nodes that are partitioned from the network.
     pub(crate) cut_off: BTreeSet<String>,
     pub(crate) violations: Vec<String>,
-    /// What the operator asked for, for people.
+    /// Log of the operator's calls, for failure messages.
     pub(crate) calls: Vec<String>,
     pub(crate) addresses: u64,
-    /// The first half of Services' addresses.
+    /// The first two octets of Service addresses.
     pub(crate) range: String,
-    /// What the controllers saw last: the store's version and the quorum; and how many rounds ago that was.
+    /// The store version and quorum that the controllers last saw, and the number of idle steps since.
     looked: (u64, Option<View>, u32),
     pub(crate) role: Role,
-    /// Kinds of which nothing new is taken, by their plurals, and what is said then.
+    /// Kinds for which creation is rejected, by plural name, with the error message.
     pub(crate) refused: BTreeMap<String, String>,
-    /// Claims by uid whose disks ran full, with the capacity that they had then.
+    /// PVCs whose disks are full, by UID, with their capacity at that time.
     pub(crate) full: BTreeMap<String, String>,
 }
 
-/// How often the controllers look, in simulated time.
+/// Interval between controller steps, in simulated time.
 const STEP: Duration = Duration::from_millis(500);
-/// What depends on time alone is looked at every so many rounds.
+/// The controllers run at least once in this many idle steps, for changes that depend only on time.
 const ROUNDS_IDLE_MAX: u32 = 3;
 /// 2026-01-01T00:00:00Z.
 const BEGAN_S: i64 = 1_767_225_600;
@@ -76,13 +76,13 @@ impl Default for World {
 }
 
 impl World {
-    /// An empty cluster. Needs a tokio runtime with a paused clock.
+    /// Creates an empty cluster. Needs a tokio runtime with a paused clock.
     #[must_use]
     pub fn new() -> Self {
         Self::with(State { range: "10.96".into(), ..State::default() })
     }
 
-    /// The cluster as it was.
+    /// Restores a cluster from a snapshot.
     #[must_use]
     pub fn restore(snapshot: &Snapshot) -> Self {
         Self::with(snapshot.0.clone())
@@ -99,7 +99,7 @@ impl World {
         }
     }
 
-    /// The cluster as it is now.
+    /// Takes a snapshot of the cluster.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         let mut state = self.lock().clone();
@@ -108,23 +108,23 @@ impl World {
         Snapshot(state)
     }
 
-    /// A client of its API server; none of its calls fails.
+    /// Returns an API client without fault injection.
     pub fn client(&self) -> kube::Client {
         self.faulty_client(&FaultProxy::open())
     }
 
-    /// What stands between an operator and this cluster.
+    /// Creates a fault-injecting proxy between an operator and this cluster.
     #[must_use]
     pub fn proxy(&self, seed: u64, faults: Faults, crash: Option<Crash>) -> FaultProxy {
         FaultProxy::new(seed, faults, crash)
     }
 
-    /// A client of its API server behind a proxy.
+    /// Returns an API client that goes through `proxy`.
     pub fn faulty_client(&self, proxy: &FaultProxy) -> kube::Client {
         kube::Client::new(crate::service::ApiServer::new(self.clone(), proxy.clone()), "default")
     }
 
-    /// Lets the controllers work for ever.
+    /// Runs the controllers forever.
     pub async fn run(self) {
         let mut clock = tokio::time::interval(STEP);
         loop {
@@ -133,7 +133,7 @@ impl World {
         }
     }
 
-    /// One round of the controllers.
+    /// Runs one step of the controllers and the quorum.
     pub fn step(&self) {
         self.change(|state| {
             state.control();
@@ -144,7 +144,7 @@ impl World {
         });
     }
 
-    /// The simulated time.
+    /// Returns the simulated time.
     #[must_use]
     pub fn now(&self) -> jiff::Timestamp {
         timestamp(self.now_ms())
@@ -154,7 +154,7 @@ impl World {
         self.offset_ms + self.began.elapsed().as_millis() as u64
     }
 
-    /// Works on the state; watches learn of what changed.
+    /// Runs `work` on the state and notifies watches of changes.
     pub(crate) fn change<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
         state.store.now_ms = self.now_ms();
@@ -169,7 +169,7 @@ impl World {
         result
     }
 
-    /// As `change`, by the operator: what that does to the quorum is its doing.
+    /// Like `change`, for a call of the operator: checks the invariants before and after it.
     pub(crate) fn change_as_operator<T>(&self, what: &str, work: impl FnOnce(&mut State) -> T) -> T {
         self.change(|state| {
             let before = Standing::of(state);
@@ -185,32 +185,32 @@ impl World {
         self.state.lock().unwrap()
     }
 
-    /// What must not happen and did.
+    /// Returns the invariant violations so far.
     #[must_use]
     pub fn violations(&self) -> Vec<String> {
         self.lock().violations.clone()
     }
 
-    /// What the operator asked for so far.
+    /// Returns the operator's calls so far.
     #[must_use]
     pub fn calls(&self) -> Vec<String> {
         self.lock().calls.clone()
     }
 
-    /// Lets the operator do this and nothing else; what it asks for beyond is a violation.
+    /// Restricts the operator to these permissions. A request that needs any other is a violation.
     pub fn grant(&self, rights: BTreeSet<Right>) {
         self.lock().role.granted = Some(rights);
     }
 
-    /// What the operator has made use of since rights were granted.
+    /// Returns the permissions that the operator has used since they were granted.
     #[must_use]
     pub fn rights_used(&self) -> BTreeSet<Right> {
         self.lock().role.used.clone()
     }
 
-    // What people and machines do to a cluster.
+    // Actions of administrators, and hardware faults.
 
-    /// A node appears, ready.
+    /// Adds a ready node.
     pub fn add_node(&self, name: &str) {
         self.change(|state| {
             let now = state.store.now.clone();
@@ -225,7 +225,7 @@ impl World {
         });
     }
 
-    /// A node stops at once, with everything on it.
+    /// Stops a node at once, with all its pods.
     pub fn kill_node(&self, name: &str) {
         self.change(|state| {
             let now = state.store.now_ms;
@@ -233,19 +233,19 @@ impl World {
         });
     }
 
-    /// A dead node comes back.
+    /// Restarts a dead node.
     pub fn revive_node(&self, name: &str) {
         self.change(|state| state.dead.remove(name));
     }
 
-    /// A node reaches nobody, or everybody again.
+    /// Partitions a node from the network, or reconnects it.
     pub fn cut_off_node(&self, name: &str, is_cut_off: bool) {
         self.change(
             |state| if is_cut_off { state.cut_off.insert(name.into()) } else { state.cut_off.remove(name) },
         );
     }
 
-    /// The files on a claim's volume are gone; what used them ends.
+    /// Deletes the files on a PVC's volume. The monitor that used them exits.
     pub fn wipe_claim(&self, namespace: &str, name: &str) {
         self.change(|state| {
             let claim = state.store.get(&Store::key(PVCS, namespace, name)).unwrap().clone();
@@ -253,7 +253,8 @@ impl World {
         });
     }
 
-    /// An administrator adds a voter outside of Kubernetes, with rank 0, and it leads. Its node is called `external`.
+    /// Adds a voter outside Kubernetes, as an administrator would. It has rank 0 and leads. Its node is called
+    /// `external`.
     pub fn add_external_voter(&self, name: &str) {
         self.change(|state| {
             let quorum = &mut state.quorum;
@@ -275,7 +276,7 @@ impl World {
         });
     }
 
-    /// A claim's volume runs full; the monitor on it exits.
+    /// Fills a PVC's volume. The monitor on it exits.
     pub fn fill_claim(&self, namespace: &str, name: &str) {
         self.change(|state| {
             let claim = state.store.get(&Store::key(PVCS, namespace, name)).unwrap().clone();
@@ -284,7 +285,7 @@ impl World {
         });
     }
 
-    /// Whether the monitor at a pod's address has its HTTP endpoint on this port.
+    /// Returns whether the monitor at a pod's address serves HTTP on this port.
     #[must_use]
     pub fn listens(&self, pod_ip: &str, port: u16) -> bool {
         let suffix = format!(":{port}");
@@ -295,10 +296,10 @@ impl World {
             .any(|it| it.address == pod_ip && it.http_listen.ends_with(&suffix))
     }
 
-    /// Puts an object as a person would, or changes the one that is there.
+    /// Creates or patches an object, as an administrator would.
     ///
     /// # Panics
-    /// When the API server would refuse it.
+    /// If the API server would reject it.
     pub fn put(&self, plural: &str, namespace: &str, name: &str, object: Value) {
         let kind = kind_of(plural);
         let key = Store::key(kind, namespace, name);
@@ -308,7 +309,7 @@ impl World {
         });
     }
 
-    /// Takes no new objects of a kind, as a quota or a policy does, or takes them again.
+    /// Rejects the creation of objects of a kind, as a quota or policy does. `None` allows it again.
     pub fn refuse(&self, plural: &str, why: Option<&str>) {
         self.change(|state| match why {
             Some(why) => drop(state.refused.insert(plural.into(), why.into())),
@@ -316,28 +317,28 @@ impl World {
         });
     }
 
-    /// Gives Services another range of addresses, as in another Kubernetes cluster, or in this one after its servers were
-    /// told so. Those in the old range lead nowhere.
+    /// Changes the Service IP range, as in another Kubernetes cluster or after reconfiguring the API servers.
+    /// Addresses in the old range become unreachable.
     pub fn move_services(&self, range: &str) {
         self.change(|state| state.range = range.into());
     }
 
-    /// Deletes an object as a person would.
+    /// Deletes an object, as an administrator would.
     pub fn delete(&self, plural: &str, namespace: &str, name: &str) {
         let kind = kind_of(plural);
         self.change(|state| {
-            // It may have gone by itself.
+            // It may already be gone.
             let _ = state.store.delete(kind, &Store::key(kind, namespace, name), &json!({}));
         });
     }
 
-    /// Evicts a pod as `kubectl drain` does; false when its disruption budget does not allow it now.
+    /// Evicts a pod as `kubectl drain` does. Returns `false` if its PodDisruptionBudget does not allow it now.
     #[must_use]
     pub fn evict(&self, namespace: &str, name: &str) -> bool {
         self.change(|state| crate::server::evict(state, namespace, name, &Value::Null).is_ok())
     }
 
-    /// Deletes an object whatever its finalizers say: a person's mistake, or a controller's.
+    /// Deletes an object despite its finalizers, as a mistake of an administrator or a controller would.
     pub fn destroy(&self, plural: &str, namespace: &str, name: &str) {
         let kind = kind_of(plural);
         self.change(|state| {
@@ -349,13 +350,13 @@ impl World {
         });
     }
 
-    /// An object as it is now.
+    /// Returns the current state of an object.
     #[must_use]
     pub fn get(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         self.lock().store.get(&Store::key(kind_of(plural), namespace, name)).map(|object| (**object).clone())
     }
 
-    /// All objects of a kind in a namespace.
+    /// Returns all objects of a kind in a namespace.
     #[must_use]
     pub fn list(&self, plural: &str, namespace: &str) -> Vec<Value> {
         let state = self.lock();
@@ -363,13 +364,13 @@ impl World {
         state.store.list(kind_of(plural)).filter(here).map(|(_, object)| (**object).clone()).collect()
     }
 
-    /// Names of the voters, by rank.
+    /// Returns the names of the voters, by rank.
     #[must_use]
     pub fn voters(&self) -> Vec<String> {
         self.lock().quorum.voters.iter().map(|(name, _)| name.clone()).collect()
     }
 
-    /// Names of those in quorum.
+    /// Returns the names of the quorum members.
     #[must_use]
     pub fn in_quorum(&self) -> Vec<String> {
         self.lock().quorum.in_quorum()
@@ -380,13 +381,13 @@ impl World {
         self.lock().quorum.view.as_ref().map(|view| view.leader.clone())
     }
 
-    /// How many values the monitors have agreed on.
+    /// Returns the number of committed values.
     #[must_use]
     pub fn committed(&self) -> u64 {
         self.lock().quorum.committed
     }
 
-    /// Takes a monitor out of the quorum for a while, though its process runs.
+    /// Isolates a running monitor from the quorum for some time.
     pub fn mute(&self, name: &str, until_ms_from_now: u64) {
         self.change(|state| {
             let until = state.store.now_ms + until_ms_from_now;
@@ -394,7 +395,7 @@ impl World {
         });
     }
 
-    /// Sets a field of an object, as the cluster's machinery would.
+    /// Sets a field of an object, as a Kubernetes controller would.
     pub fn set(&self, plural: &str, namespace: &str, name: &str, path: &[&str], value: Value) {
         let kind = kind_of(plural);
         self.change(|state| {
@@ -402,7 +403,7 @@ impl World {
         });
     }
 
-    /// Forgets old events: watches that come back are told to list anew.
+    /// Compacts the change history, so that resumed watches must relist.
     pub fn compact(&self) {
         self.change(|state| {
             state.store.compacted = state.store.version;
@@ -423,13 +424,13 @@ fn shown(ms: u64) -> String {
     jiff::Timestamp::from_second(timestamp(ms).as_second()).unwrap().to_string()
 }
 
-/// Milliseconds of the simulated time that a text tells.
+/// Parses a timestamp into milliseconds of simulated time.
 pub(crate) fn millis(text: &str) -> u64 {
     text.parse::<jiff::Timestamp>().map_or(0, |time| (time.as_millisecond() - BEGAN_S * 1000).max(0) as u64)
 }
 
 impl State {
-    /// A round of the controllers, where something has changed, or may have with time.
+    /// Runs the controllers if something has changed, or enough idle steps have passed.
     fn control(&mut self) {
         let (version, view, rounds) = &self.looked;
         if *version == self.store.version && *view == self.quorum.view && *rounds < ROUNDS_IDLE_MAX {
@@ -445,7 +446,8 @@ impl State {
         format!("{prefix}.{}.{}", self.addresses / 250, self.addresses % 250 + 1)
     }
 
-    /// Voters whom nobody finds, as their Service has another address than the monmap, or that one is in no range any more.
+    /// Returns the unreachable voters: their Service's address differs from the monmap's, or is outside the Service
+    /// range.
     pub(crate) fn misplaced(&self) -> BTreeSet<String> {
         let leads = |address: &str| !address.starts_with("10.9") || address.starts_with(&self.range);
         let lost =
@@ -457,7 +459,7 @@ impl State {
                 "LoadBalancer" => "/status/loadBalancer/ingress/0/ip",
                 _ => "/spec/clusterIP",
             };
-            // Without an address yet it is as if there was none: connections stay.
+            // A Service without an address yet counts as absent: existing connections stay.
             let ip = object::text(service, at);
             let is_there = ip.is_empty() || address.starts_with(&format!("{ip}:"));
             (!is_there).then(|| name.to_owned())
@@ -465,7 +467,7 @@ impl State {
         services.chain(lost).collect()
     }
 
-    /// Whether a node runs and has an object.
+    /// Returns whether a node is running and has a Node object.
     pub(crate) fn node_is_up(&self, name: &str) -> bool {
         !self.dead.contains_key(name) && self.store.get(&Store::key(NODES, "", name)).is_some()
     }

@@ -1,4 +1,4 @@
-//! Kubelets: start the monitors of their pods, tell whether they are ready, end them.
+//! Kubelets: they start and stop the monitors in their pods, and report readiness.
 
 use serde_json::{Value, json};
 
@@ -8,9 +8,9 @@ use crate::quorum::{EXTERNAL, Left, Started};
 use crate::store::Store;
 use crate::world::{State, millis};
 
-/// From its start to its first answer.
+/// Time from the start of a pod until its monitor responds.
 const START_MS: u64 = 1000;
-/// A container that ended is started again after this.
+/// Backoff before an exited container is restarted.
 const BACKOFF_MS: u64 = 10_000;
 
 pub(super) fn step(state: &mut State) {
@@ -25,7 +25,7 @@ pub(super) fn step(state: &mut State) {
         if !state.node_is_up(&node) {
             state.quorum.processes.remove(uid(&pod));
         } else if state.cut_off.contains(&node) {
-            // It goes on with what it has, and nobody hears of it.
+            // The node is partitioned: its pods keep running, and their status is not updated.
         } else if is_deleted(&pod) {
             state.quorum.processes.remove(uid(&pod));
             state.store.remove(PODS, &key);
@@ -73,7 +73,7 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
     if state.store.now_ms < millis(text(pod, "/status/startTime")) + START_MS {
         return;
     }
-    // The registry has no such image, and the kubelet asks again and again.
+    // The registry has no such image, and the kubelet keeps retrying the pull.
     if text(pod, "/spec/containers/0/image").ends_with(":missing") {
         return state.store.update(PODS, key, |pod| {
             set(
@@ -123,7 +123,7 @@ fn has_invalid_option(state: &State, pod: &Value) -> bool {
     maps.into_iter().any(|map| text(map, "/data/ceph.conf").contains("= invalid"))
 }
 
-/// A disk that was filled stays full until its volume grows.
+/// Returns whether the pod's disk is full. It stays full until its volume is expanded.
 fn is_disk_full(state: &State, pod: &Value) -> bool {
     let name = text(pod, "/spec/volumes/0/persistentVolumeClaim/claimName");
     let claim = state.store.get(&Store::key(PVCS, text(pod, "/metadata/namespace"), name));
@@ -132,7 +132,7 @@ fn is_disk_full(state: &State, pod: &Value) -> bool {
     })
 }
 
-/// What a pod is to make of the monmap instead of running a monitor.
+/// Returns the monmap edit if the pod runs `shrink-monmap` instead of a monitor.
 fn left(pod: &Value) -> Option<Left> {
     let arguments = array(pod, "/spec/containers/0/args");
     let of = |flag: &str| {
@@ -145,7 +145,7 @@ fn left(pod: &Value) -> Option<Left> {
         .then(|| Left { keep: of("--keep="), moved: moved.collect() })
 }
 
-/// The monitor's configuration and the uid of its claim; none while something is missing.
+/// Returns the monitor's configuration and the UID of its PVC, or `None` while a volume is missing.
 fn mounts(state: &State, pod: &Value) -> Option<(Value, String)> {
     let namespace = text(pod, "/metadata/namespace");
     let (mut config, mut claim_uid) = (None, None);

@@ -1,5 +1,5 @@
-//! The load balancer: gives each Service of its type the IP that it asks for, or any. It knows no classes, so a Service of
-//! one waits for ever.
+//! The load balancer controller. It assigns each LoadBalancer Service the requested IP, or a new one. It supports
+//! no `loadBalancerClass`, so a Service with a class stays pending.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Nodes that no longer report, and the pods on nodes that are gone.
+//! The node controller: taints unreachable nodes and evicts their pods.
 
 use serde_json::{Value, json};
 
@@ -6,10 +6,10 @@ use crate::kind::{NODES, PODS};
 use crate::object::{array, at, is_deleted, label, set, set_condition, text};
 use crate::world::{State, millis};
 
-/// After this long without a report a node counts as unreachable.
+/// A node counts as unreachable after this long without a heartbeat.
 const GRACE_MS: u64 = 40_000;
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
-/// How long pods stay on an unreachable node that do not say.
+/// Seconds that a pod without a toleration stays on an unreachable node.
 const TOLERATION_S: u64 = 300;
 
 pub(super) fn step(state: &mut State) {
@@ -47,7 +47,7 @@ fn evict(state: &mut State) {
         let node =
             state.store.list(NODES).find(|(key, _)| key.name == node_name).map(|(_, node)| node.clone());
         let Some(node) = node else {
-            // The garbage collector of pods.
+            // Pod garbage collection.
             state.store.remove(PODS, &key);
             continue;
         };
@@ -64,7 +64,7 @@ fn evict(state: &mut State) {
             state.store.update(PODS, &key, |pod| set(pod, &["metadata", "deletionTimestamp"], now.as_str()));
         }
     }
-    // Labels are what the scheduler goes by; a node without its own name would never be chosen.
+    // The scheduler matches on labels, so a node without its hostname label would never be chosen.
     debug_assert!(
         state.store.list(NODES).all(|(key, node)| label(node, "kubernetes.io/hostname") == key.name)
     );

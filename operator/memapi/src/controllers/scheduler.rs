@@ -1,4 +1,4 @@
-//! Chooses nodes for pods: one that takes pods, holds the pod's volume, and no other monitor.
+//! The scheduler. It picks a node that is schedulable, has the pod's volume, and runs no other monitor.
 
 use serde_json::Value;
 
@@ -30,7 +30,7 @@ pub(super) fn step(state: &mut State) {
                 }
             }),
         }
-        // A pod that never ran leaves at once when it is deleted.
+        // An unscheduled pod is removed as soon as it is deleted.
     }
     let gone = |pod: &Value| text(pod, "/spec/nodeName").is_empty() && is_deleted(pod);
     let gone: Vec<_> =
@@ -88,14 +88,14 @@ fn home_of_volumes(state: &State, pod: &Value) -> Volumes {
         if name.is_empty() {
             continue;
         }
-        // A claim whose volume is gone cannot be used any more.
+        // A PVC whose PV is gone can no longer be used.
         let Some(volume) = state.store.get(&Store::key(PVS, "", name)) else { return Volumes::Missing };
         home = Volumes::On(label(volume, "kubernetes.io/hostname").to_owned());
     }
     home
 }
 
-/// Whether claims that wait for a volume would find one on a node.
+/// Returns whether the pod's unbound PVCs can get a volume on `node`.
 fn has_volumes(state: &State, pod: &Value, node: &str) -> bool {
     let claims = array(pod, "/spec/volumes").iter().filter_map(|volume| {
         let name = text(volume, "/persistentVolumeClaim/claimName");
@@ -115,7 +115,7 @@ fn is_exclusive(pod: &Value) -> bool {
     !array(pod, "/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution").is_empty()
 }
 
-/// How many other pods of the same cluster there are.
+/// Counts the other pods of the same cluster on `node`.
 fn neighbours(state: &State, pod: &Value, node: &str) -> usize {
     let cluster = label(pod, "moncluster.io/cluster");
     let same = |other: &Value| {

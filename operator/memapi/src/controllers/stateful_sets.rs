@@ -1,4 +1,4 @@
-//! StatefulSets of one replica with the strategy OnDelete: one pod, made again when it has gone.
+//! The StatefulSet controller, for one replica and the OnDelete strategy: it recreates the pod when it is gone.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -25,7 +25,7 @@ pub(super) fn step(state: &mut State) {
                 }
             }
             Some(pod) if replicas == 0 && !is_deleted(pod) => {
-                // It is there.
+                // Cannot fail: the pod exists.
                 let _ = state.store.delete(PODS, &pod_key, &Value::Null);
             }
             Some(_) | None => {}
@@ -43,7 +43,7 @@ fn missing_reference(owner: &Value) -> Option<String> {
         .map(|field| format!("{field} not found"))
 }
 
-/// Tells why there is no pod, once.
+/// Records a `FailedCreate` event, once.
 fn complain(state: &mut State, owner: &Value, why: &str) {
     let (name, namespace) = (text(owner, "/metadata/name"), text(owner, "/metadata/namespace"));
     let key = Store::key(EVENTS, namespace, &format!("{name}.{}", uid(owner)));
@@ -51,7 +51,7 @@ fn complain(state: &mut State, owner: &Value, why: &str) {
         "eventTime": null, "reason": "FailedCreate", "type": "Warning", "note": format!("create Pod {name}-0 failed: {why}"),
         "regarding": {"kind": "StatefulSet", "name": name, "namespace": namespace, "uid": uid(owner)},
     });
-    // It was told before.
+    // Fails if the event already exists.
     let _ = state.store.create(EVENTS, &key, event);
 }
 

@@ -1,4 +1,4 @@
-//! Volumes: made on the node of the first pod that uses a claim, gone with the claim.
+//! Volume provisioning. A PV is created on the node of the first pod that uses a PVC, and deleted with the PVC.
 
 use serde_json::{Value, json};
 
@@ -67,7 +67,7 @@ fn bind(state: &mut State) {
     }
 }
 
-/// Claims that are to be deleted go when nobody uses them, and the volume with them.
+/// Removes terminating PVCs that no pod uses, and releases their PVs.
 fn release(state: &mut State) {
     let claims: Vec<_> = state
         .store
@@ -88,7 +88,7 @@ fn release(state: &mut State) {
         if !volume.is_empty() && state.store.get(&key).is_none() {
             let volume = Store::key(PVS, "", &volume);
             match is_static(state, &claim) {
-                // It is emptied and given out again, as provisioners of local disks do.
+                // The PV is wiped and made available again, as local disk provisioners do.
                 true => state.store.update(PVS, &volume, |volume| {
                     unset(volume, &["spec", "claimRef"]);
                     set(volume, &["status", "phase"], "Available");
@@ -100,7 +100,8 @@ fn release(state: &mut State) {
     }
 }
 
-/// Whether a provisioner would create or expand this claim's volume: its class exists, and it asks for at most 1Ti.
+/// Returns whether a provisioner would create or expand this PVC's volume: its class exists, and it requests at
+/// most 1Ti.
 pub(super) fn can_provision(state: &State, claim: &Value) -> bool {
     let class = text(claim, "/spec/storageClassName");
     (class.is_empty() || state.store.get(&Store::key(CLASSES, "", class)).is_some())
@@ -115,13 +116,13 @@ fn bytes(quantity: &str) -> u64 {
     scaled.unwrap_or(0)
 }
 
-/// Whether a claim's class makes no volumes and gives out those that there are.
+/// Returns whether a PVC's storage class has only statically provisioned PVs.
 pub(super) fn is_static(state: &State, claim: &Value) -> bool {
     let class = state.store.get(&Store::key(CLASSES, "", text(claim, "/spec/storageClassName")));
     class.is_some_and(|class| text(class, "/provisioner") == "kubernetes.io/no-provisioner")
 }
 
-/// A volume on a node that such a claim could have.
+/// Finds an available static PV on `node` that fits the PVC.
 pub(super) fn free(state: &State, claim: &Value, node: &str) -> Option<Key> {
     let class = text(claim, "/spec/storageClassName");
     let mut all = state.store.list(PVS);
