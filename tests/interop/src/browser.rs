@@ -15,7 +15,7 @@ pub(crate) struct Browser {
     replies: BufReader<ChildStdout>,
     session: Value,
     id: u64,
-    /// Exceptions of the page and its violations of the content security policy.
+    /// The page's exceptions and content security policy violations.
     pub(crate) errors: Vec<String>,
 }
 
@@ -81,7 +81,7 @@ impl Browser {
         Ok(self.call("Runtime.evaluate", params)?["result"]["value"].take())
     }
 
-    /// The text of an element; empty while it is missing or hidden.
+    /// Returns the text of an element, or an empty string while it is missing or hidden.
     pub(crate) fn text(&mut self, id: &str) -> Result<String> {
         let script =
             format!("[document.getElementById('{id}')].find((it) => it?.checkVisibility())?.innerText");

@@ -1,4 +1,4 @@
-//! The tests.
+//! The list of interop test cases.
 
 mod access;
 mod backup;
@@ -41,10 +41,10 @@ use crate::runner::{Case, World};
 use crate::stock::Stock;
 
 const EACH: &[u8] = &[16, 18, 20];
-/// For what does not depend on the client's release.
+/// For cases that do not depend on the client's release.
 const ONE: &[u8] = &[18];
 
-/// All of them, those that wait the longest first.
+/// All cases, the slowest first.
 pub(crate) const ALL: &[Case] = &[
     case("cli::exit_codes", EACH, cli::exit_codes),
     always("leader::changes_membership", EACH, leader::changes_membership),
@@ -119,44 +119,45 @@ const fn case(name: &'static str, releases: &'static [u8], run: fn(&World) -> Re
     Case { name, releases, always: false, alone: false, run }
 }
 
-/// For quorums in which ours must get along with stock monitors under load and faults: there releases differ the most.
+/// Defines a case that runs against every release in every rotation. For mixed quorums of moncluster and ceph-mon
+/// under load and faults, where releases differ the most.
 const fn always(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
     Case { name, releases, always: true, alone: false, run }
 }
 
-/// For what measures times or memory, or looks for elections without a reason.
+/// Defines a case that runs alone, because it measures time or memory, or checks for spurious elections.
 const fn alone(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
     Case { name, releases, always: false, alone: true, run }
 }
 
-/// Three of ours.
+/// Three moncluster monitors.
 pub(crate) const OURS: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Ours)];
-/// Three stock ones.
+/// Three ceph-mon daemons.
 pub(crate) const STOCK: &[(&str, Kind)] = &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
 
-/// A plan with the keys that the release makes by itself.
+/// Returns a plan with the release's default key type.
 pub(crate) fn plan<'a>(mons: &'a [(&'a str, Kind)], stock: &Stock) -> Plan<'a> {
     Plan { mons, key_type: if stock.release >= 20 { "aes256k" } else { "aes" }, settings: "" }
 }
 
-/// Three of ours in quorum.
+/// Starts three moncluster monitors and waits for their quorum.
 fn trio(world: &World) -> Result<Cluster> {
     Cluster::up(&world.binary, &world.stock, world.keep, plan(OURS, &world.stock))
 }
 
-/// Three of ours, and three stock ones. Stock takes its time over the election: ours does not wait for it.
+/// Starts a moncluster trio and a ceph-mon trio. ceph-mon's election is slow, so both start concurrently.
 fn both_trios(world: &World) -> Result<(Cluster, Cluster)> {
-    let stock = Cluster::begin(&world.binary, &world.stock, world.keep, plan(STOCK, &world.stock))?;
-    let ours = trio(world)?;
-    stock.wait_for_quorum(&["a", "b", "c"])?;
-    Ok((ours, stock))
+    let ceph_mon = Cluster::begin(&world.binary, &world.stock, world.keep, plan(STOCK, &world.stock))?;
+    let moncluster = trio(world)?;
+    ceph_mon.wait_for_quorum(&["a", "b", "c"])?;
+    Ok((moncluster, ceph_mon))
 }
 
-/// The answers of two clusters to the same commands.
-fn ask_both(ours: &Cluster, stock: &Cluster, commands: &[Value]) -> Result<(Vec<Answer>, Vec<Answer>)> {
+/// Sends the same commands to both clusters and returns their replies.
+fn ask_both(moncluster: &Cluster, ceph_mon: &Cluster, commands: &[Value]) -> Result<(Vec<Answer>, Vec<Answer>)> {
     std::thread::scope(|scope| {
-        let stock = scope.spawn(|| stock.rados(commands));
-        let ours = ours.rados(commands)?;
-        Ok((ours, stock.join().map_err(|_| anyhow::anyhow!("a panic while stock was asked"))??))
+        let ceph_mon = scope.spawn(|| ceph_mon.rados(commands));
+        let moncluster = moncluster.rados(commands)?;
+        Ok((moncluster, ceph_mon.join().map_err(|_| anyhow::anyhow!("the thread that queries ceph-mon panicked"))??))
     })
 }

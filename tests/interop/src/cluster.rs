@@ -1,7 +1,7 @@
-//! A cluster of monitors in one scratch folder, ours and stock ones in any mixture.
+//! A cluster of monitors in one scratch directory, in any mix of moncluster and ceph-mon.
 //!
-//! Stock programs run in a root of their release and see the folder at another path; there are two
-//! configuration files with the same content but for paths.
+//! Ceph's programs run in a chroot of their release and see the directory at another path. So there are two
+//! configuration files, which differ only in paths.
 
 mod upgrade;
 
@@ -21,13 +21,13 @@ use crate::runner::note;
 use crate::said::Said;
 use crate::stock::{Stock, release_name};
 
-/// How long a quorum may take to form. Stock needs 5 s for an election that not all answer, twice at worst.
+/// Timeout for a quorum to form. ceph-mon needs 5 s for an election that not all answer, twice at worst.
 const QUORUM: Duration = Duration::from_secs(60);
 
-/// How long a monitor may take to end.
+/// Timeout for a monitor to exit.
 const END: Duration = Duration::from_secs(60);
 
-/// Seconds for a list of commands: the parser alone needs a minute for it on a busy machine.
+/// Timeout in seconds for a list of commands. On a busy machine the parser alone needs a minute.
 const COMMANDS_S: u32 = 300;
 
 /// Result code, message and output of a command.
@@ -36,20 +36,20 @@ pub(crate) type Answer = (i32, String, String);
 /// The program that a monitor runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The one under test.
+    /// moncluster, the program under test.
     Ours,
-    /// That of the root.
+    /// The ceph-mon of the Ceph root.
     Stock,
 }
 
-/// How a cluster is made.
+/// The parameters of a new cluster.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan<'a> {
-    /// Names and kinds.
+    /// Names and kinds of the monitors.
     pub(crate) mons: &'a [(&'a str, Kind)],
-    /// The type of all keys, for tools that know more than one: `aes` or `aes256k`.
+    /// The type of all keys, for tools that support more than one: `aes` or `aes256k`.
     pub(crate) key_type: &'a str,
-    /// More lines for `[global]`.
+    /// Additional lines for `[global]`.
     pub(crate) settings: &'a str,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct Plan<'a> {
 #[derive(Debug)]
 pub(crate) struct Mon {
     pub(crate) name: String,
-    /// Its program.
+    /// The program that it runs.
     pub(crate) kind: Kind,
     /// Its msgr2 port on 127.0.0.1.
     pub(crate) port: u16,
@@ -65,7 +65,7 @@ pub(crate) struct Mon {
 }
 
 impl Mon {
-    /// The process of a monitor that was started.
+    /// Returns the process ID of a started monitor.
     pub(crate) fn pid(&self) -> Result<u32> {
         Ok(self.child.as_ref().with_context(|| format!("mon.{} does not run", self.name))?.id())
     }
@@ -73,20 +73,20 @@ impl Mon {
 
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    /// The root whose command line is used.
+    /// The Ceph root whose command line tools are used.
     pub(crate) stock: Stock,
     /// The monitors, in the order of their names.
     pub(crate) mons: Vec<Mon>,
-    /// The cluster's id.
+    /// The cluster's ID.
     pub(crate) fsid: String,
     binary: PathBuf,
     settings: String,
-    // Dropped last: the folder must outlive the processes that use it.
+    // Dropped last: the directory must outlive the processes that use it.
     folder: TempDir,
 }
 
 impl Cluster {
-    /// Makes keys, a monmap and data directories; nothing runs yet.
+    /// Creates keys, a monmap and data directories, without starting anything.
     pub(crate) fn make(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
         let folder = stock.scratch(keep)?;
         let fsid = fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned();
@@ -111,52 +111,52 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Makes and starts it.
+    /// Creates and starts the cluster.
     pub(crate) fn begin(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
         let mut cluster = Self::make(binary, stock, keep, plan)?;
         plan.mons.iter().try_for_each(|(name, _)| cluster.start(name))?;
         Ok(cluster)
     }
 
-    /// Makes and starts it, and waits until all are in quorum.
+    /// Creates and starts the cluster, and waits until all monitors are in quorum.
     pub(crate) fn up(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
         let cluster = Self::begin(binary, stock, keep, plan)?;
         cluster.wait_for_quorum(&plan.mons.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
         Ok(cluster)
     }
 
-    /// A path in the folder, as we see it.
+    /// Returns a path in the cluster's directory, as seen from the host.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// A path in the folder, as programs of the root see it.
+    /// Returns a path in the cluster's directory, as seen from inside the chroot.
     pub(crate) fn inside(&self, name: &str) -> PathBuf {
         self.stock.inside(&self.path(name))
     }
 
-    /// The program under test.
+    /// Returns the program under test.
     pub(crate) fn binary(&self) -> &Path {
         &self.binary
     }
 
-    /// A monitor's data directory, as we see it.
+    /// Returns a monitor's data directory, as seen from the host.
     pub(crate) fn data(&self, name: &str) -> PathBuf {
         self.path(&format!("mon.{name}"))
     }
 
-    /// A monitor by name.
+    /// Returns a monitor by name.
     pub(crate) fn mon(&self, name: &str) -> Result<&Mon> {
         self.mons.iter().find(|mon| mon.name == name).with_context(|| format!("no mon.{name} here"))
     }
 
-    /// Writes both configuration files from what is known now.
+    /// Writes both configuration files from the current list of monitors.
     pub(crate) fn write_configuration(&self) -> Result<()> {
         fs::write(self.path("ceph.conf"), self.configuration(&self.stock.inside(self.folder.path())))?;
-        // Ours shows what a stock monitor of the root's release shows.
+        // moncluster presents the same release as the root's ceph-mon.
         let release = release_name(self.stock.release);
-        let ours = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
-        fs::write(self.path("ours.conf"), ours)?;
+        let conf = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
+        fs::write(self.path("ours.conf"), conf)?;
         Ok(())
     }
 
@@ -201,7 +201,7 @@ impl Cluster {
         {
             let mut tool = self.stock.tool("ceph-authtool");
             tool.args(["--create-keyring", "--gen-key", "-n", entity]).args(caps).arg(self.inside(file));
-            // Only a release that knows more than one type has the option.
+            // Only releases that support more than one key type have the option.
             if self.stock.release >= 20 {
                 tool.args(["--key-type", key_type]);
             }
@@ -217,7 +217,7 @@ impl Cluster {
         tool.args(["--create", "--clobber", "--fsid", &self.fsid]);
         tool.args(["--set-min-mon-release", &self.stock.release.to_string(), "--enable-all-features"]);
         if self.stock.release >= 20 && key_type == "aes" {
-            // Left to itself, the tool of 20 makes a map that allows the new type only.
+            // By default, monmaptool 20 creates a map that allows only the new key type.
             tool.args(["--auth-service-cipher=aes", "--auth-allowed-ciphers=aes,aes256k"]);
             tool.arg("--auth-preferred-cipher=aes");
         }
@@ -227,7 +227,7 @@ impl Cluster {
         Said::run(tool.arg(self.inside("monmap")), "")?.ok().map(drop)
     }
 
-    /// Makes a monitor's data directory with its own program.
+    /// Creates a monitor's data directory with its own program.
     pub(crate) fn mkfs(&self, mon: &Mon) -> Result<()> {
         fs::create_dir_all(self.data(&mon.name))?;
         let mut command = self.program(mon, false);
@@ -245,7 +245,7 @@ impl Cluster {
         }
     }
 
-    /// A monitor's program with what every call needs.
+    /// Builds a monitor's command with the arguments that every invocation needs.
     fn program(&self, mon: &Mon, runs: bool) -> Command {
         let (mut command, conf) = match (mon.kind, runs) {
             (Kind::Ours, true) => {
@@ -266,12 +266,12 @@ impl Cluster {
         command
     }
 
-    /// Starts a monitor; it must still run when this returns, nothing more. It dies with the thread that started it.
+    /// Starts a monitor, without waiting for it. It dies with the thread that started it.
     pub(crate) fn start(&mut self, name: &str) -> Result<()> {
         self.start_with(name, &[])
     }
 
-    /// The same with more options.
+    /// Like `start`, with additional options.
     pub(crate) fn start_with(&mut self, name: &str, options: &[&str]) -> Result<()> {
         let mon = self.mon(name)?;
         let mut command = self.program(mon, true);
@@ -294,14 +294,14 @@ impl Cluster {
         port
     }
 
-    /// Gives a stopped monitor an empty store, made from what the cluster's monmap is now.
+    /// Gives a stopped monitor an empty store, created from the cluster's current monmap.
     pub(crate) fn wipe(&self, name: &str) -> Result<()> {
         fs::remove_dir_all(self.data(name))?;
         self.ceph(&["mon", "getmap", "-o", &self.inside("monmap").display().to_string()])?.ok()?;
         self.mkfs(self.mon(name)?)
     }
 
-    /// Changes whose program a monitor runs from its next start on.
+    /// Changes the program that a monitor runs from its next start on.
     pub(crate) fn change(&mut self, name: &str, kind: Kind) -> Result<()> {
         self.mon_mut(name)?.kind = actual(kind, &self.binary);
         Ok(())
@@ -313,17 +313,17 @@ impl Cluster {
         kill_process(pid, signal).with_context(|| format!("cannot signal mon.{name}"))
     }
 
-    /// Ends a monitor with a signal and waits until it is gone. Returns its exit code, if it exited.
+    /// Stops a monitor with a signal and waits until it is gone. Returns its exit code, if it exited.
     pub(crate) fn stop(&mut self, name: &str, signal: Signal) -> Result<Option<i32>> {
         self.signal(name, signal)?;
         self.reap(name)
     }
 
-    /// Waits for a monitor to end by itself.
+    /// Waits for a monitor to exit.
     pub(crate) fn reap(&mut self, name: &str) -> Result<Option<i32>> {
         let mut child =
             self.mon_mut(name)?.child.take().with_context(|| format!("mon.{name} does not run"))?;
-        let ended = wait::until("a monitor to end", END, || Ok(child.try_wait()?));
+        let ended = wait::until("a monitor to exit", END, || Ok(child.try_wait()?));
         if ended.is_err() {
             child.kill()?;
             child.wait()?;
@@ -331,7 +331,7 @@ impl Cluster {
         Ok(ended.with_context(|| format!("mon.{name}"))?.code())
     }
 
-    /// Whether a monitor's process is there.
+    /// Returns whether a monitor's process is running.
     pub(crate) fn runs(&mut self, name: &str) -> Result<bool> {
         match &mut self.mon_mut(name)?.child {
             Some(child) => Ok(child.try_wait()?.is_none()),
@@ -339,12 +339,12 @@ impl Cluster {
         }
     }
 
-    /// The stock command as client.admin.
+    /// Runs the `ceph` command as client.admin.
     pub(crate) fn ceph(&self, arguments: &[&str]) -> Result<Said> {
         self.ceph_with(&[], arguments)
     }
 
-    /// The stock command with other options before the words (`-n`, `-k`, `--ms-client-mode` ...).
+    /// Runs the `ceph` command with options before the arguments (`-n`, `-k`, `--ms-client-mode` ...).
     pub(crate) fn ceph_with(&self, options: &[&str], arguments: &[&str]) -> Result<Said> {
         Said::run(self.ceph_command(options).args(arguments), "")
     }
@@ -355,14 +355,14 @@ impl Cluster {
         command
     }
 
-    /// The stock command, to be run and stopped by the caller.
+    /// Builds a `ceph` command for the caller to start and stop.
     pub(crate) fn ceph_running(&self) -> Command {
         let mut command = self.stock.daemon("ceph");
         command.arg("-c").arg(self.inside("ceph.conf"));
         command
     }
 
-    /// Runs commands through Python's `rados` in one process: result code, message, output of each.
+    /// Runs commands through Python's `rados` in one process. Returns the result code, message and output of each.
     pub(crate) fn rados(&self, commands: &[Value]) -> Result<Vec<Answer>> {
         fs::write(self.path("commands.py"), include_str!("commands.py"))?;
         let mut python = self.stock.tool_within(COMMANDS_S, "python3");
@@ -379,7 +379,7 @@ impl Cluster {
             .collect())
     }
 
-    /// Waits until exactly these monitors are in quorum, as the quorum itself says. Returns the leader.
+    /// Waits until `quorum_status` lists exactly these monitors. Returns the leader.
     pub(crate) fn wait_for_quorum(&self, names: &[&str]) -> Result<String> {
         let mut wanted: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
         wanted.sort();
@@ -409,8 +409,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until a monitor itself says that it is in quorum. The others may still count it in after it was
-    /// killed.
+    /// Waits until a monitor itself reports that it is in quorum. The others may still list it after it was killed.
     pub(crate) fn wait_until_in_quorum(&self, name: &str) -> Result<()> {
         let socket = self.inside(&format!("{name}.asok")).display().to_string();
         wait::until(&format!("mon.{name} to be in quorum"), QUORUM, || {
@@ -423,7 +422,7 @@ impl Cluster {
         })
     }
 
-    /// The ends of all logs, for a failure's report.
+    /// Returns the last lines of all logs, for a failure report.
     pub(crate) fn tails(&self) -> String {
         let mut text = String::new();
         for mon in &self.mons {
@@ -440,14 +439,14 @@ impl Cluster {
         text
     }
 
-    /// Everything that a monitor logged.
+    /// Returns everything that a monitor logged.
     pub(crate) fn log(&self, name: &str) -> String {
         let read = |ending: &str| fs::read(self.path(&format!("{name}.{ending}"))).unwrap_or_default();
         String::from_utf8_lossy(&[read("out"), read("log")].concat()).into_owned()
     }
 }
 
-/// With `--mon stock` the tests run stock against itself: that shows whether they are right about it.
+/// With `--mon stock` the tests run ceph-mon against itself, which shows whether their expectations are right.
 fn actual(kind: Kind, binary: &Path) -> Kind {
     if binary == Path::new("stock") { Kind::Stock } else { kind }
 }
@@ -455,7 +454,7 @@ fn actual(kind: Kind, binary: &Path) -> Kind {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for child in self.mons.iter_mut().filter_map(|mon| mon.child.as_mut()) {
-            // Gone already is as good.
+            // It may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -1,7 +1,7 @@
-//! Monitors as an orchestrator runs them: `ceph-mon` of an image, at an IP of their own and the default ports.
+//! Monitors as an orchestrator runs them: `ceph-mon` of an image, each with its own IP and the default ports.
 //!
-//! The stock image is the stock root. The drop-in image is a directory with the programs of its layer; they run on the host,
-//! so paths are passed as options where a container would have mounts.
+//! Ceph's image is emulated by the Ceph root. The drop-in image is a directory with the programs of its layer. They
+//! run on the host, so paths are passed as options where a container would have mounts.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -55,13 +55,14 @@ impl Containers {
         self.ip(name)
     }
 
-    /// A loopback IP that is as unique as the port that the monitor was given.
+    /// Returns a unique loopback IP, derived from the monitor's port.
     pub(crate) fn ip(&self, name: &str) -> Result<Ipv4Addr> {
         let [high, low] = self.cluster.mon(name)?.port.to_be_bytes();
         Ok(Ipv4Addr::new(127, high, low, 1))
     }
 
-    /// `ceph-mon` of the monitor's image with these arguments, in which `@` stands for the cluster's directory.
+    /// Builds the `ceph-mon` command of the monitor's image. `@` in the arguments stands for the cluster's
+    /// directory.
     fn command(&self, name: &str, arguments: &str) -> Result<Command> {
         let (mut command, directory) = match self.cluster.mon(name)?.kind {
             Kind::Stock => (self.cluster.stock.daemon("ceph-mon"), self.cluster.inside("")),

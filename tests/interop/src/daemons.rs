@@ -1,4 +1,4 @@
-//! Stock OSDs and managers beside a cluster's monitors.
+//! Ceph's OSDs, managers and MDSs beside a cluster's monitors.
 
 use std::fs::{self, File};
 use std::process::{Child, Stdio};
@@ -12,10 +12,10 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::said::Said;
 
-/// They share a machine with everything else that is tested.
+/// Timeout for waits on daemons. It is long, because they share the machine with all other tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// OSDs that keep their data in memory, speak on loopback alone, and do not spare a disk while they recover.
+/// Settings for OSDs that keep their data in memory, use only loopback, and recover without throttling.
 pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\
     memstore device bytes = 536870912\n\
     public addr = 127.0.0.1\n\
@@ -25,7 +25,7 @@ pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\
     osd recovery sleep hdd = 0\n\
     osd pool default pg autoscale mode = off\n";
 
-/// Daemons that end with this.
+/// Running daemons, which are killed on drop.
 #[derive(Default)]
 pub(crate) struct Daemons {
     running: Vec<(String, Child)>,
@@ -34,7 +34,7 @@ pub(crate) struct Daemons {
 impl Drop for Daemons {
     fn drop(&mut self) {
         for (_, daemon) in &mut self.running {
-            // It may have ended by itself.
+            // It may have exited already.
             let _ = daemon.kill();
             let _ = daemon.wait();
         }
@@ -42,7 +42,7 @@ impl Drop for Daemons {
 }
 
 impl Daemons {
-    /// A manager and three OSDs, which are up.
+    /// Starts a manager and three OSDs, and waits until the OSDs are up.
     pub(crate) fn begin(cluster: &Cluster) -> Result<Self> {
         let mut daemons = Self::default();
         daemons.new_manager(cluster, "x")?;
@@ -51,7 +51,7 @@ impl Daemons {
         Ok(daemons)
     }
 
-    /// Makes a daemon's folder with its key.
+    /// Creates a daemon's directory with its key.
     fn prepare(cluster: &Cluster, name: &str, caps: &[&str]) -> Result<()> {
         let folder = cluster.path(name);
         fs::create_dir_all(&folder)?;
@@ -66,14 +66,14 @@ impl Daemons {
         self.start(cluster, "ceph-mgr", &name)
     }
 
-    /// Starts a metadata server.
+    /// Starts an MDS.
     pub(crate) fn new_metadata_server(&mut self, cluster: &Cluster, id: &str) -> Result<()> {
         let name = format!("mds.{id}");
         Self::prepare(cluster, &name, &["mon", "allow profile mds", "osd", "allow rwx", "mds", "allow *"])?;
         self.start(cluster, "ceph-mds", &name)
     }
 
-    /// Starts a daemon that was here before.
+    /// Starts a daemon whose directory already exists.
     pub(crate) fn start(&mut self, cluster: &Cluster, program: &str, name: &str) -> Result<()> {
         let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
         let folder = cluster.inside(name);
@@ -88,7 +88,7 @@ impl Daemons {
         Ok(())
     }
 
-    /// Makes an OSD and starts it.
+    /// Creates an OSD and starts it.
     pub(crate) fn new_osd(&mut self, cluster: &Cluster, id: usize) -> Result<()> {
         let (name, uuid) = (format!("osd.{id}"), format!("0000000{id}-0000-4000-8000-000000000000"));
         cluster.ceph(&["osd", "new", &uuid, &id.to_string()])?.ok()?;
@@ -106,12 +106,12 @@ impl Daemons {
         self.start(cluster, "ceph-osd", &name)
     }
 
-    /// Whether a daemon was started and not stopped since.
+    /// Returns whether a daemon was started and not stopped since.
     pub(crate) fn runs(&self, name: &str) -> bool {
         self.running.iter().any(|(running, _)| running == name)
     }
 
-    /// The name of a daemon that has exited without being told to.
+    /// Returns the name of a daemon that has exited unexpectedly.
     pub(crate) fn exited(&mut self) -> Result<Option<&str>> {
         for (name, daemon) in &mut self.running {
             if daemon.try_wait()?.is_some() {
@@ -131,7 +131,7 @@ impl Daemons {
         Ok(())
     }
 
-    /// Ends a daemon without a word.
+    /// Kills a daemon with SIGKILL.
     pub(crate) fn kill(&mut self, name: &str) -> Result<()> {
         let at = self.running.iter().position(|(running, _)| running == name);
         let (_, mut daemon) = self.running.swap_remove(at.with_context(|| format!("{name} does not run"))?);
@@ -140,7 +140,7 @@ impl Daemons {
     }
 }
 
-/// Waits for `ceph -s` to show something.
+/// Waits until `holds` is true of the output of `ceph -s`.
 pub(crate) fn wait_for(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -> Result<()> {
     let result = wait::until(what, PATIENCE, || {
         let status = cluster.ceph(&["status", "-f", "json"])?.json()?;
@@ -162,10 +162,10 @@ pub(crate) fn rados(cluster: &Cluster, arguments: &[&str], input: &str) -> Resul
     Said::run(&mut tool, input)?.ok()
 }
 
-/// Whether a manager has seen that all groups are clean.
+/// Returns whether a manager has reported all PGs as clean.
 pub(crate) fn is_clean(status: &Value) -> bool {
     let states = &status["pgmap"]["pgs_by_state"];
-    // Groups are clean also while they are scrubbed or trimmed, but not while others than CRUSH's choice serve them.
+    // PGs count as clean while they are scrubbed or trimmed, but not while they are remapped.
     let is_clean = |state: &Value| {
         state["state_name"]
             .as_str()
@@ -175,12 +175,12 @@ pub(crate) fn is_clean(status: &Value) -> bool {
         && states.as_array().is_some_and(|all| !all.is_empty() && all.iter().all(is_clean))
 }
 
-/// Whether so many OSDs are up.
+/// Returns a predicate that is true if `count` OSDs are up.
 pub(crate) fn up(count: u64) -> impl Fn(&Value) -> bool {
     move |status| status["osdmap"]["num_up_osds"] == count
 }
 
-/// The names of the active metadata servers, by rank.
+/// Returns the names of the active MDSs, by rank.
 pub(crate) fn active_ranks(status: &Value) -> Vec<&str> {
     let ranks = status["fsmap"]["by_rank"].as_array().into_iter().flatten();
     let mut active: Vec<_> = ranks.filter(|rank| rank["status"] == "up:active").collect();

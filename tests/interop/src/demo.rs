@@ -1,4 +1,4 @@
-//! What the monitor does, step by step, with the stock command line.
+//! A step-by-step demo of the monitor with the unmodified `ceph` CLI.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,12 +14,12 @@ use crate::mount::Mount;
 use crate::stock::Stock;
 use crate::writer::{Writer, Writes};
 
-/// Shows everything; with KEEP set, the cluster stays up at the end until Enter is pressed.
+/// Runs the demo. With KEEP set, the cluster stays up at the end until Enter is pressed.
 pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
     let stock = Stock::find(stock, release).map_err(anyhow::Error::msg)?;
     let keep = std::env::var_os("KEEP").is_some();
 
-    say("Three monitors are made and started");
+    say("Three monitors are created and started");
     let plan = Plan { settings: SETTINGS, ..case::plan(case::OURS, &stock) };
     let mut cluster = Cluster::make(binary, &stock, keep, plan)?;
     let start = Instant::now();
@@ -83,40 +83,41 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
     say("It is removed again");
     show(&cluster, &["mon", "rm", "e"])?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
-    // It was started to follow where the map does not hold it, so it would.
+    // It was started as a learner, so it would keep following after its removal from the monmap.
     cluster.stop("e", Signal::TERM)?;
     show(&cluster, &["-s"])?;
 
     if keep {
         println!("\nThe cluster stays up; its folder is {}", cluster.path("").display());
         println!(
-            "  ceph -c {} -s     (inside the root of stock Ceph)",
+            "  ceph -c {} -s     (inside the Ceph root)",
             cluster.inside("ceph.conf").display()
         );
-        println!("Press Enter to end it.");
+        println!("Press Enter to stop it.");
         std::io::stdin().read_line(&mut String::new())?;
     }
     drop(daemons);
-    say("All three leave cleanly (SIGTERM)");
+    say("All three shut down cleanly (SIGTERM)");
     for name in ["a", "b", "c"] {
         let code = cluster.stop(name, Signal::TERM)?;
-        ensure!(code == Some(0), "mon.{name} ended with {code:?}");
+        ensure!(code == Some(0), "mon.{name} exited with {code:?}");
     }
     println!("    done");
     Ok(())
 }
 
-/// Stock OSDs and a manager live on the monitors, and clients of the data do not notice that the leader dies.
+/// Shows Ceph's OSDs and manager on the monitors, and that their clients do not notice when the leader dies.
 fn data(cluster: &mut Cluster) -> Result<Daemons> {
-    say("Three unmodified OSDs and a manager start, and a pool is made");
+    say("Three unmodified OSDs and a manager start, and a pool is created");
     let daemons = Daemons::begin(cluster)?;
     show(cluster, &["osd", "pool", "create", "data", "32"])?;
     show(cluster, &["osd", "pool", "application", "enable", "data", "rados"])?;
-    wait_for(cluster, "clean groups", is_clean)?;
+    wait_for(cluster, "clean PGs", is_clean)?;
     show(cluster, &["osd", "tree"])?;
 
     say("The leader is killed in the middle of `rados bench`");
-    // The OSDs are small, and a full one makes writers wait: however fast the machine, this stays under half of their room.
+    // The OSDs are small, and a full one blocks writers. However fast the machine, this stays under half of their
+    // capacity.
     let bench = ["bench", "10", "write", "-b", "4096", "-t", "8", "--max-objects", "50000"];
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
     let said = std::thread::scope(|scope| {
@@ -135,18 +136,18 @@ fn data(cluster: &mut Cluster) -> Result<Daemons> {
     cluster.reap(&leader)?;
     cluster.start(&leader)?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
-    wait_for(cluster, "clean groups", is_clean)?;
+    wait_for(cluster, "clean PGs", is_clean)?;
     show(cluster, &["-s"])?;
     Ok(daemons)
 }
 
-/// A stock metadata server serves CephFS.
+/// Shows CephFS with Ceph's MDS.
 fn files(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
     const TEXT: &str = "hello from CephFS";
-    say("An unmodified metadata server starts, and a file system is made");
+    say("An unmodified MDS starts, and a file system is created");
     daemons.new_metadata_server(cluster, "m")?;
     show(cluster, &["fs", "volume", "create", "files"])?;
-    wait_for(cluster, "an active metadata server", |status| !active_ranks(status).is_empty())?;
+    wait_for(cluster, "an active MDS", |status| !active_ranks(status).is_empty())?;
     show(cluster, &["mds", "stat"])?;
 
     say("One client mounts it and writes a file, another reads it back");
@@ -155,7 +156,7 @@ fn files(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
     writer.unmount()?;
     let read = reader.run("get /greeting")?;
     println!("    /greeting: {read}");
-    ensure!(read == TEXT, "the file is not as it was written");
+    ensure!(read == TEXT, "the file's content differs from what was written");
     reader.unmount()
 }
 
@@ -163,7 +164,7 @@ fn say(text: &str) {
     println!("\n--> {text}");
 }
 
-/// Runs a command and shows it with what it prints.
+/// Runs a `ceph` command and prints it with its output.
 fn show(cluster: &Cluster, words: &[&str]) -> Result<()> {
     let shown: Vec<_> = words
         .iter()
@@ -177,7 +178,7 @@ fn show(cluster: &Cluster, words: &[&str]) -> Result<()> {
     said.ok().map(drop)
 }
 
-/// Adds a monitor with `words name address`, makes its directory and starts it.
+/// Adds a monitor with the command `words name address`, creates its directory and starts it.
 fn join(cluster: &mut Cluster, name: &str, words: &[&str], options: &[&str]) -> Result<()> {
     let port = cluster.add(name, Kind::Ours);
     show(cluster, &[words, &[name, &format!("127.0.0.1:{port}")]].concat())?;

@@ -1,5 +1,6 @@
-//! The differential tester: two clusters, one on ceph-mon and one on our monitor, get the same seeded steps. After each step
-//! the return codes, the outputs and the clusters' maps must be equal. docs/internals/testing.md says how to run it.
+//! The differential tester: two clusters, one on ceph-mon and one on moncluster, get the same seeded steps. After
+//! each step the return codes, the outputs and the clusters' maps must be equal. docs/internals/testing.md explains
+//! how to run it.
 
 mod arguments;
 mod client;
@@ -33,7 +34,7 @@ pub(crate) struct Options {
     /// The first seed. Default: a random one.
     #[arg(long)]
     seed: Option<u32>,
-    /// How many consecutive seeds to run, each on new clusters.
+    /// Number of consecutive seeds to run, each on new clusters.
     #[arg(long, default_value_t = 1)]
     seeds: u32,
     /// Steps per seed.
@@ -45,7 +46,7 @@ pub(crate) struct Options {
     /// Generate only commands that start with one of these prefixes.
     #[arg(long, value_name = "PREFIX")]
     only: Vec<String>,
-    /// How many reruns may be spent on shrinking each new difference.
+    /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
     /// Run the steps in this file, one JSON object per line, instead of generated ones.
@@ -53,7 +54,7 @@ pub(crate) struct Options {
     replay: Option<PathBuf>,
 }
 
-/// Runs what the options ask for and prints the differences. Returns whether there were none.
+/// Runs the tester and prints the differences. Returns `true` if there were none.
 pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
     let stock = Stock::find(roots, options.release).map_err(|why| anyhow!(why))?;
     let setup = Setup { binary, stock: &stock, is_live: options.live };
@@ -83,16 +84,16 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
     Ok(kinds.is_empty())
 }
 
-/// What one seed did.
+/// The result of one seed.
 struct Run {
     steps: Vec<Step>,
-    /// With the index of the step that showed each.
+    /// The differences, each with the index of the step that showed it.
     differences: Vec<(usize, Difference)>,
-    /// Why it ended early.
+    /// The reason why the run ended early, if it did.
     remark: String,
 }
 
-/// Runs a seed until it has had its steps, or the clusters' states have diverged.
+/// Runs a seed until all steps are done or the clusters' states have diverged.
 fn explore(
     setup: Setup<'_>,
     seed: u32,
@@ -126,7 +127,7 @@ fn explore(
     Ok(run)
 }
 
-/// The gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
+/// Runs the gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
     let setup = Setup { binary: &world.binary, stock: &world.stock, is_live: false };
     let mut coverage = Coverage::default();
@@ -139,12 +140,12 @@ pub(crate) fn sample(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Steps that once showed a difference between monitors alone.
+/// Replays steps that once showed a difference between the monitors alone.
 pub(crate) fn regressions(world: &World) -> Result<()> {
     replay(world, include_str!("differ/regressions.jsonl"), false)
 }
 
-/// Steps that once showed a difference with OSDs, a manager and an MDS running.
+/// Replays steps that once showed a difference with OSDs, a manager and an MDS running.
 pub(crate) fn live_regressions(world: &World) -> Result<()> {
     replay(world, include_str!("differ/live-regressions.jsonl"), true)
 }

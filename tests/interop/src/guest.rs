@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::runner::{Skip, note};
 
-/// The CPU is emulated, so that no KVM is needed, and shared with other tests.
+/// Timeout for a command. It is long: the CPU is emulated, so that no KVM is needed, and shared with other tests.
 const TIMEOUT: Duration = Duration::from_secs(240);
 const QEMU: &str = "qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -no-reboot -serial stdio \
     -kernel vmlinuz -initrd initramfs -netdev user,id=net -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci";
@@ -45,7 +45,7 @@ impl Guest {
         Ok(guest)
     }
 
-    /// Runs one line of shell, and returns its output. A failure comes with the end of the kernel's log.
+    /// Runs one line of shell and returns its output. An error includes the end of the kernel log.
     pub(crate) fn run(&mut self, line: &str) -> Result<String> {
         self.run_while(line, || Ok(()))
     }
@@ -62,7 +62,7 @@ impl Guest {
         Ok(output)
     }
 
-    /// Whether the running command succeeded, and its output.
+    /// Waits for the running command. Returns whether it succeeded, and its output.
     fn wait(&self) -> Result<(bool, String)> {
         let mut output = String::new();
         loop {

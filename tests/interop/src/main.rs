@@ -1,4 +1,5 @@
-//! The monitor against stock Ceph. `cargo xtask interop` builds what is needed and runs this.
+//! Interop tests of the monitor against unmodified Ceph. `cargo xtask interop` builds the prerequisites and runs
+//! this.
 
 mod browser;
 mod capture;
@@ -31,10 +32,10 @@ struct Arguments {
 
 #[derive(clap::Args)]
 struct Places {
-    /// The monitor's program.
+    /// Path of the monitor binary.
     #[arg(long)]
     mon: PathBuf,
-    /// The folder with the roots of stock Ceph.
+    /// Directory with the Ceph roots.
     #[arg(long)]
     stock: PathBuf,
 }
@@ -45,17 +46,18 @@ enum Command {
     Test {
         #[command(flatten)]
         places: Places,
-        /// The program of tests/rados-client.
+        /// Path of the tests/rados-client binary.
         #[arg(long)]
         rados_client: Option<PathBuf>,
-        /// Beside one release each, another one with each number. Those that every release must pass are not thinned out.
+        /// Run each case against only one release, selected by this number. Cases that every release must pass
+        /// still run against all.
         #[arg(long)]
         rotation: Option<usize>,
-        /// Only those whose name contains this.
+        /// Run only the cases whose name contains this.
         #[arg(default_value = "")]
         filter: String,
     },
-    /// Send the same seeded steps to ceph-mon and to our monitor, and report what differs.
+    /// Send the same seeded steps to ceph-mon and to moncluster, and report the differences.
     Differ {
         #[command(flatten)]
         places: Places,
@@ -64,7 +66,7 @@ enum Command {
     },
     /// Record the commands, options and messages of a ceph-mon.
     Capture {
-        /// The folder with the roots of stock Ceph.
+        /// Directory with the Ceph roots.
         #[arg(long)]
         stock: PathBuf,
         /// The workspace whose data files are updated.
@@ -73,11 +75,11 @@ enum Command {
         /// The release, such as 20.
         release: u8,
     },
-    /// Show what the monitor does.
+    /// Run a step-by-step demo of the monitor.
     Demo {
         #[command(flatten)]
         places: Places,
-        /// The release whose command line is used: that of Debian 12.
+        /// The release whose `ceph` CLI is used. The default is Debian 12's.
         #[arg(long, default_value_t = 16)]
         release: u8,
     },

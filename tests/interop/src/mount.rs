@@ -1,4 +1,4 @@
-//! A stock client that has mounted CephFS: libcephfs, driven by `files.py`.
+//! A Ceph client that has mounted CephFS: libcephfs, driven by `files.py`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Stdio};
@@ -13,12 +13,12 @@ pub(crate) struct Mount {
     answers: BufReader<ChildStdout>,
 }
 
-/// A folder of files that were acknowledged.
+/// A directory of files whose writes were acknowledged.
 #[derive(Debug)]
 pub(crate) struct Filled {
     folder: &'static str,
     count: u32,
-    /// The longest that one of them took.
+    /// The longest time that one write took, in milliseconds.
     pub(crate) gap_ms: u32,
 }
 
@@ -34,22 +34,22 @@ impl Mount {
     }
 
     /// Runs `put PATH TEXT`, `get PATH`, `mkdir PATH` or `pin FOLDER RANK`.
-    pub(crate) fn run(&mut self, order: &str) -> Result<String> {
-        writeln!(self.orders, "{order}")?;
+    pub(crate) fn run(&mut self, request: &str) -> Result<String> {
+        writeln!(self.orders, "{request}")?;
         let mut line = String::new();
-        ensure!(self.answers.read_line(&mut line)? > 0, "the client of the file system ended at '{order}'");
+        ensure!(self.answers.read_line(&mut line)? > 0, "the CephFS client exited at '{request}'");
         Ok(line.trim_end().to_owned())
     }
 
-    /// Writes files into a new folder before, while and after something happens.
+    /// Writes files into a new directory before, during and after `action`.
     pub(crate) fn fill_while(
         &mut self,
         folder: &'static str,
-        happens: impl FnOnce() -> Result<()>,
+        action: impl FnOnce() -> Result<()>,
     ) -> Result<Filled> {
         self.run(&format!("mkdir {folder}"))?;
         self.run(&format!("fill {folder}"))?;
-        happens()?;
+        action()?;
         let answer = self.run("enough")?;
         let (count, gap_ms) = answer.split_once(' ').context("no count of files")?;
         Ok(Filled { folder, count: count.parse()?, gap_ms: gap_ms.parse()? })
@@ -57,14 +57,14 @@ impl Mount {
 
     pub(crate) fn check(&mut self, Filled { folder, count, .. }: &Filled) -> Result<()> {
         let differing = self.run(&format!("differing {folder} {count}"))?;
-        ensure!(differing.is_empty(), "files in {folder} are not as they were written: {differing}");
+        ensure!(differing.is_empty(), "files in {folder} differ from what was written: {differing}");
         Ok(())
     }
 
     pub(crate) fn unmount(mut self) -> Result<()> {
         drop(self.orders);
         let end = self.process.wait()?;
-        ensure!(end.success(), "the client of the file system ended with {end}");
+        ensure!(end.success(), "the CephFS client exited with {end}");
         Ok(())
     }
 }

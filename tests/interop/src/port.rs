@@ -1,16 +1,16 @@
-//! Loopback ports that nobody uses.
+//! Allocation of unused loopback ports.
 
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below the range from which the kernel takes ports for outgoing connections.
+/// The first port. The range is below the kernel's ephemeral ports.
 const FIRST: u16 = 21_000;
 const COUNT: u16 = 10_000;
 
-/// A free port, given once in the life of this process.
+/// Returns a free port that this process has not returned before.
 pub(crate) fn free() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Two runners on one machine start at different places.
+    // Two runners on one machine start at different offsets.
     let start = (std::process::id() % 97) as u16 * 100;
     loop {
         let port = FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT;
@@ -20,8 +20,8 @@ pub(crate) fn free() -> u16 {
     }
 }
 
-/// Whether nobody listens there. Asked by connecting: a listener made to find out lives on in a child that
-/// another worker is just forking.
+/// Returns whether nothing listens on the port. It connects instead of binding: a test listener would live on in a
+/// child that another worker is just forking.
 pub(crate) fn is_free(port: u16) -> bool {
     TcpStream::connect(("127.0.0.1", port)).is_err()
 }

@@ -6,11 +6,12 @@ use anyhow::{Result, bail};
 
 use crate::runner::Skip;
 
-/// It is killed when dropped.
+/// A child process that is killed on drop.
 pub(crate) struct Program(pub(crate) Child);
 
 impl Program {
-    /// Skips the case if the program is not installed. The process dies with the thread that starts it.
+    /// Builds the command, or skips the case if the program is not installed. The process dies with the thread that
+    /// starts it.
     pub(crate) fn command(name: &str, package: &str) -> Result<Command> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         if !std::env::split_paths(&path).any(|directory| directory.join(name).exists()) {

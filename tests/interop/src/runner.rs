@@ -1,7 +1,7 @@
-//! Runs cases and prints a line for each, in the form of the standard test harness.
+//! Runs cases and prints a line for each, in the format of the standard test harness.
 //!
-//! Stock monitors mostly wait for their own timeouts: several cases run side by side, and those that measure
-//! something run alone after them.
+//! ceph-mon mostly waits for its own timeouts, so several cases run in parallel. Those that measure something run
+//! alone afterwards.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -12,37 +12,37 @@ use anyhow::Result;
 
 use crate::stock::Stock;
 
-/// What a case runs with.
+/// The environment of a case.
 #[derive(Debug)]
 pub(crate) struct World {
     /// The program under test.
     pub(crate) binary: PathBuf,
-    /// The stock release of this run of the case.
+    /// The Ceph release for this run of the case.
     pub(crate) stock: Stock,
-    /// The program over the independent Rust client, if it was built.
+    /// The test program for the independent Rust client, if it was built.
     pub(crate) rados_client: Option<PathBuf>,
-    /// Whether folders are left for a look.
+    /// Whether to keep the cluster directories for inspection.
     pub(crate) keep: bool,
     /// Whether this is a rotation of the gate, in which a case may leave out variants.
     pub(crate) is_rotated: bool,
 }
 
-/// A test that runs once per stock release.
+/// A test that runs once per Ceph release.
 #[derive(Clone, Copy)]
 pub(crate) struct Case {
-    /// Its name; the release is appended.
+    /// The name, to which the release is appended.
     pub(crate) name: &'static str,
-    /// Whether nothing else may run beside it.
+    /// Whether no other case may run at the same time.
     pub(crate) alone: bool,
-    /// The releases that it runs beside.
+    /// The releases that it runs against.
     pub(crate) releases: &'static [u8],
-    /// Whether a rotation leaves out none of them.
+    /// Whether it runs against all its releases even in a rotation.
     pub(crate) always: bool,
-    /// What it does.
+    /// The test function.
     pub(crate) run: fn(&World) -> Result<()>,
 }
 
-/// Why a case could not run; an error of this type is no failure.
+/// The reason why a case could not run. An error of this type is not a failure.
 #[derive(Debug)]
 pub(crate) struct Skip(pub(crate) String);
 
@@ -54,14 +54,14 @@ impl std::fmt::Display for Skip {
 
 impl std::error::Error for Skip {}
 
-/// How many cases run side by side.
+/// Number of cases that run in parallel.
 const WORKERS: usize = 4;
 
 thread_local! {
     static NOTES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A line to show with the case's result.
+/// Adds a line to show with the case's result.
 pub(crate) fn note(text: String) {
     NOTES.with_borrow_mut(|notes| notes.push(text));
 }
@@ -70,17 +70,17 @@ pub(crate) fn note(text: String) {
 pub(crate) struct Run<'a> {
     /// The program under test.
     pub(crate) binary: &'a Path,
-    /// The folder of the stock roots.
+    /// The directory of the Ceph roots.
     pub(crate) stock: &'a Path,
-    /// The program over the independent Rust client, if it was built.
+    /// The test program for the independent Rust client, if it was built.
     pub(crate) rados_client: Option<&'a Path>,
-    /// Which of its releases a case runs beside; beside all when there is none.
+    /// Selects the one release that each case runs against. `None` runs all releases.
     pub(crate) rotation: Option<usize>,
     /// Only cases whose name contains this.
     pub(crate) filter: &'a str,
 }
 
-/// Runs what matches; true when nothing failed.
+/// Runs the matching cases. Returns `true` if none failed.
 pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
     let chosen: Vec<(&Case, u8)> = cases
         .iter()
@@ -95,7 +95,8 @@ pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
             for _ in 0..workers {
                 scope.spawn(|| {
                     loop {
-                        // The lock is held for the taking alone; a panic is that of a case, and fails the run.
+                        // The lock is held only to take the next case. A panic comes from a case, and fails the
+                        // run.
                         let next = queue.lock().ok().and_then(|mut queue| queue.next());
                         let Some((case, release)) = next else { break };
                         if let Some(failure) = one(case, *release, run)
@@ -113,7 +114,8 @@ pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
     failures.is_empty()
 }
 
-/// Cases have different releases in one rotation, so that each run sees all of them.
+/// Returns the releases for a case. In a rotation, cases get different releases, so that each run covers all of
+/// them.
 fn releases<'a>(case: &'a Case, number: usize, run: &Run<'_>) -> &'a [u8] {
     match run.rotation {
         Some(turn) if !case.always => {
@@ -128,7 +130,7 @@ fn name(case: &Case, release: u8) -> String {
     format!("{}::{release}", case.name)
 }
 
-/// Runs one case beside one release; what there is to say of a failure.
+/// Runs one case against one release. Returns the report if it fails.
 fn one(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
     let name = name(case, release);
     let world = match Stock::find(run.stock, release) {

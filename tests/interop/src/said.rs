@@ -1,17 +1,17 @@
-//! What a program said and how it ended.
+//! Runs a program and captures its output and exit code.
 
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-/// The code of a program that a signal ended.
+/// The exit code of a program that was killed by a signal.
 pub(crate) const KILLED: i32 = -1;
 
-/// A finished program.
+/// The result of a finished program.
 #[derive(Debug)]
 pub(crate) struct Said {
-    /// What was run, for messages.
+    /// The command line, for messages.
     pub(crate) what: String,
     /// Exit code, or [`KILLED`].
     pub(crate) code: i32,
@@ -22,7 +22,7 @@ pub(crate) struct Said {
 }
 
 impl Said {
-    /// Runs a program to its end, feeding it `input`.
+    /// Runs a program to completion, with `input` on its standard input.
     pub(crate) fn run(command: &mut Command, input: &str) -> Result<Self> {
         let what = describe(command);
         let mut child = command
@@ -33,7 +33,7 @@ impl Said {
             .with_context(|| format!("cannot run {what}"))?;
         if let Some(mut stdin) = child.stdin.take() {
             use std::io::Write;
-            // A program that does not read its input closes it; how it ends tells what happened.
+            // A program that does not read its input closes it. Its exit code shows what happened.
             let _ = stdin.write_all(input.as_bytes());
         }
         let output = child.wait_with_output()?;
@@ -45,30 +45,30 @@ impl Said {
         })
     }
 
-    /// The output of a program that must succeed.
+    /// Returns the output of a program that must have succeeded.
     pub(crate) fn ok(self) -> Result<String> {
         ensure!(self.code == 0, "{self}");
         Ok(self.out)
     }
 
-    /// Its output as JSON.
+    /// Parses the output as JSON.
     pub(crate) fn json(self) -> Result<Value> {
         let what = self.what.clone();
         let out = self.ok()?;
         serde_json::from_str(&out).with_context(|| format!("{what}: not JSON: {out}"))
     }
 
-    /// Checks that it was refused with this errno (the CLI exits with it).
+    /// Checks that the command failed with this errno (the CLI exits with it).
     pub(crate) fn refused(self, errno: i32) -> Result<Self> {
         if self.code != errno {
-            bail!("must be refused with {errno}: {self}");
+            bail!("must fail with {errno}: {self}");
         }
         Ok(self)
     }
 
-    /// Checks that standard output or error holds a text.
+    /// Checks that standard output or standard error contains `text`.
     pub(crate) fn says(self, text: &str) -> Result<Self> {
-        ensure!(self.out.contains(text) || self.err.contains(text), "must say '{text}': {self}");
+        ensure!(self.out.contains(text) || self.err.contains(text), "must print '{text}': {self}");
         Ok(self)
     }
 }
@@ -84,7 +84,7 @@ fn describe(command: &Command) -> String {
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
 
-/// The end of a long text, where the reason is.
+/// Returns the last lines of a long text, which hold the reason.
 fn end(text: &str) -> String {
     let lines: Vec<_> = text.trim_end().lines().collect();
     let start = lines.len().saturating_sub(12);

@@ -1,10 +1,10 @@
-//! The shape of a JSON value: which keys it has and what kinds of values they hold.
+//! The shape of a JSON value: its keys and the types of their values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-/// A shape; lists have one shape for all their elements.
+/// A shape. An array has one shape for all its elements.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Shape {
     kinds: BTreeSet<&'static str>,
@@ -13,8 +13,8 @@ pub(crate) struct Shape {
 }
 
 impl Shape {
-    /// The shape of a value. Objects for which `is_map` says so (given their path) are maps: their keys are
-    /// data, and all their values have one shape.
+    /// Returns the shape of a value. Objects whose path satisfies `is_map` are maps: their keys are data, and all
+    /// their values share one shape.
     pub(crate) fn of(value: &Value, path: &str, is_map: &dyn Fn(&str) -> bool) -> Self {
         let mut shape = Self::default();
         shape.add(value, path, is_map);
@@ -51,22 +51,23 @@ impl Shape {
         }
     }
 
-    /// Where `ours` differs from `stock`. What lists and maps hold is compared where both hold something.
-    pub(crate) fn differences(ours: &Self, stock: &Self, path: &str, found: &mut Vec<String>) {
-        if ours.kinds != stock.kinds {
-            found.push(format!("{path}: ours is {:?}, stock's {:?}", ours.kinds, stock.kinds));
+    /// Collects the differences between two shapes. Elements of arrays and maps are compared only if both have
+    /// some.
+    pub(crate) fn differences(moncluster: &Self, ceph_mon: &Self, path: &str, found: &mut Vec<String>) {
+        if moncluster.kinds != ceph_mon.kinds {
+            found.push(format!("{path}: moncluster's is {:?}, ceph-mon's {:?}", moncluster.kinds, ceph_mon.kinds));
         }
-        for key in stock.keys.keys().filter(|key| !ours.keys.contains_key(*key)) {
-            found.push(format!("{path}.{key}: ours lacks it"));
+        for key in ceph_mon.keys.keys().filter(|key| !moncluster.keys.contains_key(*key)) {
+            found.push(format!("{path}.{key}: moncluster lacks it"));
         }
-        for (key, shape) in &ours.keys {
-            match stock.keys.get(key) {
+        for (key, shape) in &moncluster.keys {
+            match ceph_mon.keys.get(key) {
                 Some(other) => Self::differences(shape, other, &format!("{path}.{key}"), found),
-                None => found.push(format!("{path}.{key}: stock lacks it")),
+                None => found.push(format!("{path}.{key}: ceph-mon lacks it")),
             }
         }
-        if let (Some(ours), Some(stock)) = (&ours.element, &stock.element) {
-            Self::differences(ours, stock, &format!("{path}[]"), found);
+        if let (Some(moncluster), Some(ceph_mon)) = (&moncluster.element, &ceph_mon.element) {
+            Self::differences(moncluster, ceph_mon, &format!("{path}[]"), found);
         }
     }
 }
@@ -76,19 +77,19 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn differences(ours: &Value, stock: &Value) -> Vec<String> {
+    fn differences(moncluster: &Value, ceph_mon: &Value) -> Vec<String> {
         let is_map = |path: &str| path == ".versions";
         let mut found = Vec::new();
-        Shape::differences(&Shape::of(ours, "", &is_map), &Shape::of(stock, "", &is_map), "", &mut found);
+        Shape::differences(&Shape::of(moncluster, "", &is_map), &Shape::of(ceph_mon, "", &is_map), "", &mut found);
         found
     }
 
     #[test]
     fn keys_and_kinds_are_compared_but_not_values() {
-        let stock = json!({"a": 1, "b": [{"c": "x"}], "d": [], "versions": {"v1": 3}});
+        let ceph_mon = json!({"a": 1, "b": [{"c": "x"}], "d": [], "versions": {"v1": 3}});
         let same = json!({"a": 2, "b": [{"c": "y"}, {"c": "z"}], "d": [1], "versions": {"v2": 1, "v3": 2}});
-        assert_eq!(differences(&same, &stock), Vec::<String>::new());
+        assert_eq!(differences(&same, &ceph_mon), Vec::<String>::new());
         let other = json!({"a": "2", "b": [{"e": 1}], "d": [], "versions": {}});
-        assert_eq!(differences(&other, &stock).len(), 3);
+        assert_eq!(differences(&other, &ceph_mon).len(), 3);
     }
 }

@@ -1,4 +1,4 @@
-//! A root with stock Ceph of one release, made by `cargo xtask stock`.
+//! A chroot with one release of unmodified Ceph, created by `cargo xtask stock`.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,10 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use tempfile::TempDir;
 
-/// Seconds after which a program of the root is stopped.
+/// Timeout in seconds for a tool in the root.
 const PATIENCE_S: u32 = 120;
 
-/// The name of a release from 16 on; the newest known one stands for those after it.
+/// Returns the name of a release from 16 on. Later releases get the newest known name.
 pub(crate) fn release_name(release: u8) -> &'static str {
     match release {
         ..=16 => "pacific",
@@ -21,7 +21,7 @@ pub(crate) fn release_name(release: u8) -> &'static str {
     }
 }
 
-/// A root.
+/// A Ceph root.
 #[derive(Debug, Clone)]
 pub(crate) struct Stock {
     /// 16, 18 or 20.
@@ -30,58 +30,58 @@ pub(crate) struct Stock {
 }
 
 impl Stock {
-    /// The root of a release under `folder`, or why there is none to use.
+    /// Finds the root of a release under `folder`, or returns why it cannot be used.
     pub(crate) fn find(folder: &Path, release: u8) -> Result<Self, String> {
         let root = folder.join(release.to_string());
         if !root.join("usr/bin/ceph-mon").exists() {
-            return Err(format!("no stock Ceph {release} here (cargo xtask stock {release})"));
+            return Err(format!("no Ceph {release} here (cargo xtask stock {release})"));
         }
         if !rustix::process::geteuid().is_root() {
-            return Err("stock Ceph needs root for chroot".to_owned());
+            return Err("the Ceph chroot needs root privileges".to_owned());
         }
         Ok(Self { release, root })
     }
 
-    /// The root of another release, if it is there.
+    /// Returns the root of another release, if it is installed.
     pub(crate) fn beside(&self, release: u8) -> Option<Self> {
         Self::find(self.root.parent()?, release).ok()
     }
 
-    /// The folder beside the roots that has the Linux kernel and its initramfs.
+    /// Returns the directory beside the roots that has the Linux kernel and its initramfs.
     pub(crate) fn kernel(&self) -> PathBuf {
         self.root.with_file_name("kernel")
     }
 
-    /// Whether the root has a program.
+    /// Returns whether the root has a program.
     pub(crate) fn has(&self, program: &str) -> bool {
         self.root.join("usr/bin").join(program).exists()
     }
 
-    /// A folder that both sides see, removed at the end unless `keep`.
+    /// Creates a directory that both the host and the chroot see. It is removed on drop unless `keep` is set.
     pub(crate) fn scratch(&self, keep: bool) -> Result<TempDir> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("mi-").disable_cleanup(keep);
-        builder.tempdir_in(self.root.join("tmp")).context("no scratch folder in the stock root")
+        builder.tempdir_in(self.root.join("tmp")).context("cannot create a scratch directory in the Ceph root")
     }
 
-    /// A path of ours as the programs in the root see it.
+    /// Converts a host path to the path inside the chroot.
     pub(crate) fn inside(&self, path: &Path) -> PathBuf {
         path.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |rest| Path::new("/").join(rest))
     }
 
-    /// A program of the root that ends by itself, soon.
+    /// Builds the command for a short-running program of the root.
     pub(crate) fn tool(&self, program: impl AsRef<OsStr>) -> Command {
         self.tool_within(PATIENCE_S, program)
     }
 
-    /// A program of the root that ends by itself, within so many seconds.
+    /// Builds the command for a program of the root that must exit within `seconds`.
     pub(crate) fn tool_within(&self, seconds: u32, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("timeout");
         command.args(["-k", "5", &seconds.to_string(), "chroot"]).arg(&self.root).arg(program);
         command
     }
 
-    /// A program of the root that runs until it is stopped, or until we are gone.
+    /// Builds the command for a program of the root that runs until it is stopped or the test runner exits.
     pub(crate) fn daemon(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "chroot"]).arg(&self.root).arg(program);

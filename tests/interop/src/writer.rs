@@ -1,4 +1,4 @@
-//! Clients that write while something happens to the monitors.
+//! Clients that keep writing while a test disturbs the monitors.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -9,20 +9,20 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 
-/// What a client writes.
+/// The kind of data that a client writes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Writes {
-    /// Config keys: each write is a commit of the monitors.
+    /// Config keys: each write is a monitor commit.
     Keys,
-    /// Objects in the pool `data`. They are read again at the end.
+    /// Objects in the pool `data`. They are read back at the end.
     Objects,
 }
 
-/// A client that writes without pause.
+/// A client that writes continuously.
 pub(crate) struct Writer(Child);
 
 impl Writer {
-    /// Starts it, and waits until it writes.
+    /// Starts the client, and waits until it writes.
     pub(crate) fn start(cluster: &Cluster, what: Writes) -> Result<Self> {
         let (name, text) = match what {
             Writes::Keys => ("writer.py", include_str!("writer.py")),
@@ -33,7 +33,7 @@ impl Writer {
         command.arg(cluster.inside(name)).arg(cluster.inside("ceph.conf"));
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        // Its first line says that writes are acknowledged.
+        // Its first line reports that writes are being acknowledged.
         let mut line = String::new();
         if let Some(errors) = child.stderr.take() {
             let mut errors = BufReader::new(errors);
@@ -46,7 +46,8 @@ impl Writer {
         Ok(Self(child))
     }
 
-    /// Stops it; how many writes were acknowledged and the longest gap between two, in milliseconds.
+    /// Stops the client. Returns the number of acknowledged writes and the longest gap between two, in
+    /// milliseconds.
     pub(crate) fn finish(mut self) -> Result<(u64, u64)> {
         drop(self.0.stdin.take());
         let output = self.0.wait_with_output()?;

@@ -24,9 +24,9 @@ async fn main() -> Result<()> {
     client.wait_for_monmap(Duration::from_secs(20)).await?;
     ensure!(client.get_fsid().await.to_string() == *fsid, "the monmap has another fsid");
     let run = async |command: &str| -> Result<String> {
-        let said = client.invoke(vec![command.to_owned()], Bytes::new()).await.with_context(|| command.to_owned())?;
-        ensure!(said.retval == 0, "{command}: {} {}", said.retval, said.outs);
-        Ok(String::from_utf8_lossy(&said.outbl).into_owned())
+        let reply = client.invoke(vec![command.to_owned()], Bytes::new()).await.with_context(|| command.to_owned())?;
+        ensure!(reply.retval == 0, "{command}: {} {}", reply.retval, reply.outs);
+        Ok(String::from_utf8_lossy(&reply.outbl).into_owned())
     };
     ensure!(run(r#"{"prefix": "fsid"}"#).await?.trim() == fsid, "fsid");
     run(r#"{"prefix": "config-key set", "key": "from/rust", "val": "hello"}"#).await?;

@@ -1,34 +1,34 @@
-//! Waiting for conditions, and for time to pass, in the suites that drive real daemons.
+//! Waiting for conditions and for fixed times, in the suites that drive real daemons.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-/// The pause after the first question; it grows, so that a long wait asks seldom.
+/// The first polling interval. It grows, so that a long wait polls rarely.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// Asks again and again until there is an answer. The pauses between only bound how often.
+/// Polls `check` until it returns a value. The pauses only limit the polling rate.
 ///
 /// # Errors
-/// That of the question, at once; or that there was no answer within the patience.
-pub fn until<T>(what: &str, patience: Duration, mut ask: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+/// The first error of `check`, or a timeout error if it returns no value within `timeout`.
+pub fn until<T>(what: &str, timeout: Duration, mut check: impl FnMut() -> Result<Option<T>>) -> Result<T> {
     let start = Instant::now();
     let mut pause = PAUSE_MIN;
     loop {
-        if let Some(answer) = ask().with_context(|| format!("while waiting for {what}"))? {
+        if let Some(answer) = check().with_context(|| format!("while waiting for {what}"))? {
             return Ok(answer);
         }
-        if start.elapsed() > patience {
-            bail!("waited {} s in vain for {what}", patience.as_secs());
+        if start.elapsed() > timeout {
+            bail!("timed out after {} s waiting for {what}", timeout.as_secs());
         }
         thread::park_timeout(pause);
         pause = (pause * 5 / 4).min(PAUSE_MAX);
     }
 }
 
-/// Lets something last: its length is what is chosen here, no condition ends it.
+/// Waits for a fixed time, where the duration itself is under test and no condition ends the wait.
 pub fn hold(length: Duration) {
     let start = Instant::now();
     while let Some(left) = length.checked_sub(start.elapsed()) {
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_an_error_and_none() {
+    fn until_returns_a_value_an_error_or_a_timeout() {
         let mut asked = 0;
         let third = || {
             asked += 1;
@@ -51,6 +51,6 @@ mod tests {
         let broken = until("it", Duration::from_secs(60), || -> Result<Option<()>> { bail!("broken") });
         assert!(format!("{:#}", broken.unwrap_err()).contains("waiting for it: broken"));
         let never = until("never", Duration::ZERO, || Ok(None::<()>));
-        assert!(never.unwrap_err().to_string().contains("in vain for never"));
+        assert!(never.unwrap_err().to_string().contains("timed out after 0 s waiting for never"));
     }
 }

@@ -1,4 +1,5 @@
-//! The command table (`commands-N.txt`), and the descriptions that its test compares it with. Help texts are left out.
+//! Records the command table (`commands-N.txt`) and the descriptions that its test compares it with. Help texts are
+//! left out.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -63,7 +64,8 @@ pub(super) fn record(cluster: &Cluster, messages: &[Message], workspace: &Path) 
     )
 }
 
-/// The signatures in an `MMonElection`: fsid, op, epoch, monmap, quorum, features, two unused versions, table.
+/// Extracts the signatures from an `MMonElection`: fsid, op, epoch, monmap, quorum, features, two unused versions,
+/// table.
 fn signatures(front: &[u8]) -> Option<Vec<String>> {
     let mut rest = front;
     let mut take = |len: usize| rest.split_off(..len);
@@ -87,7 +89,7 @@ fn signatures(front: &[u8]) -> Option<Vec<String>> {
     Some(signatures)
 }
 
-/// A signature from its description.
+/// Rebuilds a signature from its description.
 fn signature(words: &[Value]) -> String {
     let mut out = Vec::new();
     for word in words {
@@ -105,8 +107,9 @@ fn signature(words: &[Value]) -> String {
     out.join(" ")
 }
 
-/// A word of a signature as clients before Quincy get it: without `positional`, and with each attribute as the text that the
-/// signature has (one of Ceph's says `req=fasle`). Of two values the last one counts.
+/// Converts a word of a signature to the form that clients before Quincy get: without `positional`, and with each
+/// attribute as the signature's text (one of Ceph's has `req=fasle`). If an attribute is repeated, the last value
+/// counts.
 fn for_pacific(word: &Value, signature: &str) -> Value {
     let Some(attributes) = word.as_object() else { return word.clone() };
     let name = format!("name={}", text(&word["name"]));

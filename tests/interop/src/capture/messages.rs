@@ -1,6 +1,7 @@
 //! Samples for the codec tests: one message of each type, operation and version.
 //!
-//! Messages hold times and random ids, so no two captures are equal. Existing samples stay; delete them to get new ones.
+//! Messages hold times and random IDs, so no two captures are equal. Existing samples are kept; delete them to get
+//! new ones.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,12 +17,12 @@ pub(super) const VICTORY: u8 = 4;
 const LOG: u16 = 52;
 const PRIORITY_MON: u16 = 196;
 const SEGMENTS: [&str; 3] = ["front", "middle", "data"];
-/// Marks command descriptions. Ceph's help texts are not ours to keep.
+/// Marks command descriptions. Ceph's help texts must not be copied into this repository.
 const HELP: &[u8] = b"\"help\"";
-/// Larger messages are tables with help texts too, and the tests cut each sample at every byte.
+/// Larger messages are tables with help texts too, and the tests truncate each sample at every byte.
 const SIZE_MAX: usize = 8192;
 
-/// The operation, for the types that have one.
+/// Returns the op code, for the message types that have one.
 pub(super) fn op(kind: u16, front: &[u8]) -> Option<u8> {
     let at = match kind {
         64 | 69 | 140 | 0x609 => 0,
@@ -53,7 +54,7 @@ pub(super) fn record(messages: &[Message], folder: &Path) -> Result<()> {
         let op = op(*kind, &segments[0]);
         let is_large = segments.iter().map(Vec::len).sum::<usize>() > SIZE_MAX;
         let has_help = segments[2].windows(HELP.len()).any(|window| window == HELP);
-        // The tests encode a sample again, and an `MLog` of an OSD has another priority than one of a monitor.
+        // The tests re-encode each sample, and an OSD's `MLog` has a different priority than a monitor's.
         let is_foreign_log = *kind == LOG && *priority != PRIORITY_MON;
         if is_large || has_help || is_foreign_log || !known.insert((*kind, op, *version)) {
             continue;

@@ -1,5 +1,5 @@
-//! The option table (`options.txt`) and the order of `config ls` (`order.txt`). Each file holds all releases: one is
-//! replaced, and the others are merged with it again.
+//! Records the option table (`options.txt`) and the order of `config ls` (`order.txt`). Each file holds all
+//! releases: the recorded one is replaced and merged with the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -52,7 +52,7 @@ pub(super) fn record(cluster: &Cluster, workspace: &Path) -> Result<()> {
     update(&order_path, &(comments(&order_text) + &render_orders(&orders, &table)))
 }
 
-/// The cells for an answer to `config help`.
+/// Formats a `config help` reply as table cells.
 fn cells(help: &Value) -> String {
     let mut out = ["type", "level", "default"].map(|key| cell(&help[key])).join("\t");
     let optional = ["daemon_default", "min", "max", "enum_values", "flags", "services", "see_also", "tags"];
@@ -78,7 +78,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// Our own description of an option, as a cell: that of the release, else that of the newest one.
+/// Returns moncluster's description of an option as a cell: that of the release, or else that of the newest one.
 fn description(table: &Table, name: &str, release: u8) -> String {
     let cells = table.get(name).and_then(|forms| forms.get(&release).or_else(|| forms.values().next_back()));
     cells.and_then(|cells| Some(cells[cells.find("\tdesc=")?..].to_owned())).unwrap_or_default()
@@ -145,7 +145,8 @@ fn parse_orders(text: &str, table: &Table) -> Result<Orders> {
     Ok(orders)
 }
 
-/// One list that contains the order of each release. A name that has moved between releases is in it more than once.
+/// Renders one list that contains the order of each release. A name that moved between releases appears more than
+/// once.
 fn render_orders(orders: &Orders, table: &Table) -> String {
     let mut merged = Vec::new();
     for (release, names) in orders {
@@ -161,7 +162,7 @@ fn render_orders(orders: &Orders, table: &Table) -> String {
     merged.into_iter().map(line).collect()
 }
 
-/// Shares the entries of a longest common subsequence.
+/// Merges a release's order into the list, sharing the entries of a longest common subsequence.
 fn merge<'a>(old: Vec<(&'a str, Vec<u8>)>, release: u8, new: &'a [String]) -> Vec<(&'a str, Vec<u8>)> {
     let mut common = vec![vec![0u16; new.len() + 1]; old.len() + 1];
     for (i, (name, _)) in old.iter().enumerate().rev() {

@@ -1,4 +1,4 @@
-//! A TCP proxy on loopback that keeps the messages of the msgr2.1 connections through it (crc mode only).
+//! A TCP proxy on loopback that records the messages of msgr2.1 connections (crc mode only).
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
@@ -36,7 +36,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// What has passed so far.
+    /// Returns the messages recorded so far.
     pub(super) fn messages(&self) -> Vec<Message> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -47,7 +47,7 @@ impl Recorder {
             to.set_nodelay(true)?;
             let recorder = self.clone();
             thread::spawn(move || {
-                // It ends when either side closes.
+                // Returns when either side closes.
                 let _ = recorder.copy(&from, &to);
                 let _ = to.shutdown(Shutdown::Both);
             });
@@ -84,7 +84,7 @@ impl Recorder {
     }
 }
 
-/// A little-endian number.
+/// Decodes a little-endian number.
 pub(super) fn number(bytes: &[u8]) -> usize {
     bytes.iter().rev().fold(0, |number, byte| number << 8 | usize::from(*byte))
 }

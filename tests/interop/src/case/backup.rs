@@ -22,8 +22,8 @@ const OBJECTS: usize = 8;
 /// The setting that [`http_url`] needs.
 pub(super) const HTTP: &str = "mon http address file = $mon_data/http\n";
 
-/// Follows docs/guides/backup.md: a cluster with objects and files goes on for 50 epochs after a backup, loses all monitor
-/// stores, and is restored at new addresses.
+/// Follows docs/guides/backup.md: a cluster with objects and files runs for 50 epochs after a backup, loses all
+/// monitor stores, and is restored at new addresses.
 pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let settings = SETTINGS.replace("= memstore", "= bluestore")
         + HTTP
@@ -52,7 +52,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     ["mgr.x", "mds.m"].iter().chain(&OSDS).try_for_each(|name| daemons.kill(name))?;
 
     restore_elsewhere(&mut cluster, backup["path"].as_str().context("no path")?)?;
-    // OSDs that start too early must not get a new epoch out of the monitors.
+    // OSDs that start too early must not cause the monitors to commit a new epoch.
     OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
     wait::until("all OSDs to report newer maps", PATIENCE, || {
         let status = cluster.ceph(&["osd", "restore", "status", "-f", "json"])?.json()?;
@@ -91,7 +91,8 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// A restore at the old addresses, without importing: the OSD had no newer map, and resumes the cluster by itself.
+/// Restores at the old addresses without importing maps. The OSD has no newer map, so the cluster resumes
+/// automatically.
 pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}osd pool default size = 1\nosd fast shutdown = false\n");
     let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Ours)], &world.stock) };
@@ -112,7 +113,7 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Encrypted backups of several parts go to SeaweedFS, expire there, and are restored from there.
+/// Encrypted multipart backups are uploaded to SeaweedFS, expire there, and are restored from there.
 pub(crate) fn to_s3(world: &World) -> Result<()> {
     let plan = Plan { settings: HTTP, ..plan(&[("a", Kind::Ours)], &world.stock) };
     let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
@@ -213,7 +214,7 @@ fn restore(cluster: &Cluster, name: &str, arguments: &[&str]) -> Result<Said> {
     Said::run(command.args(arguments), "")
 }
 
-/// A client command of `mon`, against mon.a.
+/// Runs a client command of `mon` against mon.a.
 fn mon(cluster: &Cluster, arguments: &[&str]) -> Result<Said> {
     Said::run(Command::new(cluster.binary()).args(arguments).arg("--url").arg(http_url(cluster, "a")?), "")
 }

@@ -1,4 +1,4 @@
-//! cephadm's part, played without cephadm: its command lines, journald, and the commands of its manager module.
+//! Emulates cephadm: its command lines, journald, and the commands of its manager module.
 
 use std::fs;
 use std::os::unix::net::UnixDatagram;
@@ -20,7 +20,7 @@ const COMMON: &str = "--setuser root --setgroup root --default-log-to-file=false
     --default-log-to-stderr=false --default-mon-cluster-log-to-file=false --default-mon-cluster-log-to-journald=true \
     --default-mon-cluster-log-to-stderr=false -c @/ceph.conf";
 
-/// A stock cluster is upgraded to the drop-in image, gets a second monitor, and goes back.
+/// A Ceph cluster is upgraded to the drop-in image, gets a second monitor, and is rolled back.
 pub(crate) fn there_and_back(world: &World) -> Result<()> {
     let mut containers = Containers::new(world)?;
     let journal = UnixDatagram::bind(containers.cluster.path("journal"))?;
@@ -32,7 +32,7 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     drop(journal);
     add_monitor(&mut containers)?;
     check_manager_commands(&containers.cluster)?;
-    // cephadm restarts the monitors of so small a cluster without asking.
+    // cephadm restarts the monitors of such a small cluster without checking `ok-to-stop`.
     containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.refused(16)?;
     for name in ["host2", "host1"] {
         upgrade(&mut containers, name, Kind::Stock, &["host1", "host2"])?;
@@ -58,7 +58,7 @@ fn bootstrap(containers: &mut Containers) -> Result<()> {
     start(containers, "host1", "", &["host1"])
 }
 
-/// A later monitor gets the key of `mon.` and a configuration, but no monmap.
+/// Adds a monitor as cephadm does: with the key of `mon.` and a configuration, but no monmap.
 fn add_monitor(containers: &mut Containers) -> Result<()> {
     let addr = format!("--public-addr {}", containers.add("host2", Kind::Ours)?);
     let cluster = &containers.cluster;

@@ -1,4 +1,4 @@
-//! The stock command line against ours, step by step beside a stock trio: same exit codes.
+//! The `ceph` CLI against moncluster and against ceph-mon: each step must have the same exit code.
 
 use std::fs;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::cluster::{Answer, Cluster, Kind};
 use crate::runner::{World, note};
 use crate::said::{KILLED, Said};
 
-/// What people type; `~` is a space inside a word, `-i` is followed by what the input holds.
+/// The command lines. `~` is a space inside a word, and `-i` is followed by the input's content.
 const STEPS: &[&str] = &[
     "quorum_status",
     "status",
@@ -94,7 +94,7 @@ const STEPS: &[&str] = &[
     "nonsense",
     "mon nonsense",
     "quorum_status",
-    // From here on the steps themselves call elections, at least in stock.
+    // From here on the steps themselves cause elections, at least with ceph-mon.
     "mon set-weight a 5",
     "mon set-weight nobody 5",
     "mon add disallowed_leader a",
@@ -104,46 +104,46 @@ const STEPS: &[&str] = &[
     "mon set election_strategy classic",
 ];
 
-/// How often the steps are tried while elections come between them.
+/// Maximum number of attempts while elections disturb the steps.
 const TRIES: usize = 4;
 
-/// Runs the steps against both trios, through the stock command's parser and library.
+/// Runs the steps against both trios, through the `ceph` CLI's parser and library.
 ///
-/// On a machine that is busy enough a monitor of either trio drops out for a moment, and what `mon ok-to-stop`
-/// says then is right and differs. So a difference counts when both quorums were whole all the time.
+/// On a busy machine a monitor of either trio may drop out briefly, and then `mon ok-to-stop` correctly gives a
+/// different result. So a difference counts only if both quorums were complete throughout.
 pub(crate) fn exit_codes(world: &World) -> Result<()> {
     let lines: Vec<Value> = STEPS
         .iter()
         .map(|step| step.split(' ').map(|word| word.replace('~', " ")).collect::<Vec<_>>().into())
         .collect();
     for _ in 0..TRIES {
-        let (ours, stock) = both_trios(world)?;
-        let (ours, stock) = ask_both(&ours, &stock, &lines)?;
-        let found = differences(&ours, &stock);
+        let (moncluster, ceph_mon) = both_trios(world)?;
+        let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &lines)?;
+        let found = differences(&moncluster, &ceph_mon);
         if found.is_empty() {
             return Ok(());
         }
-        let text = format!("{} steps differ from stock:\n{}", found.len(), found.join("\n"));
-        ensure!(!(was_whole(&ours)? && was_whole(&stock)?), "{text}");
-        note(format!("again, as a quorum was not whole all the time: {text}"));
+        let text = format!("{} steps differ from ceph-mon:\n{}", found.len(), found.join("\n"));
+        ensure!(!(was_whole(&moncluster)? && was_whole(&ceph_mon)?), "{text}");
+        note(format!("retrying, because a quorum was incomplete: {text}"));
     }
-    bail!("no quorum stayed whole in {TRIES} tries")
+    bail!("no quorum stayed complete in {TRIES} tries")
 }
 
-fn differences(ours: &[Answer], stock: &[Answer]) -> Vec<String> {
+fn differences(moncluster: &[Answer], ceph_mon: &[Answer]) -> Vec<String> {
     let mut found = Vec::new();
-    for (step, (ours, stock)) in STEPS.iter().zip(ours.iter().zip(stock)) {
-        let (said, stock_said) = (&ours.1, &stock.1);
-        if ours.0 != stock.0 {
-            found.push(format!("{step}: ours {} ({said}), stock {} ({stock_said})", ours.0, stock.0));
+    for (step, (moncluster, ceph_mon)) in STEPS.iter().zip(moncluster.iter().zip(ceph_mon)) {
+        let (message, ceph_message) = (&moncluster.1, &ceph_mon.1);
+        if moncluster.0 != ceph_mon.0 {
+            found.push(format!("{step}: moncluster {} ({message}), ceph-mon {} ({ceph_message})", moncluster.0, ceph_mon.0));
         } else if std::env::var_os("INTEROP_SHOW").is_some() {
-            println!("{step}: {}\n  ours: {said}\n{}\n  stock: {stock_said}\n{}", ours.0, ours.2, stock.2);
+            println!("{step}: {}\n  moncluster: {message}\n{}\n  ceph-mon: {ceph_message}\n{}", moncluster.0, moncluster.2, ceph_mon.2);
         }
     }
     found
 }
 
-/// Whether all three were in the quorum of one election from the first `quorum_status` to the last.
+/// Returns whether all three monitors were in quorum, with no election, from the first `quorum_status` to the last.
 fn was_whole(answers: &[Answer]) -> Result<bool> {
     let mut seen = Vec::new();
     for (_, answer) in STEPS.iter().zip(answers).filter(|(step, _)| **step == "quorum_status") {
@@ -154,7 +154,7 @@ fn was_whole(answers: &[Answer]) -> Result<bool> {
     Ok(seen[0] == seen[1] && seen[0].1 == 3)
 }
 
-/// The command itself, with what people look at.
+/// Checks the output of the `ceph` command itself.
 pub(crate) fn the_command(world: &World) -> Result<()> {
     let cluster = trio(world)?;
     let folder = cluster.inside("").display().to_string();
@@ -192,7 +192,7 @@ pub(crate) fn membership(world: &World) -> Result<()> {
     cluster.wait_for_quorum(&["a", "b", "c"])?;
     let code = cluster.reap("d")?;
     ensure!(code.is_some(), "a removed monitor must exit by itself, not by a signal");
-    // An absent member's address can be set anew.
+    // The address of an absent member can be changed.
     cluster.ceph(&["mon", "add", "e", "127.0.0.1:5"])?.ok()?;
     cluster.ceph(&["mon", "set-addrs", "e", "v2:127.0.0.1:6"])?.ok()?;
     cluster.ceph(&["mon", "dump"])?.says("127.0.0.1:6/0")?;
@@ -202,14 +202,14 @@ pub(crate) fn membership(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// What goes to one monitor instead of the quorum.
+/// Checks the commands that go to a single monitor instead of the quorum.
 pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     let cluster = trio(world)?;
     for mon in ["a", "b", "c"] {
         let target = format!("mon.{mon}");
         cluster.ceph(&["tell", &target, "version"])?.says("\"version\"")?.ok()?;
         let status = cluster.ceph(&["tell", &target, "mon_status"])?.json()?;
-        ensure!(status["name"] == mon, "{target} says that it is {}", status["name"]);
+        ensure!(status["name"] == mon, "{target} reports its name as {}", status["name"]);
         let pong = ping(&cluster, &target)?;
         ensure!(pong["mon_status"]["name"] == mon, "ping {target}: {pong}");
         let socket = cluster.inside(&format!("{mon}.asok")).display().to_string();
@@ -232,7 +232,7 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     let history = cluster.ceph(&["tell", &format!("mon.{leader}"), "dump_historic_ops"])?.json()?;
     ensure!(history["size"] == 20 && history["duration"] == 600, "{history}");
     let ops = history["ops"].as_array().context("no list of operations")?;
-    // As stock monitors of these releases show them.
+    // The fields that ceph-mon of these releases shows.
     let mut expected = vec!["age", "description", "duration", "initiated_at", "type_data"];
     if cluster.stock.release >= 20 {
         expected.insert(1, "continuous");
@@ -248,9 +248,10 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// The library of 16 now and then dies of a signal while it pings, whoever answers: then once more.
+/// Runs `ceph ping`. Ceph 16's library sometimes dies of a signal while it pings, whichever monitor replies; then
+/// this retries.
 fn ping(cluster: &Cluster, target: &str) -> Result<Value> {
-    wait::until("ceph ping to end by itself", Duration::from_secs(20), || {
+    wait::until("ceph ping to exit normally", Duration::from_secs(20), || {
         let said = cluster.ceph(&["ping", target])?;
         if said.code == KILLED && cluster.stock.release == 16 { Ok(None) } else { said.json().map(Some) }
     })

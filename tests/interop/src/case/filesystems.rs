@@ -1,4 +1,4 @@
-//! Stock metadata servers and a stock client of CephFS with our monitors.
+//! Ceph's MDS and CephFS client against moncluster.
 
 use anyhow::{Context, Result, bail, ensure};
 use moncluster_wait as wait;
@@ -11,12 +11,12 @@ use crate::mount::{Filled, Mount};
 use crate::runner::{Skip, World, note};
 
 const ALL: [&str; 3] = ["a", "b", "c"];
-/// Those that stand by follow at once, and silence is noticed soon: a test is not about patience.
+/// Short beacon intervals and grace periods, so that failover is quick: these tests are not about timeouts.
 const TIMES: &str = "mds beacon grace = 8\nmds beacon interval = 1\nmds beacon mon down grace = 12\n\
     mds tick interval = 1\nosd pool default pg num = 8\n";
 
-/// The life of a file system: it is made, outlives its metadata server and our leader, gets a snapshot and a second rank,
-/// gives the rank back, and is removed.
+/// The life cycle of a file system: it is created, survives the death of its MDS and of the leader, gets a snapshot
+/// and a second rank, shrinks to one rank, and is removed.
 pub(crate) fn keep_files(world: &World) -> Result<()> {
     let mut volume = Volume::create(world, OURS)?;
     let mut mount = Mount::new(&volume.cluster)?;
@@ -39,8 +39,8 @@ pub(crate) fn keep_files(world: &World) -> Result<()> {
     volume.remove()
 }
 
-/// The same deaths on stock monitors, to compare the gaps. Then ours take the mounted file system over: first as a peon, then
-/// as the leader of a stock one.
+/// Runs the same failures on ceph-mon, to compare the I/O stalls. Then moncluster takes over with the file system
+/// mounted: first as a peon, then as the leader of a ceph-mon.
 pub(crate) fn come_from_stock(world: &World) -> Result<()> {
     let mut volume = Volume::create(world, STOCK)?;
     let mut mount = Mount::new(&volume.cluster)?;
@@ -63,7 +63,7 @@ pub(crate) fn come_from_stock(world: &World) -> Result<()> {
 
 /// A cluster that serves the file system `vol`.
 struct Volume {
-    // Dropped first: they use the cluster's folder.
+    // Dropped first, because the daemons use the cluster's directory.
     daemons: Daemons,
     cluster: Cluster,
 }
@@ -71,7 +71,7 @@ struct Volume {
 impl Volume {
     fn create(world: &World, mons: &[(&str, Kind)]) -> Result<Self> {
         if !world.stock.has("ceph-mds") {
-            bail!(Skip("no metadata server in the stock root: build it anew (cargo xtask stock)".into()));
+            bail!(Skip("no ceph-mds in the Ceph root: rebuild it (cargo xtask stock)".into()));
         }
         let settings = format!("{SETTINGS}{TIMES}");
         let plan = Plan { settings: &settings, ..plan(mons, &world.stock) };
@@ -87,7 +87,7 @@ impl Volume {
         Ok(volume)
     }
 
-    /// Waits until a rank is active, and names its daemon.
+    /// Waits until a rank is active, and returns the name of its MDS.
     fn holder(&self, rank: usize) -> Result<String> {
         wait::until(&format!("rank {rank} to be active"), PATIENCE, || {
             let status = self.cluster.ceph(&["status", "-f", "json"])?.json()?;
@@ -105,20 +105,20 @@ impl Volume {
         Ok(vec![mds, leader])
     }
 
-    /// It is started again once the other serves.
+    /// Kills the active MDS, and restarts it once the standby has taken over.
     fn kill_metadata_server(&mut self) -> Result<()> {
         let first = self.holder(0)?;
         self.daemons.kill(&format!("mds.{first}"))?;
-        wait_for(&self.cluster, "another to serve", |status| {
+        wait_for(&self.cluster, "the standby MDS to take over", |status| {
             active_ranks(status).iter().any(|name| *name != first)
         })?;
         let map = self.cluster.ceph(&["fs", "get", "vol", "-f", "json"])?.json()?;
-        let turned_away = map["mdsmap"]["last_failure_osd_epoch"].as_u64().unwrap_or_default();
-        ensure!(turned_away > 0, "its successor did not wait until the OSDs turned it away: {map}");
+        let blocklist_epoch = map["mdsmap"]["last_failure_osd_epoch"].as_u64().unwrap_or_default();
+        ensure!(blocklist_epoch > 0, "the new MDS did not wait for the old one to be blocklisted: {map}");
         self.daemons.start(&self.cluster, "ceph-mds", &format!("mds.{first}"))
     }
 
-    /// It is started again once another leads.
+    /// Kills the leader, and restarts it once another monitor leads.
     fn kill_leader(&mut self) -> Result<()> {
         let leader = self.cluster.wait_for_quorum(&ALL)?;
         self.cluster.stop(&leader, Signal::KILL)?;
@@ -127,14 +127,14 @@ impl Volume {
         self.cluster.wait_for_quorum(&ALL).map(drop)
     }
 
-    /// Waits until the manager shows so many ranks, all active.
+    /// Sets `max_mds` and waits until the manager shows `count` active ranks.
     fn set_ranks(&self, count: usize) -> Result<()> {
         self.cluster.ceph(&["fs", "set", "vol", "max_mds", &count.to_string()])?.ok()?;
         wait_for(&self.cluster, "the ranks", |status| {
             status["fsmap"]["in"] == count && active_ranks(status).len() == count
         })?;
         wait::until("the manager to show them", PATIENCE, || {
-            // It fails until it has asked for the metadata of a new daemon.
+            // This fails until the manager has fetched the metadata of a new daemon.
             let Ok(status) = self.cluster.ceph(&["fs", "status", "-f", "json"])?.json() else {
                 return Ok(None);
             };

@@ -1,4 +1,4 @@
-//! Bytes and connections that mean no good.
+//! Malformed input and idle connections.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -13,14 +13,14 @@ use crate::runner::{World, note};
 
 const BANNER: &[u8] = b"ceph v2\n\x10\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00";
 
-/// Kilobytes that a monitor's process has in memory.
+/// Returns the resident memory of a monitor in kB.
 fn memory_kb(cluster: &Cluster, name: &str) -> Result<u64> {
     let status = fs::read_to_string(format!("/proc/{}/status", cluster.mon(name)?.pid()?))?;
     let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("no VmRSS")?;
     Ok(line.split_whitespace().nth(1).unwrap_or_default().parse()?)
 }
 
-/// The quorum is as it was, and serves.
+/// Checks that the quorum is unchanged and still serves commands.
 fn check_undisturbed(cluster: &mut Cluster, epoch: u64, memory: u64) -> Result<()> {
     for name in ["a", "b", "c"] {
         ensure!(cluster.runs(name)?, "mon.{name} died:\n{}", cluster.tails());
@@ -40,7 +40,7 @@ fn election_epoch(cluster: &Cluster) -> Result<u64> {
     status["election_epoch"].as_u64().context("no election epoch")
 }
 
-/// A small generator: the bytes of a run can be made again.
+/// A small deterministic byte generator, so that a run is reproducible.
 struct Bytes(u64);
 
 impl Bytes {
@@ -65,28 +65,28 @@ pub(crate) fn random_bytes(world: &World) -> Result<()> {
     for number in 0..3000_u32 {
         let mut peer = TcpStream::connect(("127.0.0.1", port)).context("the monitor no longer listens")?;
         peer.set_read_timeout(Some(Duration::from_secs(10)))?;
-        // It may hang up at any byte: errors are what it should answer with.
+        // The monitor may close the connection at any byte, so write errors are expected.
         let _ = match number % 4 {
             0 => peer.write_all(&bytes.next(200)),
             1 => peer.write_all(&[BANNER, &bytes.next(300)].concat()),
-            // A preamble that promises four segments of 4 GB.
+            // A preamble that announces four segments of 4 GB.
             2 => peer.write_all(&[BANNER, &[1, 4], &[0xff; 24], &[0; 2], &bytes.next(4)].concat()),
             _ => peer.write_all(&BANNER[..(number % 26) as usize]),
         };
         if number % 500 == 1 {
-            // It hangs up by itself on noise after a banner.
+            // The monitor closes the connection on noise after a banner.
             let mut rest = Vec::new();
             let ended = peer.read_to_end(&mut rest);
             ensure!(
                 !matches!(&ended, Err(error) if error.kind() == std::io::ErrorKind::WouldBlock),
-                "noise did not end the connection"
+                "noise did not close the connection"
             );
         }
     }
     check_undisturbed(&mut cluster, epoch, memory)
 }
 
-/// Ten thousand connections that never say anything, as many at a time as we may open.
+/// Ten thousand connections that never send anything, in batches that fit the test's open file limit.
 pub(crate) fn half_open(world: &World) -> Result<()> {
     let mut cluster = trio(world)?;
     let port = cluster.mon("a")?.port;

@@ -19,11 +19,11 @@ const WRITE_BLOCKS: &str = "head -c 262144 /dev/urandom >/tmp/data && dd if=/tmp
 const WRITE_FILE: &str = "dd if=/tmp/data of=/mnt/file bs=256k conv=fsync && echo 3 >/proc/sys/vm/drop_caches && cmp /mnt/file /tmp/data";
 const UNMAP: &str = "echo 0 force >/sys/bus/rbd/remove_single_major";
 
-/// With msgr1; without a rotation also with each mode of msgr2.
+/// Maps an image and mounts a file system over msgr1. Without a rotation, also with each mode of msgr2.
 pub(crate) fn maps_and_mounts(world: &World) -> Result<()> {
     let mut guest = Guest::boot(&world.stock.kernel())?;
     let settings = format!("{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\n");
-    // The kernel knows no other key type.
+    // The kernel supports no other key type.
     let plan = Plan { settings: &settings, key_type: "aes", ..plan(OURS, &world.stock) };
     let (mut cluster, v1_ports) = msgr1::cluster(world, plan)?;
     let mut daemons = Daemons::default();
@@ -63,8 +63,8 @@ fn use_cluster(
     guest.run(&map)?;
     guest.run(&format!("mount -t ceph {mons}:/ /mnt -o {options},noshare"))?;
 
-    // Each in turn, so that the leader is among them, and the kernel's own monitor: df needs a new session then, for which
-    // the kernel reclaims its global id.
+    // Kill each monitor in turn, which includes the leader and the one that the kernel is connected to. df then
+    // needs a new session, for which the kernel reclaims its global ID.
     for name in ALL {
         let writes = format!("for i in 1 2; do {WRITE_BLOCKS} && {WRITE_FILE} && df /mnt || exit 1; done");
         guest.run_while(&writes, || cluster.stop(name, Signal::KILL).map(drop))?;

@@ -1,4 +1,4 @@
-//! One of ours beside two stock monitors, as their leader.
+//! moncluster as the leader of two ceph-mon peons.
 
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form, pax
 use crate::cluster::{Cluster, Kind};
 use crate::runner::{World, note};
 
-/// Ours has the lowest rank: it leads whenever it is there.
+/// moncluster has the lowest rank, so it leads whenever it is up.
 const OURS_AND_PAIR: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Stock), ("c", Kind::Stock)];
 
 fn ours_and_pair(world: &World, settings: &str) -> Result<Cluster> {
@@ -20,13 +20,14 @@ fn ours_and_pair(world: &World, settings: &str) -> Result<Cluster> {
 
 fn check_leads(cluster: &Cluster) -> Result<()> {
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
-    ensure!(leader == "a", "mon.{leader} leads, not ours of rank 0");
+    ensure!(leader == "a", "mon.{leader} leads, not moncluster with rank 0");
     Ok(())
 }
 
-/// What stock peons forward is answered; they serve reads by our leases; nobody calls an election.
+/// Requests that ceph-mon peons forward get replies, the peons serve reads under moncluster's leases, and no
+/// election occurs.
 pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
-    // Whatever the number of keys, the last stretch of the scrub is then empty.
+    // With this setting, the last chunk of the scrub is empty for any number of keys.
     let cluster = ours_and_pair(world, "mon scrub max keys = 1")?;
     for peon in ["b", "c"] {
         let key = format!("via/{peon}");
@@ -45,16 +46,17 @@ pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
     let counters = |name| paxos_counter(&cluster, name, "lease_timeout");
     let before = [counters("b")?, counters("c")?];
     check_quiet(&cluster)?;
-    // Long after the last commit a stock peon answers by itself under an extended lease alone. One that waits in vain
-    // for it counts that, and calls an election.
+    // Long after the last commit, a ceph-mon peon can serve reads only under an extended lease. A peon whose lease
+    // times out counts that, and calls an election.
     for peon in ["b", "c"] {
         through(&cluster, peon, &["config-key", "get", "via/b"])?.says("forwarded")?.ok()?;
     }
-    ensure!(before == [counters("b")?, counters("c")?], "a lease that we gave was not extended in time");
+    ensure!(before == [counters("b")?, counters("c")?], "moncluster's lease was not extended in time");
     check_logs(&cluster)
 }
 
-/// It dies by kill -9, the pair goes on, it comes back and leads with what it missed; then a peon dies and returns.
+/// The leader is killed, the other two continue, and it returns, catches up and leads. Then a peon is killed and
+/// returns.
 pub(crate) fn dies_and_returns(world: &World) -> Result<()> {
     let mut cluster = ours_and_pair(world, "")?;
     cluster.ceph(&["config-key", "set", "before", "death"])?.ok()?;
@@ -77,20 +79,21 @@ pub(crate) fn dies_and_returns(world: &World) -> Result<()> {
     check_logs(&cluster)
 }
 
-/// A stock peon is paused, and may read by its lease when it wakes. Ours commits nothing until that must have ended, which is
-/// longer than the other one waits for a lease; it stays all the same, and the first write ends well.
+/// A ceph-mon peon is paused, and may serve reads under its lease when it resumes. moncluster commits nothing until
+/// that lease has expired, which is longer than the other peon's lease timeout. That peon must still stay in the
+/// quorum, and the first write must succeed.
 pub(crate) fn waits_for_old_leases(world: &World) -> Result<()> {
     let cluster = ours_and_pair(world, "")?;
-    let given_up = || paxos_counter(&cluster, "b", "lease_timeout");
-    let before = given_up()?;
+    let lease_timeouts = || paxos_counter(&cluster, "b", "lease_timeout");
+    let before = lease_timeouts()?;
     let start = Instant::now();
     cluster.signal("c", Signal::STOP)?;
     cluster.wait_for_quorum(&["a", "b"])?;
     cluster.ceph(&["config-key", "set", "during", "pause"])?.ok()?;
     note(format!("first write {:.1} s after mon.c was paused", start.elapsed().as_secs_f64()));
     ensure!(
-        given_up()? == before,
-        "the stock peon gave the leader up while that waited for old leases to end"
+        lease_timeouts()? == before,
+        "the ceph-mon peon's lease timed out while the leader waited for old leases to expire"
     );
     cluster.signal("c", Signal::CONT)?;
     check_leads(&cluster)?;
@@ -98,12 +101,12 @@ pub(crate) fn waits_for_old_leases(world: &World) -> Result<()> {
     check_logs(&cluster)
 }
 
-/// Members come and go while ours leads: by `mon add`, and by asking to join themselves.
+/// Monitors are added and removed while moncluster leads: with `mon add`, and by their own join request.
 pub(crate) fn changes_membership(world: &World) -> Result<()> {
     let mut cluster = ours_and_pair(world, QUICK)?;
     for (name, kind) in [("d", Kind::Stock), ("e", Kind::Ours)] {
         let port = cluster.add(name, kind);
-        // One that was not added asks to join.
+        // A monitor that was not added sends a join request.
         if kind == Kind::Ours {
             cluster.ceph(&["mon", "add", name, &format!("127.0.0.1:{port}")])?.ok()?;
         }
@@ -115,8 +118,8 @@ pub(crate) fn changes_membership(world: &World) -> Result<()> {
         through(&cluster, name, &["config-key", "set", "through", name])?.ok()?;
         cluster.ceph(&["config-key", "get", "through"])?.says(name)?.ok()?;
         check_logs(&cluster)?;
-        // A stock monitor that is removed while it runs may still ping others, and stock ones that have the new map then
-        // end (Ceph's issue 71259). Ours stops pinging in time.
+        // A ceph-mon that is removed while it runs may still ping others, which crashes each ceph-mon that has the
+        // new monmap (Ceph's issue 71259). moncluster stops pinging in time.
         if kind == Kind::Stock {
             cluster.stop(name, Signal::TERM)?;
         }
@@ -126,8 +129,8 @@ pub(crate) fn changes_membership(world: &World) -> Result<()> {
             cluster.start_with(name, &[&own])?;
         }
         let code = cluster.reap(name)?;
-        // A stock one of 20 may trip over its own connections on the way out, as its keys go before its threads: it
-        // then logs an assertion and ends by a signal. What it logged while it was a member was checked above.
+        // ceph-mon 20 may crash while shutting down, because its keys are destroyed before its threads stop: it
+        // logs an assertion and dies of a signal. Its log from the time as a member was checked above.
         ensure!(
             code.is_some() || kind == Kind::Stock,
             "removed mon.{name} must exit by itself, not by a signal"

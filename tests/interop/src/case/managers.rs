@@ -1,4 +1,4 @@
-//! Stock managers and their modules with our monitors.
+//! Ceph's managers and their modules against moncluster.
 
 use std::time::{Duration, Instant};
 
@@ -31,30 +31,30 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
     let mut daemons = Daemons::begin(&cluster)?;
     daemons.new_manager(&cluster, "y")?;
     cluster.ceph(&["osd", "pool", "create", "data", "4", "--size", "2", "--autoscale-mode", "on"])?.ok()?;
-    wait_for_map(&cluster, "the autoscaler to make 32 groups", |map| {
+    wait_for_map(&cluster, "the autoscaler to create 32 PGs", |map| {
         map["pools"].as_array().into_iter().flatten().any(|pool| pool["pg_placement_num"] == 32)
     })?;
-    // With two copies on three OSDs, CRUSH gives a large one less than its share.
+    // With two replicas on three OSDs, CRUSH gives a large OSD less than its share.
     for (osd, weight) in [("osd.0", "2"), ("osd.1", "1"), ("osd.2", "1")] {
         cluster.ceph(&["osd", "crush", "reweight", osd, weight])?.ok()?;
     }
-    wait_for_map(&cluster, "the balancer to move groups", |map| map["pg_upmap_items"][0].is_object())?;
+    wait_for_map(&cluster, "the balancer to move PGs", |map| map["pg_upmap_items"][0].is_object())?;
 
     wait_for(&cluster, "a standby", |status| status["mgrmap"]["num_standbys"] == 1)?;
     let before = cluster.ceph(&["mgr", "dump"])?.json()?;
     cluster.ceph(&["mgr", "fail"])?.ok()?;
     cluster.ceph(&["osd", "blocklist", "ls"])?.says(before["active_addr"].as_str().context("no address")?)?;
-    wait_for(&cluster, "the next manager to see clean groups", is_clean)?;
+    wait_for(&cluster, "the next manager to see clean PGs", is_clean)?;
     let after = cluster.ceph(&["mgr", "dump"])?.json()?;
     ensure!(after["active_name"] != before["active_name"], "the standby did not take over");
     Ok(())
 }
 
-/// A manager takes the monitors' commands and reports, shows them to Prometheus, and does not start anew when their leader
-/// dies, nor for `MANAGER_MINUTES` after that.
+/// A manager receives the monitors' commands and reports, and exports them to Prometheus. It does not restart when
+/// the leader dies, nor for `MANAGER_MINUTES` after that.
 pub(crate) fn stay_active(world: &World) -> Result<()> {
     let minutes = std::env::var("MANAGER_MINUTES").map_or(Ok(0), |text| text.parse());
-    let minutes = minutes.context("MANAGER_MINUTES is no number")?;
+    let minutes = minutes.context("MANAGER_MINUTES is not a number")?;
     let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
     let port = port::free();
@@ -82,12 +82,12 @@ pub(crate) fn stay_active(world: &World) -> Result<()> {
     let begun = Instant::now();
     loop {
         shows_quorum(port, None)?;
-        ensure!(active_gid(&cluster)? == first, "the manager started anew after {:?}", begun.elapsed());
+        ensure!(active_gid(&cluster)? == first, "the manager restarted after {:?}", begun.elapsed());
         if begun.elapsed() >= Duration::from_mins(minutes) {
             note(format!("the same manager for {minutes} more minutes"));
             return Ok(());
         }
-        // Time itself is what is tried here: tickets and rotating keys expire.
+        // Real time must pass here, so that tickets and rotating keys expire.
         wait::hold(Duration::from_mins(1));
     }
 }
@@ -103,7 +103,7 @@ fn serves_through_monitors(cluster: &Cluster) -> Result<()> {
     })
 }
 
-/// Forced, as the options of modules are known only when a manager has told of them.
+/// Sets manager options with `--force`, because module options are unknown until a manager has reported them.
 fn configure(cluster: &Cluster, options: &[(&str, &str)]) -> Result<()> {
     for (name, value) in options {
         cluster.ceph(&["config", "set", "mgr", name, value, "--force"])?.ok()?;
@@ -117,7 +117,7 @@ fn wait_for_map(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -
     })
 }
 
-/// A manager that starts anew gets another one.
+/// Returns the GID of the active manager, which changes when it restarts.
 fn active_gid(cluster: &Cluster) -> Result<u64> {
     let map = cluster.ceph(&["mgr", "dump"])?.json()?;
     map["active_gid"].as_u64().filter(|gid| *gid > 0).context("no manager is active")

@@ -1,4 +1,4 @@
-//! What stock monitors store only in large or troubled clusters, brought about by small limits.
+//! State that ceph-mon stores only in large or unhealthy clusters, provoked by small limits.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -9,35 +9,36 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
 
-/// A stock leader lists only so many new groups at a time, and keeps the others in a queue that every member reads.
+/// A ceph-mon leader creates a limited number of PGs at a time, and keeps the rest in a queue that every member
+/// reads.
 pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
     let mons = [("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
     let mut cluster = form(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
     cluster.ceph(&["osd", "pool", "create", "large", "16"])?.ok()?;
     cluster.ceph(&["osd", "set", "noout"])?.ok()?;
-    ensure!(cluster.runs("c")?, "ours has ended:\n{}", cluster.tails());
+    ensure!(cluster.runs("c")?, "moncluster has exited:\n{}", cluster.tails());
     through(&cluster, "c", &["osd", "pool", "ls"])?.says("large")?.ok()?;
     check_logs(&cluster)
 }
 
-/// While groups are not clean, all epochs are kept, but few whole maps. Each kind of monitor goes on where the other has
-/// stopped, and ours trims such a store once it may.
+/// While PGs are not clean, all epochs are kept, but full maps are pruned. moncluster and ceph-mon each continue
+/// where the other stopped, and moncluster trims such a store once it may.
 pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
     let settings = "mon min osdmap epochs = 10\nmon osdmap full prune min = 10\nmon osdmap full prune interval = 4\n\
         mon allow pool delete = true\npaxos propose interval = 0.01\npaxos min wait = 0.01";
     let plan = Plan { settings, ..plan(&[("a", Kind::Stock)], &world.stock) };
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    // Without OSDs its group is never made.
+    // Without OSDs, the pool's PG is never created.
     cluster.ceph(&["osd", "pool", "create", "unclean", "1"])?.ok()?;
-    let by_stock = pinned_after(&cluster, 40)?;
+    let by_ceph_mon = pinned_after(&cluster, 40)?;
     let old_map = cluster.ceph(&["osd", "dump", "7"])?.ok()?;
 
     hand_over(&mut cluster, Kind::Ours)?;
     cluster.ceph(&["osd", "dump", "7"])?.says(old_map.lines().next().unwrap_or("no map"))?.ok()?;
-    let by_ours = pinned_after(&cluster, 500)?;
+    let by_moncluster = pinned_after(&cluster, 500)?;
     ensure!(
-        by_stock.len() > 2 && by_ours.starts_with(&by_stock) && by_ours.len() > 100,
-        "pinned: {by_stock:?}, then {by_ours:?}"
+        by_ceph_mon.len() > 2 && by_moncluster.starts_with(&by_ceph_mon) && by_moncluster.len() > 100,
+        "pinned: {by_ceph_mon:?}, then {by_moncluster:?}"
     );
     cluster.ceph(&["osd", "pool", "rm", "unclean", "unclean", "--yes-i-really-really-mean-it"])?.ok()?;
     let trimmed = pinned_after(&cluster, 2)?;
@@ -60,7 +61,7 @@ fn hand_over(cluster: &mut Cluster, to: Kind) -> Result<()> {
     cluster.wait_for_quorum(&["a"]).map(drop)
 }
 
-/// Makes so many epochs, and returns those that keep their whole map.
+/// Commits `epochs` new epochs, and returns the pinned epochs, which keep their full map.
 fn pinned_after(cluster: &Cluster, epochs: usize) -> Result<Vec<u64>> {
     let changes = ["osd set", "osd unset"].map(|prefix| json!({"prefix": prefix, "key": "noout"}));
     cluster.rados(&changes.into_iter().cycle().take(epochs).collect::<Vec<_>>())?;

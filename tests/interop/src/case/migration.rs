@@ -1,4 +1,4 @@
-//! A stock cluster goes over to our monitors, one after the other, and back again, while its clients write.
+//! A ceph-mon cluster migrates to moncluster, one monitor at a time, and back again, while clients write.
 
 use std::fs;
 
@@ -15,21 +15,21 @@ use crate::writer::{Writer, Writes};
 const ALL: [&str; 3] = ["a", "b", "c"];
 const OSDS: usize = 3;
 
-/// No object is lost, no OSD and no monitor finds a map that is not what it was told.
+/// No object is lost, and no OSD or monitor reports an OSD map checksum mismatch.
 pub(crate) fn there_and_back(world: &World) -> Result<()> {
-    // At this level an OSD says why it asks for a whole map.
+    // At this log level an OSD logs why it requests a full map.
     let settings = format!("{SETTINGS}debug osd = 2\n{QUICK}");
     let plan = Plan { settings: &settings, ..plan(STOCK, &world.stock) };
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
     let _daemons = Daemons::begin(&cluster)?;
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
-    wait_for(&cluster, "a manager that has seen clean groups", is_clean)?;
+    wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
 
     let writer = Writer::start(&cluster, Writes::Objects)?;
     for (name, kind) in [("c", Kind::Ours), ("a", Kind::Ours)] {
         replace(&mut cluster, name, kind)?;
     }
-    // mon.a leads whenever it is there, and is ours; mon.b follows it in rank, and is stock.
+    // mon.a (moncluster) leads whenever it is up; mon.b (ceph-mon) is next in rank.
     for turn in 0..10 {
         cluster.stop("a", Signal::TERM)?;
         ensure!(cluster.wait_for_quorum(&["b", "c"])? == "b", "mon.b does not lead without mon.a");
@@ -41,13 +41,13 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     check_stores(&cluster)?;
     replace(&mut cluster, "b", Kind::Ours)?;
     change_maps(&cluster, 5)?;
-    // The leader first: the first ceph-mon then outranks the one of ours that has taken over.
+    // The leader first: the first ceph-mon then outranks the moncluster monitor that has taken over.
     for name in ALL {
         replace(&mut cluster, name, Kind::Stock)?;
     }
     let (objects, gap) = writer.finish()?;
     note(format!("{objects} objects written, all of them there; longest gap {gap} ms"));
-    wait_for(&cluster, "clean groups", is_clean)?;
+    wait_for(&cluster, "clean PGs", is_clean)?;
     check_maps(&cluster)
 }
 
@@ -59,10 +59,10 @@ fn replace(cluster: &mut Cluster, name: &str, kind: Kind) -> Result<()> {
     change_maps(cluster, 6)
 }
 
-/// Some map epochs by whoever leads.
+/// Commits some OSD map epochs under the current leader.
 fn change_maps(cluster: &Cluster, turn: usize) -> Result<()> {
     let weight = format!("0.9{turn}");
-    // What the OSDs gave themselves is half a thousandth for half a gigabyte.
+    // The OSDs' initial CRUSH weight is 0.0005, for half a gigabyte.
     let size = format!("0.000{}", 5 + turn % 2);
     for words in [
         &["osd", "reweight", "1", &weight][..],
@@ -78,8 +78,8 @@ fn change_maps(cluster: &Cluster, turn: usize) -> Result<()> {
     Ok(())
 }
 
-/// An increment that does not lead to the map with the checksum it names makes an OSD ask for the whole map, and a stock
-/// monitor take over the leader's.
+/// Checks the logs for CRC mismatches. If an incremental map does not yield the checksum that it names, an OSD
+/// requests the full map, and a ceph-mon adopts the leader's.
 fn check_maps(cluster: &Cluster) -> Result<()> {
     let osds = (0..OSDS).map(|id| (format!("osd.{id}"), cluster.path(&format!("osd.{id}/log"))));
     let mons = ALL.iter().map(|name| (format!("mon.{name}"), cluster.path(&format!("{name}.log"))));

@@ -1,4 +1,4 @@
-//! Quorums of stock monitors and ours together: how they are formed, and what must hold in every one of them.
+//! Mixed quorums of ceph-mon and moncluster: how to form them, and the checks that apply to all of them.
 
 use std::time::{Duration, Instant};
 
@@ -11,12 +11,12 @@ use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
 use crate::said::Said;
 
-/// Stock that does not wait for its defaults; for cases that are not about its timing.
+/// Short timeouts for ceph-mon, for cases that are not about its timing.
 pub(super) const QUICK: &str =
     "mon election timeout = 1\nmon lease = 2\npaxos propose interval = 0.05\npaxos min wait = 0.01";
 
-/// A quorum in which `first` begin and the others join: an unformed quorum may hold one release only, and ours
-/// counts as another.
+/// Forms a quorum of `first`, then starts the other monitors. An initial quorum may have only one release, and
+/// moncluster counts as a different one.
 pub(super) fn form(world: &World, mons: &[(&str, Kind)], first: &[&str], settings: &str) -> Result<Cluster> {
     let plan = Plan { settings, ..plan(mons, &world.stock) };
     let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
@@ -28,7 +28,7 @@ pub(super) fn form(world: &World, mons: &[(&str, Kind)], first: &[&str], setting
     Ok(cluster)
 }
 
-/// A command sent to one monitor alone.
+/// Sends a command to one specific monitor.
 pub(super) fn through(cluster: &Cluster, name: &str, words: &[&str]) -> Result<Said> {
     let address = format!("v2:127.0.0.1:{}", cluster.mon(name)?.port);
     cluster.ceph_with(&["-m", &address], words)
@@ -44,7 +44,7 @@ pub(super) fn write_many(cluster: &Cluster, prefix: &str, count: usize) -> Resul
     Ok(())
 }
 
-/// Nothing in the stock logs may say that our bytes were not understood, and elections must be few.
+/// Checks that no ceph-mon logged a decoding error, and that there were few elections.
 pub(super) fn check_logs(cluster: &Cluster) -> Result<()> {
     for mon in cluster.mons.iter().filter(|mon| mon.kind == Kind::Stock) {
         let log = cluster.log(&mon.name).to_lowercase();
@@ -59,18 +59,19 @@ pub(super) fn check_logs(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// The epoch stays as it is for longer than all timeouts of stock monitors: leases of 5 s, acknowledged within 10.
+/// Checks that no election occurs for longer than all of ceph-mon's timeouts: leases of 5 s, acknowledged within 10
+/// s.
 pub(super) fn check_quiet(cluster: &Cluster) -> Result<()> {
     const QUIET: Duration = Duration::from_secs(12);
     let before = election_epoch(cluster)?;
     let start = Instant::now();
     wait::until("quiet seconds", QUIET * 2, || Ok((start.elapsed() > QUIET).then_some(())))?;
     let after = election_epoch(cluster)?;
-    ensure!(before == after, "elections without a reason: epoch {before} -> {after}");
+    ensure!(before == after, "spurious elections: epoch {before} -> {after}");
     Ok(())
 }
 
-/// The leader compares the members' stores, whoever leads and follows, and finds them equal.
+/// Runs `mon scrub` and checks that all members' stores are equal.
 pub(super) fn check_stores(cluster: &Cluster) -> Result<()> {
     cluster.ceph(&["mon", "scrub"])?.ok()?;
     wait::until("the result of a scrub", Duration::from_secs(30), || {
@@ -85,7 +86,7 @@ fn election_epoch(cluster: &Cluster) -> Result<u64> {
     status["election_epoch"].as_u64().context("no election epoch")
 }
 
-/// A counter of a stock monitor's Paxos.
+/// Returns a Paxos perf counter of a ceph-mon.
 pub(super) fn paxos_counter(cluster: &Cluster, name: &str, counter: &str) -> Result<u64> {
     let socket = cluster.inside(&format!("{name}.asok")).display().to_string();
     let counters: Value = cluster.ceph(&["daemon", &socket, "perf", "dump", "paxos"])?.json()?;

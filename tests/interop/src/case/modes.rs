@@ -6,7 +6,7 @@ use crate::case::{OURS, plan, trio};
 use crate::cluster::{Cluster, Plan};
 use crate::runner::World;
 
-/// The client insists on one mode; both work.
+/// A client that allows only one connection mode works, in both modes.
 pub(crate) fn crc_and_secure(world: &World) -> Result<()> {
     let cluster = trio(world)?;
     for mode in ["crc", "secure"] {

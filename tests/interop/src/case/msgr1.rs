@@ -1,5 +1,5 @@
-//! Stock librados with nothing but a msgr1 address. It logs in there, receives the monmap, and reclaims its global id over
-//! msgr2.
+//! Ceph's librados with only a msgr1 address. It authenticates there, receives the monmap, and reclaims its global
+//! ID over msgr2.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -12,7 +12,7 @@ use crate::said::Said;
 
 const EACCES: i32 = 13;
 
-/// A cluster in quorum whose monitors have a msgr1 address too, and the ports of those.
+/// Starts a cluster whose monitors also have a msgr1 address, and returns it with the msgr1 ports.
 pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16>)> {
     let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
     let ports: Vec<u16> = cluster.mons.iter().map(|_| port::free()).collect();

@@ -1,4 +1,4 @@
-//! Stock OSDs and a stock manager with our monitors: the cluster that people run.
+//! Ceph's OSDs and manager against moncluster.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, rados, up, wait_for};
 use crate::runner::{World, note};
 
-/// Three OSDs and a manager start, take data, and go on when an OSD dies, and then the leader among the monitors.
+/// Three OSDs and a manager start, store data, and survive the death of an OSD and then of the monitor leader.
 pub(crate) fn keep_data(world: &World) -> Result<()> {
     let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
@@ -18,7 +18,7 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
         let mut daemons = Daemons::begin(&cluster)?;
         cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
         rados(&cluster, &["put", "greeting", "-"], "hello")?;
-        wait_for(&cluster, "a manager that has seen clean groups", is_clean)?;
+        wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
 
         daemons.kill("osd.1")?;
         wait_for(&cluster, "a dead OSD to be down", up(2))?;
@@ -26,7 +26,7 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
         ensure!(health["checks"]["OSD_DOWN"]["summary"]["message"] == "1 osds down", "{health}");
         rados(&cluster, &["put", "second", "-"], "written by two")?;
         daemons.start(&cluster, "ceph-osd", "osd.1")?;
-        wait_for(&cluster, "it to be back", up(3))?;
+        wait_for(&cluster, "the OSD to be up again", up(3))?;
 
         cluster.signal("a", Signal::KILL)?;
         rados(&cluster, &["put", "third", "-"], "without the first monitor")?;
@@ -35,12 +35,12 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
         {
             ensure!(rados(&cluster, &["get", object, "-"], "")?.contains(text), "{object} is lost");
         }
-        ensure!(up(3)(&cluster.ceph(&["status", "-f", "json"])?.json()?), "an OSD went with the monitor");
+        ensure!(up(3)(&cluster.ceph(&["status", "-f", "json"])?.json()?), "an OSD went down with the monitor");
     }
     cluster.reap("a").map(drop)
 }
 
-/// An OSD on the store that people use, here in a file, has its data again after it was killed.
+/// An OSD on BlueStore, backed by a file, still has its data after it was killed.
 pub(crate) fn on_bluestore(world: &World) -> Result<()> {
     let settings = SETTINGS.replace("= memstore", "= bluestore")
         + "bluestore block size = 2147483648\nosd pool default size = 1\nosd mclock skip benchmark = true\n";
@@ -58,10 +58,11 @@ pub(crate) fn on_bluestore(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// The only peer of a dead OSD finds its port closed: that is enough, though two reporters and an hour's grace are asked for.
+/// One report that a dead OSD's port is closed marks it down, although two reporters and an hour's grace are
+/// configured.
 pub(crate) fn down_at_the_first_report(world: &World) -> Result<()> {
-    let (ours, stock) = (time_until_down(world, OURS)?, time_until_down(world, STOCK)?);
-    note(format!("from kill -9 until `ceph -s` says so: ours {ours:.2?}, stock {stock:.2?}"));
+    let (moncluster, ceph_mon) = (time_until_down(world, OURS)?, time_until_down(world, STOCK)?);
+    note(format!("from kill -9 until `ceph -s` shows it down: moncluster {moncluster:.2?}, ceph-mon {ceph_mon:.2?}"));
     Ok(())
 }
 

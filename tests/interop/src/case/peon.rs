@@ -1,4 +1,4 @@
-//! One of ours beside two stock monitors, as a peon.
+//! moncluster as a peon beside two ceph-mon daemons.
 
 use anyhow::Result;
 use rustix::process::Signal;
@@ -7,7 +7,7 @@ use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form, thr
 use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
 
-/// The order of names is that of ports and so of ranks: ours comes last and follows.
+/// Ranks follow the order of ports, and so of names: moncluster comes last and is a peon.
 pub(super) const PAIR_AND_OURS: &[(&str, Kind)] =
     &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
 
@@ -15,23 +15,23 @@ fn pair_and_ours(world: &World, settings: &str) -> Result<Cluster> {
     form(world, PAIR_AND_OURS, &["a", "b"], settings)
 }
 
-/// It votes, commits what the leader proposes, and forwards what clients ask of it.
+/// The peon votes, commits the leader's proposals, and forwards client requests.
 pub(crate) fn votes_and_forwards(world: &World) -> Result<()> {
     let cluster = pair_and_ours(world, QUICK)?;
-    let through_ours = |words: &[&str]| through(&cluster, "c", words);
-    through_ours(&["config-key", "set", "via/ours", "forwarded"])?.ok()?;
+    let via_moncluster = |words: &[&str]| through(&cluster, "c", words);
+    via_moncluster(&["config-key", "set", "via/ours", "forwarded"])?.ok()?;
     cluster.ceph(&["config-key", "get", "via/ours"])?.says("forwarded")?.ok()?;
-    through_ours(&["config-key", "get", "via/ours"])?.says("forwarded")?.ok()?;
-    through_ours(&["-s"])?.says("quorum a,b,c")?;
-    through_ours(&["auth", "get-or-create", "client.via", "mon", "allow r"])?.ok()?;
+    via_moncluster(&["config-key", "get", "via/ours"])?.says("forwarded")?.ok()?;
+    via_moncluster(&["-s"])?.says("quorum a,b,c")?;
+    via_moncluster(&["auth", "get-or-create", "client.via", "mon", "allow r"])?.ok()?;
     cluster.ceph(&["auth", "get", "client.via"])?.ok()?;
-    through_ours(&["log", "through", "ours"])?.ok()?;
+    via_moncluster(&["log", "through", "ours"])?.ok()?;
     cluster.ceph(&["log", "last", "10"])?.says("through ours")?;
     check_stores(&cluster)?;
     check_logs(&cluster)
 }
 
-/// It catches up from a little behind, and from an empty store while all values are still kept.
+/// The peon catches up from slightly behind, and from an empty store while no value has been trimmed.
 pub(crate) fn catches_up(world: &World) -> Result<()> {
     let mut cluster = pair_and_ours(world, QUICK)?;
     cluster.stop("c", Signal::KILL)?;
@@ -49,7 +49,8 @@ pub(crate) fn catches_up(world: &World) -> Result<()> {
     check_logs(&cluster)
 }
 
-/// The stock leader dies; the other stock monitor and ours go on; the leader comes back; ours dies and returns.
+/// The ceph-mon leader dies and returns, while the other ceph-mon and moncluster continue. Then moncluster dies and
+/// returns.
 pub(crate) fn survives_the_leader(world: &World) -> Result<()> {
     let mut cluster = pair_and_ours(world, "")?;
     cluster.stop("a", Signal::KILL)?;
@@ -62,7 +63,7 @@ pub(crate) fn survives_the_leader(world: &World) -> Result<()> {
     cluster.start("c")?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
     through(&cluster, "c", &["config-key", "get", "after"])?.says("death")?.ok()?;
-    // Quiet from here on: no election without a reason.
+    // No spurious election may follow.
     check_quiet(&cluster)?;
     check_logs(&cluster)
 }

@@ -1,4 +1,4 @@
-//! What people do with their pools, by clients that do not notice it, nor the death of a monitor.
+//! Pool operations and monitor failures, which must not disturb writing clients.
 
 use std::fs;
 use std::time::Duration;
@@ -18,37 +18,37 @@ use crate::writer::{Writer, Writes};
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 
-/// Groups are split and merged, data moves to other devices, and the leader goes in three ways: no write fails.
+/// PGs are split and merged, data moves to other OSDs, and the leader changes in three ways. No write fails.
 pub(crate) fn change_under_load(world: &World) -> Result<()> {
     let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
     let mut daemons = Daemons::begin(&cluster)?;
-    // The manager would go on in steps of a twentieth of the data.
+    // Otherwise the manager would proceed in steps of 5% of the data.
     cluster.ceph(&["config", "set", "mgr", "target_max_misplaced_ratio", "1"])?.ok()?;
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
     cluster.ceph(&["osd", "pool", "application", "enable", "data", "rbd"])?.ok()?;
-    wait_for(&cluster, "a manager that has seen clean groups", is_clean)?;
+    wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
     let cluster = &mut cluster;
-    under_writes(cluster, "leaders that go", leaders_go)?;
-    under_writes(cluster, "groups that are split", |cluster| set_groups(cluster, 16))?;
-    under_writes(cluster, "other devices", move_data)?;
-    under_writes(cluster, "groups that are merged", |cluster| set_groups(cluster, 8))?;
+    under_writes(cluster, "leader changes", leaders_go)?;
+    under_writes(cluster, "PG split", |cluster| set_groups(cluster, 16))?;
+    under_writes(cluster, "move to other OSDs", move_data)?;
+    under_writes(cluster, "PG merge", |cluster| set_groups(cluster, 8))?;
     under_writes(cluster, "a dead OSD", |cluster| osd_goes(cluster, &mut daemons))
 }
 
 fn under_writes(
     cluster: &mut Cluster,
     what: &str,
-    happens: impl FnOnce(&mut Cluster) -> Result<()>,
+    action: impl FnOnce(&mut Cluster) -> Result<()>,
 ) -> Result<()> {
     let writer = Writer::start(cluster, Writes::Objects)?;
-    happens(cluster)?;
+    action(cluster)?;
     let (objects, gap) = writer.finish()?;
     note(format!("{what}: {objects} objects written and read, longest gap {gap} ms"));
     Ok(())
 }
 
-/// A leader is killed and comes back, one is stopped and goes on, one steps down.
+/// One leader is killed and restarted, one is paused and resumed, and one steps down.
 fn leaders_go(cluster: &mut Cluster) -> Result<()> {
     let others = |leader: &str| ALL.into_iter().filter(|name| *name != leader).collect::<Vec<_>>();
     let leader = cluster.wait_for_quorum(&ALL)?;
@@ -60,7 +60,7 @@ fn leaders_go(cluster: &mut Cluster) -> Result<()> {
     cluster.wait_for_quorum(&others(&leader))?;
     cluster.signal(&leader, Signal::CONT)?;
     cluster.wait_for_quorum(&ALL)?;
-    // Stock has no such command.
+    // ceph-mon has no such command.
     if cluster.mon("a")?.kind == Kind::Ours {
         cluster.ceph(&["mon", "step-down"])?.ok()?;
     }
@@ -77,7 +77,7 @@ fn move_data(cluster: &mut Cluster) -> Result<()> {
     ] {
         cluster.ceph(words)?.ok()?;
     }
-    wait_for(cluster, "clean groups", is_clean)
+    wait_for(cluster, "clean PGs", is_clean)
 }
 
 fn osd_goes(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<()> {
@@ -86,24 +86,24 @@ fn osd_goes(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<()> {
     cluster.ceph(&["osd", "out", "2"])?.ok()?;
     cluster.ceph(&["osd", "in", "2"])?.ok()?;
     daemons.start(cluster, "ceph-osd", "osd.2")?;
-    wait_for(cluster, "it to be back", up(3))?;
-    wait_for(cluster, "recovered groups", is_clean)
+    wait_for(cluster, "the OSD to be up again", up(3))?;
+    wait_for(cluster, "recovered PGs", is_clean)
 }
 
 fn set_groups(cluster: &Cluster, count: u64) -> Result<()> {
     cluster.ceph(&["osd", "pool", "set", "data", "pg_num", &count.to_string()])?.ok()?;
-    wait::until(&format!("{count} groups"), Duration::from_secs(120), || {
+    wait::until(&format!("{count} PGs"), Duration::from_secs(120), || {
         let pools = cluster.ceph(&["osd", "pool", "ls", "detail", "-f", "json"])?.json()?;
         let mut pools = pools.as_array().into_iter().flatten();
         let there = |pool: &Value| pool["pg_num"] == count && pool["pg_placement_num"] == count;
         Ok(pools.any(|pool| pool["pool_name"] == "data" && there(pool)).then_some(()))
     })?;
-    wait_for(cluster, "clean groups", is_clean)
+    wait_for(cluster, "clean PGs", is_clean)
 }
 
 /// An erasure-coded pool, snapshots, and an image of librbd, which is read by the programs of all releases.
 pub(crate) fn hold_images(world: &World) -> Result<()> {
-    // Of a type that all releases read.
+    // A key type that all releases support.
     let plan = Plan { settings: SETTINGS, key_type: "aes", ..plan(OURS, &world.stock) };
     let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
     let _daemons = Daemons::begin(&cluster)?;
@@ -136,7 +136,7 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
         .ceph(&["config", "set", "mon", "mon_debug_no_require_bluestore_for_ec_overwrites", "true"])?
         .ok()?;
     cluster.ceph(&overwrites)?.ok()?;
-    wait_for(&cluster, "a manager that has seen clean groups", is_clean)?;
+    wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
 
     rados(&cluster, &["put", "page", "-"], "first words")?;
     rados(&cluster, &["mksnap", "before"], "")?;
@@ -144,7 +144,7 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
     let old = rados(&cluster, &["-s", "before", "get", "page", "-"], "")?;
     ensure!(old.contains("first words"), "the snapshot has {old}");
 
-    // Its pool must not have snapshots of its own.
+    // An image's pool must not have pool snapshots.
     cluster.ceph(&["osd", "pool", "create", "images", "8"])?.ok()?;
     cluster.ceph(&["osd", "pool", "application", "enable", "images", "rbd"])?.ok()?;
     let content = "a line of the image\n".repeat(10_000);
@@ -164,7 +164,7 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// The image's snapshot, read by the `rbd` of another root, which has a configuration of its own.
+/// Reads the image's snapshot with the `rbd` of another release's root, which has its own configuration.
 fn read_from(cluster: &Cluster, other: &Stock) -> Result<String> {
     let folder = other.scratch(false)?;
     let keyring = folder.path().join("keyring");

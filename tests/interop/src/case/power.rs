@@ -1,4 +1,4 @@
-//! Sudden deaths.
+//! Monitors that are killed abruptly.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use crate::case::trio;
 use crate::runner::{World, note};
 
-/// All are killed while writes are under way; every acknowledged one is there after the restart.
+/// All monitors are killed during writes. Every acknowledged write is present after the restart.
 pub(crate) fn cut_of_all(world: &World) -> Result<()> {
     let mut cluster = trio(world)?;
     let mut acknowledged = Vec::new();
@@ -18,7 +18,7 @@ pub(crate) fn cut_of_all(world: &World) -> Result<()> {
             cluster.ceph(&["config-key", "set", &key, &key])?.ok()?;
             acknowledged.push(key);
         }
-        // One write is in flight when the power goes.
+        // One write is in flight when the monitors are killed.
         let mut writer = cluster.ceph_running();
         let mut writer = writer.args(["config-key", "set", &format!("cut/{round}/flying"), "x"]).spawn()?;
         for name in ["a", "b", "c"] {
@@ -38,8 +38,8 @@ pub(crate) fn cut_of_all(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// The leader is killed; the next write is served soon. (How soon exactly is measured by `mon bench failover`;
-/// here the stock client's own reconnecting is included.)
+/// The leader is killed, and the next write is served soon. The time includes the Ceph client's reconnect; `mon
+/// bench failover` measures the failover itself.
 pub(crate) fn leader_killed(world: &World) -> Result<()> {
     let mut cluster = trio(world)?;
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;

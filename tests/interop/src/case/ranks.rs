@@ -1,4 +1,4 @@
-//! The way back to ceph-mon after a failover has changed the ranks.
+//! Rollback to ceph-mon after a failover has changed the ranks.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -30,8 +30,9 @@ pub(crate) fn stock_returns_after_a_change(world: &World) -> Result<()> {
     check_logs(&cluster)
 }
 
-/// Whether a log line rejects an attempt for a `global_seq` of the previous process, which counted from the wall clock's
-/// milliseconds. When two connections race, one of ceph-mon's own attempts can be stale against its next one, as in Ceph.
+/// Returns whether a log line rejects an attempt because of a `global_seq` of the previous process, which counted
+/// from the wall clock's milliseconds. When two connections race, one of ceph-mon's own attempts can be stale
+/// against its next one, as in Ceph.
 fn is_stale_against_moncluster(line: &str) -> bool {
     let Some((_, numbers)) = line.split_once("stale connection attempt ") else { return false };
     numbers.split(' ').nth(1).and_then(|seen| seen.parse::<u64>().ok()).is_none_or(|seen| seen > 1_000_000)

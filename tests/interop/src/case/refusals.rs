@@ -1,4 +1,4 @@
-//! What cannot work is refused with its own exit code and a message, before anything is harmed.
+//! Startup errors: each has its own exit code and a message, and does no damage.
 
 use std::fs;
 use std::io::{Seek, SeekFrom, Write};
@@ -28,7 +28,7 @@ const NO_SPACE: i32 = 25;
 const READ_ONLY: i32 = 26;
 const ADDRESS_IN_USE: i32 = 30;
 
-/// A monitor that ran, has content, and is stopped.
+/// Returns a cluster whose only monitor has run, has data, and is stopped.
 fn stopped(world: &World) -> Result<Cluster> {
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE, &world.stock))?;
     cluster.ceph(&["config-key", "set", "kept", "here"])?.ok()?;
@@ -36,23 +36,23 @@ fn stopped(world: &World) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// Starts it the usual way with another configuration and waits for its end.
+/// Starts the monitor with another configuration file and waits for it to exit.
 fn start(cluster: &Cluster, conf: &Path) -> Result<Said> {
     let mut command = Command::new("timeout");
     command.args(["-k", "5", "20"]).arg(cluster.binary()).args(["ceph-mon", "-i", "a", "-f", "-c"]).arg(conf);
     Said::run(&mut command, "")
 }
 
-/// Checks the code, and that there is a message that names what is wrong.
+/// Checks the exit code, and that the message contains `word`.
 fn expect(said: Said, code: i32, word: &str) -> Result<()> {
-    ensure!(said.code == code, "must end with {code}: {said}");
+    ensure!(said.code == code, "must exit with {code}: {said}");
     let text = format!("{}{}", said.out, said.err).to_lowercase();
-    ensure!(text.contains(&word.to_lowercase()), "must speak of '{word}': {said}");
+    ensure!(text.contains(&word.to_lowercase()), "must mention '{word}': {said}");
     ensure!(!text.contains("panicked"), "{said}");
     Ok(())
 }
 
-/// Configuration files that cannot be read, another cluster's fsid, a port that is taken, a directory in use.
+/// Invalid configuration files, another cluster's fsid, a port in use, and a data directory in use.
 pub(crate) fn configuration(world: &World) -> Result<()> {
     let mut cluster = stopped(world)?;
     let good = fs::read_to_string(cluster.path("ours.conf"))?;
@@ -71,17 +71,17 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
         let _taken = TcpListener::bind(("127.0.0.1", port))?;
         expect(start(&cluster, &cluster.path("ours.conf"))?, ADDRESS_IN_USE, "127.0.0.1")?;
     }
-    // A child that another worker was just forking may hold it for a moment more.
+    // A child that another worker was just forking may hold the port a moment longer.
     wait::until("the port", Duration::from_secs(5), || Ok(port::is_free(port).then_some(())))?;
     cluster.start("a")?;
     cluster.wait_for_quorum(&["a"])?;
     expect(start(&cluster, &cluster.path("ours.conf"))?, STORE_LOCKED, "mon.a")?;
-    // The one that runs was not disturbed by any of it.
+    // The running monitor was not disturbed.
     cluster.ceph(&["config-key", "get", "kept"])?.says("here")?.ok().map(drop)
 }
 
-/// A monitor that was set up with the keys and the addresses of this cluster and the fsid of another, say from a copied
-/// configuration: nobody talks to it, and the log says why, once.
+/// A monitor with this cluster's keys and addresses but another fsid, as from a copied configuration, is rejected.
+/// The reason is logged once.
 pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
     let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE, &world.stock))?;
     let address = format!("[v2:127.0.0.1:{}]", cluster.mon("a")?.port);
@@ -91,7 +91,7 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
         fs::copy(cluster.path("mon.keyring"), other.path("mon.keyring"))?;
         let mut tool = other.stock.tool("monmaptool");
         Said::run(tool.args(["--addv", "a", &address]).arg(other.inside("monmap")), "")?.ok()?;
-        // Otherwise it would take itself for the whole of the first quorum.
+        // Otherwise it would form the initial quorum alone.
         for conf in ["ceph.conf", "ours.conf"].map(|name| other.path(name)) {
             let text = fs::read_to_string(&conf)?;
             fs::write(&conf, text.replace("mon initial members = x", "mon initial members = x,a"))?;
@@ -99,15 +99,15 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
         fs::remove_dir_all(other.data("x"))?;
         other.mkfs(other.mon("x")?)?;
         other.start("x")?;
-        let told = format!("of cluster {}", other.fsid);
-        wait::until("a word about the stranger", Duration::from_secs(60), || {
-            Ok(cluster.log("a").contains(&told).then_some(()))
+        let message = format!("of cluster {}", other.fsid);
+        wait::until("a log line about the foreign monitor", Duration::from_secs(60), || {
+            Ok(cluster.log("a").contains(&message).then_some(()))
         })?;
         for number in 0..5 {
             cluster.ceph(&["config-key", "set", "still", &number.to_string()])?.ok()?;
         }
-        let count = cluster.log("a").matches(&told).count();
-        ensure!(count == 1, "told {count} times of {kind:?}:\n{}", cluster.tails());
+        let count = cluster.log("a").matches(&message).count();
+        ensure!(count == 1, "logged {count} times for {kind:?}:\n{}", cluster.tails());
         let socket = other.inside("x.asok").display().to_string();
         let status = other.ceph(&["daemon", &socket, "mon_status"])?.json()?;
         ensure!(status["state"] == "probing", "{kind:?}: {status}");
@@ -117,11 +117,11 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Bytes changed in the middle of the store's files.
+/// Corrupt bytes in the middle of the store's files.
 pub(crate) fn damaged_store(world: &World) -> Result<()> {
     for kind in ["MANIFEST", ".sst"] {
         let mut cluster = stopped(world)?;
-        // A second start writes what the log of the first held into tables.
+        // A second start flushes the WAL of the first to SST files.
         cluster.start("a")?;
         cluster.wait_for_quorum(&["a"])?;
         cluster.stop("a", Signal::TERM)?;
@@ -144,7 +144,7 @@ fn files(folder: &Path, part: &str) -> Result<Vec<PathBuf>> {
     Ok(paths.into_iter().filter(|path| path.display().to_string().contains(part)).collect())
 }
 
-/// A directory that is mounted read-only, and one on a full disk. The mounts are seen by the monitor alone.
+/// A data directory that is mounted read-only, and one on a full disk. Only the monitor sees the mounts.
 pub(crate) fn disk(world: &World) -> Result<()> {
     let cluster = stopped(world)?;
     let data = cluster.data("a").display().to_string();

@@ -1,4 +1,5 @@
-//! Quincy and Squid, of which Debian has no binaries: beside the next release, held at their `require_osd_release`.
+//! Quincy and Squid, for which Debian has no binaries. They are tested with the next release, held at their
+//! `require_osd_release`.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -10,8 +11,8 @@ use crate::runner::World;
 use crate::said::Said;
 use crate::stock::release_name;
 
-/// Our monitor presents the release before the root's. It encodes the OSD map as the root's ceph-mon does for that
-/// release, the root's OSD and MDS run on it, and that ceph-mon upgrades its store.
+/// moncluster presents the release before the root's. It encodes the OSD map as the root's ceph-mon does for that
+/// release, the root's OSD and MDS run against it, and that ceph-mon upgrades its store.
 pub(crate) fn one_older(world: &World) -> Result<()> {
     let (newer, older) = (release_name(world.stock.release), release_name(world.stock.release - 1));
     let settings = format!(
@@ -19,39 +20,39 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
          osd pool default erasure code profile = plugin=jerasure technique=reed_sol_van k=2 m=2\n"
     );
     let held = format!("{settings}mon debug no require {newer} = true\n");
-    let stock = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.stock) };
-    let stock = Cluster::begin(&world.binary, &world.stock, world.keep, stock)?;
-    let ours = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.stock) };
-    let mut ours = Cluster::make(&world.binary, &world.stock, world.keep, ours)?;
-    ours.create_one_release_older()?;
-    ours.start("a")?;
+    let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.stock) };
+    let ceph_mon = Cluster::begin(&world.binary, &world.stock, world.keep, ceph_mon)?;
+    let moncluster = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.stock) };
+    let mut moncluster = Cluster::make(&world.binary, &world.stock, world.keep, moncluster)?;
+    moncluster.create_one_release_older()?;
+    moncluster.start("a")?;
 
-    let (wanted, found) = (osdmap(&stock)?, osdmap(&ours)?);
+    let (wanted, found) = (osdmap(&ceph_mon)?, osdmap(&moncluster)?);
     ensure!(found.1["require_osd_release"] == older, "{}", found.1);
-    ensure!(found == wanted, "size and content of the OSD map:\nours     {found:?}\nceph-mon {wanted:?}");
-    drop(stock);
+    ensure!(found == wanted, "size and content of the OSD map:\nmoncluster {found:?}\nceph-mon   {wanted:?}");
+    drop(ceph_mon);
 
     let mut daemons = Daemons::default();
-    daemons.new_osd(&ours, 0)?;
-    daemons.new_metadata_server(&ours, "a")?;
-    ours.ceph(&["fs", "new", "vol", "meta", "files"])?.ok()?;
-    rados(&ours, &["put", "greeting", "-"], "hello")?;
-    wait_for(&ours, "an active MDS", |status| {
+    daemons.new_osd(&moncluster, 0)?;
+    daemons.new_metadata_server(&moncluster, "a")?;
+    moncluster.ceph(&["fs", "new", "vol", "meta", "files"])?.ok()?;
+    rados(&moncluster, &["put", "greeting", "-"], "hello")?;
+    wait_for(&moncluster, "an active MDS", |status| {
         active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == older
     })?;
-    super::upgrade::check_crcs(&ours.path("osd.0/log"))?;
+    super::upgrade::check_crcs(&moncluster.path("osd.0/log"))?;
 
-    let mut upgraded = ours.successor(&world.binary, &world.stock, world.keep, Kind::Stock)?;
-    ours.hand_over("a", &mut upgraded)?;
+    let mut upgraded = moncluster.successor(&world.binary, &world.stock, world.keep, Kind::Stock)?;
+    moncluster.hand_over("a", &mut upgraded)?;
     wait_for(&upgraded, newer, |status| {
         active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == newer
     })?;
     upgraded.ceph(&["osd", "require-osd-release", newer])?.ok()?;
     ensure!(rados(&upgraded, &["get", "greeting", "-"], "")? == "hello", "the object is lost");
-    super::upgrade::check_crcs(&ours.path("osd.0/log"))
+    super::upgrade::check_crcs(&moncluster.path("osd.0/log"))
 }
 
-/// Creates pools; the size of the encoded OSD map then, and what the root's osdmaptool reads in it.
+/// Creates pools, and returns the size of the encoded OSD map and its dump by the root's osdmaptool.
 fn osdmap(cluster: &Cluster) -> Result<(u64, Value)> {
     let commands = ["data", "meta", "files"].map(|pool| json!({"prefix": "osd pool create", "pool": pool}));
     for (code, message, _) in cluster.rados(&commands)? {

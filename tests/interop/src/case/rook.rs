@@ -1,4 +1,4 @@
-//! Rook's part, played without Rook: its command lines, probe and commands, a failover, key rotation and image changes.
+//! Emulates Rook: its command lines, probe and commands, a failover, key rotation and image changes.
 
 mod commands;
 
@@ -15,8 +15,8 @@ use crate::runner::{World, note};
 use crate::said::Said;
 use crate::writer::{Writer, Writes};
 
-/// A cluster is created on the drop-in image, fails over, changes to the stock image and back, and rotates the key of `mon.`
-/// under a leader of each kind.
+/// A cluster is created on the drop-in image, fails over, changes to Ceph's image and back, and rotates the key of
+/// `mon.` under a leader of each kind.
 pub(crate) fn there_and_back(world: &World) -> Result<()> {
     let mut rook = Rook::new(world)?;
     for name in ["a", "b", "c"] {
@@ -90,7 +90,8 @@ impl Rook {
         self.start(name).map(drop)
     }
 
-    /// Starts a pod: the init container runs mkfs each time. Returns the leader once the probe and the quorum are well.
+    /// Starts a pod, whose init container runs mkfs each time. Returns the leader once the probe passes and the
+    /// quorum is complete.
     fn start(&mut self, name: &str) -> Result<String> {
         let ip = self.containers.ip(name)?;
         let common = format!(
@@ -127,7 +128,7 @@ impl Rook {
         Ok(fs::write(cluster.path("mon.keyring"), keyring)?)
     }
 
-    /// With more than one version text Rook takes every reconcile for an upgrade.
+    /// Checks that all monitors report one version string. Otherwise Rook treats every reconcile as an upgrade.
     fn check_versions(&self) -> Result<()> {
         let cluster = self.cluster();
         let image = Said::run(cluster.stock.tool("ceph-mon").arg("--version"), "")?.ok()?;
@@ -135,8 +136,8 @@ impl Rook {
         let expected = json!({image.trim(): self.members.len()});
         ensure!(versions["mon"] == expected && versions["overall"] == expected, "{versions}");
         for metadata in cluster.ceph(&["mon", "metadata"])?.json()?.as_array().into_iter().flatten() {
-            let is_ours = cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Ours;
-            ensure!(metadata["moncluster_version"].is_string() == is_ours, "{metadata}");
+            let is_moncluster = cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Ours;
+            ensure!(metadata["moncluster_version"].is_string() == is_moncluster, "{metadata}");
         }
         Ok(())
     }

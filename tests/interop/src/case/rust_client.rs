@@ -1,4 +1,4 @@
-//! The independent Rust client of Ceph (crate `rados`) connects and runs commands. It knows AES keys only.
+//! The independent Rust client for Ceph (crate `rados`) connects and runs commands. It supports only AES keys.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use crate::case::trio;
 use crate::runner::{Skip, World};
 use crate::said::Said;
 
-/// Its own library's connection, authentication, monmap and commands.
+/// Checks that client's own implementation of connecting, authentication, the monmap and commands.
 pub(crate) fn commands(world: &World) -> Result<()> {
     let Some(program) = &world.rados_client else {
         return Err(Skip("tests/rados-client was not built".to_owned()).into());

@@ -1,5 +1,5 @@
-//! JSON output has the keys of stock, XML its elements: the same commands through Python's `rados` on a trio of ours
-//! and a stock trio of the same release, shapes compared.
+//! JSON output has the same keys as ceph-mon's, and XML the same elements. The same commands run through Python's
+//! `rados` on a moncluster trio and a ceph-mon trio of the same release, and the shapes are compared.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::runner::World;
 use crate::shape::Shape;
 
-/// Commands that only prepare something to show.
+/// Returns commands that create the state for the compared commands to show.
 fn preparation() -> Vec<Value> {
     vec![
         json!({"prefix": "config-key set", "key": "shape/one", "val": "1"}),
@@ -21,7 +21,7 @@ fn preparation() -> Vec<Value> {
     ]
 }
 
-/// Commands whose output is compared.
+/// Returns the commands whose output is compared.
 fn questions() -> Vec<Value> {
     let mut all: Vec<Value> = [
         "status",
@@ -75,45 +75,45 @@ fn in_format(mut commands: Vec<Value>, format: &str) -> Vec<Value> {
     commands
 }
 
-/// Objects whose keys are data.
+/// Returns whether the object at `path` is a map, whose keys are data.
 fn is_map(path: &str) -> bool {
     [".checks", ".progress_events", ".services", ".caps", ".mon", ".mgr", ".osd", ".mds", ".overall", ".node"]
         .iter()
         .any(|ending| path.ends_with(ending))
 }
 
-/// What the service of file systems will answer; until it is there, such a command says EOPNOTSUPP.
+/// Commands that may fail with EOPNOTSUPP as long as the file system service does not implement them.
 const LATER: [&str; 1] = ["fs dump"];
 
 /// Compares all shapes and result codes.
 pub(crate) fn json(world: &World) -> Result<()> {
-    let (ours, stock) = both_trios(world)?;
+    let (moncluster, ceph_mon) = both_trios(world)?;
     let commands = [preparation(), in_format(questions(), "json")].concat();
-    let (ours, stock) = ask_both(&ours, &stock, &commands)?;
+    let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &commands)?;
     let mut found = Vec::new();
-    for (command, (ours, stock)) in commands.iter().zip(ours.iter().zip(&stock)) {
+    for (command, (moncluster, ceph_mon)) in commands.iter().zip(moncluster.iter().zip(&ceph_mon)) {
         let what = command.to_string();
         let prefix = command["prefix"].as_str().unwrap_or_default();
         if std::env::var_os("INTEROP_SHOW").is_some() {
-            println!("{what}: {}\n  ours: {}\n  stock: {}", stock.0, ours.2, stock.2);
+            println!("{what}: {}\n  moncluster: {}\n  ceph-mon: {}", ceph_mon.0, moncluster.2, ceph_mon.2);
         }
-        if LATER.contains(&prefix) && ours.0 == -libc_eopnotsupp() {
+        if LATER.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
             continue;
         }
-        if ours.0 != stock.0 {
+        if moncluster.0 != ceph_mon.0 {
             found.push(format!(
-                "{what}: ours returns {} ({}), stock {} ({})",
-                ours.0, ours.1, stock.0, stock.1
+                "{what}: moncluster returns {} ({}), ceph-mon {} ({})",
+                moncluster.0, moncluster.1, ceph_mon.0, ceph_mon.1
             ));
             continue;
         }
-        if let Err(difference) = compare(prefix, &ours.2, &stock.2) {
+        if let Err(difference) = compare(prefix, &moncluster.2, &ceph_mon.2) {
             found.extend(difference.into_iter().map(|text| format!("{what}: {text}")));
         }
     }
     ensure!(
         found.is_empty(),
-        "{} differences from stock {}:\n{}",
+        "{} differences from ceph-mon {}:\n{}",
         found.len(),
         world.stock.release,
         found.join("\n")
@@ -121,10 +121,10 @@ pub(crate) fn json(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Compares what one monitor says of itself, asked through the cluster and through its socket. Its options and counters
-/// are its own, and not compared.
+/// Compares one monitor's own status, through `tell` and through its admin socket. Its options and perf counters
+/// differ by design and are not compared.
 pub(crate) fn of_one_monitor(world: &World) -> Result<()> {
-    let (ours, stock) = both_trios(world)?;
+    let (moncluster, ceph_mon) = both_trios(world)?;
     let mut found = Vec::new();
     for words in [
         &["version"][..],
@@ -141,41 +141,41 @@ pub(crate) fn of_one_monitor(world: &World) -> Result<()> {
             let ask = |cluster: &Cluster| {
                 let socket = cluster.inside("a.asok").display().to_string();
                 let target = if way == "tell" { "mon.a" } else { &socket };
-                // It must be JSON; what is not would pass as a text.
+                // Require JSON here: `compare` would accept anything else as plain text.
                 let said = cluster.ceph(&[&["-f", "json", way, target], words].concat())?.json()?;
                 anyhow::Ok(said.to_string())
             };
-            if let Err(difference) = compare(&what, &ask(&ours)?, &ask(&stock)?) {
+            if let Err(difference) = compare(&what, &ask(&moncluster)?, &ask(&ceph_mon)?) {
                 found.extend(difference.into_iter().map(|text| format!("{way} {what}: {text}")));
             }
         }
     }
-    ensure!(found.is_empty(), "differences from stock {}:\n{}", world.stock.release, found.join("\n"));
+    ensure!(found.is_empty(), "differences from ceph-mon {}:\n{}", world.stock.release, found.join("\n"));
     Ok(())
 }
 
-/// Compares the elements of all XML output. Other formats that the `ceph` command or its user may name are text.
+/// Compares the elements of all XML output. Any other format name gives plain text.
 pub(crate) fn xml(world: &World) -> Result<()> {
-    let (ours, stock) = both_trios(world)?;
+    let (moncluster, ceph_mon) = both_trios(world)?;
     let texts = ["yaml", "nonsense"].map(|format| json!({"prefix": "mon stat", "format": format}));
     let pretty = in_format(questions(), "xml-pretty");
     let commands = [preparation(), pretty, texts.to_vec()].concat();
-    let (ours, stock) = ask_both(&ours, &stock, &commands)?;
+    let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &commands)?;
     let mut found = Vec::new();
-    for (command, (ours, stock)) in commands.iter().zip(ours.iter().zip(&stock)) {
+    for (command, (moncluster, ceph_mon)) in commands.iter().zip(moncluster.iter().zip(&ceph_mon)) {
         let prefix = command["prefix"].as_str().unwrap_or_default();
-        if LATER.contains(&prefix) && ours.0 == -libc_eopnotsupp() {
+        if LATER.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
             continue;
         }
-        let [ours, stock] = [ours, stock].map(|answer| (answer.0, elements(&answer.2)));
-        if ours != stock {
+        let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|answer| (answer.0, elements(&answer.2)));
+        if moncluster != ceph_mon {
             let only = |one: &BTreeSet<_>, other| one.difference(other).cloned().collect::<Vec<String>>();
             found.push(format!(
-                "{command}: ours returns {} and has {:?}, stock {} and {:?}",
-                ours.0,
-                only(&ours.1, &stock.1),
-                stock.0,
-                only(&stock.1, &ours.1)
+                "{command}: moncluster returns {} and has {:?}, ceph-mon {} and {:?}",
+                moncluster.0,
+                only(&moncluster.1, &ceph_mon.1),
+                ceph_mon.0,
+                only(&ceph_mon.1, &moncluster.1)
             ));
         }
     }
@@ -183,7 +183,7 @@ pub(crate) fn xml(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// The paths to all elements of indented XML that do not depend on the moment or on the machine.
+/// Returns the paths of all elements of indented XML that do not depend on the time or the host.
 fn elements(xml: &str) -> BTreeSet<String> {
     let mut path: Vec<&str> = Vec::new();
     let mut all = BTreeSet::new();
@@ -210,26 +210,26 @@ fn libc_eopnotsupp() -> i32 {
     rustix::io::Errno::OPNOTSUPP.raw_os_error()
 }
 
-fn compare(prefix: &str, ours: &str, stock: &str) -> Result<(), Vec<String>> {
-    let (ours, stock) = match (serde_json::from_str(ours), serde_json::from_str(stock)) {
-        (Ok(ours), Ok(stock)) => (ours, stock),
-        // Not JSON in stock either: a keyring, a key, a value.
+fn compare(prefix: &str, moncluster: &str, ceph_mon: &str) -> Result<(), Vec<String>> {
+    let (moncluster, ceph_mon) = match (serde_json::from_str(moncluster), serde_json::from_str(ceph_mon)) {
+        (Ok(moncluster), Ok(ceph_mon)) => (moncluster, ceph_mon),
+        // Not JSON from ceph-mon either: a keyring, a key or a value.
         (_, Err(_)) => return Ok(()),
-        (Err(error), Ok(_)) => return Err(vec![format!("not JSON: {error}: {ours:.80}")]),
+        (Err(error), Ok(_)) => return Err(vec![format!("not JSON: {error}: {moncluster:.80}")]),
     };
     let whole = |path: &str| {
         is_map(path)
             || path.is_empty() && ["config-key dump", "mon versions", "mon count-metadata"].contains(&prefix)
     };
     let mut found = Vec::new();
-    // Stock reads /proc and the environment, which a root made for tests lacks or has otherwise.
-    let (ours, stock) =
-        if prefix == "mon metadata" { (without_host(ours), without_host(stock)) } else { (ours, stock) };
-    Shape::differences(&Shape::of(&ours, "", &whole), &Shape::of(&stock, "", &whole), "", &mut found);
+    // ceph-mon reads /proc and the environment, which are missing or different in a test root.
+    let (moncluster, ceph_mon) =
+        if prefix == "mon metadata" { (without_host(moncluster), without_host(ceph_mon)) } else { (moncluster, ceph_mon) };
+    Shape::differences(&Shape::of(&moncluster, "", &whole), &Shape::of(&ceph_mon, "", &whole), "", &mut found);
     if found.is_empty() { Ok(()) } else { Err(found) }
 }
 
-/// A monitor's metadata without what depends on where it runs.
+/// Removes the host-dependent keys from a monitor's metadata.
 fn without_host(mut value: Value) -> Value {
     let drop = |value: &mut Value| {
         if let Value::Object(keys) = value {

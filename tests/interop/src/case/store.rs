@@ -1,4 +1,4 @@
-//! Data directories go back and forth between stock and ours.
+//! Data directories move back and forth between ceph-mon and moncluster.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -12,7 +12,7 @@ use crate::said::Said;
 const ONE_OURS: &[(&str, Kind)] = &[("a", Kind::Ours)];
 const ONE_STOCK: &[(&str, Kind)] = &[("a", Kind::Stock)];
 
-/// Writes some of each kind of thing; returns a key that was made.
+/// Writes config keys, an auth entity and a log line. Returns the entity's key.
 fn fill(cluster: &Cluster) -> Result<String> {
     let mut commands: Vec<Value> = (0..40)
         .map(|number| json!({"prefix": "config-key set", "key": format!("kept/{number}"), "val": format!("value {number}")}))
@@ -28,7 +28,7 @@ fn fill(cluster: &Cluster) -> Result<String> {
     Ok(replies.last().map(|reply| reply.2.clone()).unwrap_or_default())
 }
 
-/// Checks that it is all there.
+/// Checks that everything that `fill` wrote is present.
 fn check(cluster: &Cluster, key: &str) -> Result<()> {
     let mut expected: Vec<(Value, String)> = (0..40)
         .map(|number| {
@@ -51,7 +51,7 @@ fn check(cluster: &Cluster, key: &str) -> Result<()> {
     Ok(())
 }
 
-/// `ceph-kvstore-tool` and `ceph-monstore-tool` read what ours wrote.
+/// `ceph-kvstore-tool` and `ceph-monstore-tool` read what moncluster wrote.
 pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE_OURS, &world.stock))?;
     fill(&cluster)?;
@@ -76,7 +76,7 @@ pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// A directory made by stock `ceph-mon --mkfs`, and one that ran under stock, start under ours.
+/// moncluster starts on a directory that `ceph-mon --mkfs` created, and on one that ceph-mon has run on.
 pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
     let mut fresh = Cluster::make(&world.binary, &world.stock, world.keep, plan(ONE_STOCK, &world.stock))?;
     fresh.change("a", Kind::Ours)?;
@@ -94,7 +94,7 @@ pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
     check(&used, &key)
 }
 
-/// A directory that ran under ours is taken up by stock, and again by ours.
+/// ceph-mon takes over a directory that moncluster has run on, and moncluster takes it back.
 pub(crate) fn stock_takes_over_ours(world: &World) -> Result<()> {
     let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE_OURS, &world.stock))?;
     let key = fill(&cluster)?;

@@ -1,7 +1,7 @@
-//! Store sync between stock and ours, in both directions and both kinds.
+//! Full and recent store sync between ceph-mon and moncluster, in both directions.
 //!
-//! With few values kept, a monitor that misses more than those must copy the whole store; one that misses more
-//! than `paxos_max_join_drift` copies the values that it lacks.
+//! Few Paxos values are kept. A monitor that misses more than those needs a full sync. One that misses more than
+//! `paxos_max_join_drift` copies only the values that it lacks.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -12,29 +12,30 @@ use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
 use crate::said::Said;
 
-/// At level 10 stock tells which kind of sync it begins.
+/// At debug level 10, ceph-mon logs which kind of sync it starts.
 const FEW_VALUES: &str = "paxos min = 20\npaxos trim min = 5\npaxos trim max = 100\n\
                           paxos max join drift = 3\ndebug mon = 10\n";
-/// More than are ever kept.
+/// More writes than Paxos values are kept.
 const MANY: usize = 30;
-/// More than the drift, fewer than are kept (stock commits two values for each: one is a line of its log).
+/// More writes than the drift, but fewer than are kept (ceph-mon commits two values per write, one for its log
+/// line).
 const SOME: usize = 5;
 
-/// One of ours copies from a stock pair.
+/// moncluster syncs from two ceph-mon daemons.
 pub(crate) fn ours_from_stock(world: &World) -> Result<()> {
     let cluster = form(world, PAIR_AND_OURS, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["Full sync", "from"], ["Recent sync", "from"]])
 }
 
-/// A stock monitor copies from a pair of ours.
+/// A ceph-mon syncs from two moncluster monitors.
 pub(crate) fn stock_from_ours(world: &World) -> Result<()> {
     let mons = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Stock)];
     let cluster = form(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["sync_start", "full"], ["sync_start", "recent"]])
 }
 
-/// The last monitor loses its store and comes back; then it only misses a little. `marks` are the words that it
-/// logs when it begins a sync of each kind.
+/// The last monitor loses its store and returns; then it misses only a few writes. `marks` are the words that it
+/// logs when it starts each kind of sync.
 fn both_kinds(mut cluster: Cluster, marks: [[&str; 2]; 2]) -> Result<()> {
     let begun = |cluster: &Cluster, mark: [&str; 2]| {
         cluster.log("c").lines().filter(|line| mark.iter().all(|word| line.contains(word))).count()
@@ -58,14 +59,14 @@ fn both_kinds(mut cluster: Cluster, marks: [[&str; 2]; 2]) -> Result<()> {
     check_stores(&mut cluster)
 }
 
-/// All stores hold the same keys, values and maps.
+/// Checks that all stores hold the same keys, values and maps.
 fn check_stores(cluster: &mut Cluster) -> Result<()> {
-    // A last write that all have seen: what was committed before it is in every store.
+    // Once all have seen a last write, everything committed before it is in every store.
     cluster.ceph(&["config-key", "set", "last", "of all"])?.ok()?;
     for name in ["a", "b", "c"] {
         through(cluster, name, &["config-key", "get", "last"])?.says("of all")?.ok()?;
     }
-    // All at once: nobody is left to elect and log.
+    // Kill all at once, so that no survivor holds an election and logs it.
     ["a", "b", "c"].iter().try_for_each(|name| cluster.signal(name, Signal::KILL))?;
     for name in ["a", "b", "c"] {
         cluster.reap(name)?;

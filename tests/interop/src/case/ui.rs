@@ -20,7 +20,7 @@ use crate::said::Said;
 const READ_TOKEN: &str = "read-0123456789abcdef";
 const MARKUP: &str = "<b id=injected>markup stays text</b>";
 
-/// The page needs the token, shows a new leader within two seconds, and goes on without a quorum.
+/// The page requires the token, shows a new leader within two seconds, and keeps working without a quorum.
 pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}");
     let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
@@ -91,7 +91,7 @@ fn shows(browser: &mut Browser, id: &str, text: &str) -> Result<()> {
     shown.with_context(|| format!("the page has: {:?}", browser.evaluate("document.body.innerText")))
 }
 
-/// Also checks that the page fits the width.
+/// Saves a screenshot, and checks that the page fits the width.
 fn screenshot(browser: &mut Browser, cluster: &Cluster, scheme: &str, width: u32) -> Result<()> {
     browser.call(
         "Emulation.setEmulatedMedia",

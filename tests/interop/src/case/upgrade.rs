@@ -18,10 +18,11 @@ use crate::writer::{Writer, Writes};
 
 const MONS: [&str; 3] = ["a", "b", "c"];
 
-/// From 16 over 18 to 20 as docs/guides/upgrade.md describes it, and then to ceph-mon 20. The client stays at 16.
+/// Upgrades from 16 through 18 to 20 as docs/guides/upgrade.md describes, and then to ceph-mon 20. The client stays
+/// at 16.
 pub(crate) fn across_releases(world: &World) -> Result<()> {
     let root =
-        |release| world.stock.beside(release).ok_or_else(|| Skip(format!("no stock Ceph {release} here")));
+        |release| world.stock.beside(release).ok_or_else(|| Skip(format!("no Ceph {release} here")));
     let (root_18, root_20) = (root(18)?, root(20)?);
     let (mut pacific, mut daemons) = begin(world, &world.binary)?;
     daemons.new_manager(&pacific, "x")?;
@@ -32,34 +33,34 @@ pub(crate) fn across_releases(world: &World) -> Result<()> {
     let mut tentacle = reef.successor(&world.binary, &root_20, world.keep, Kind::Ours)?;
     upgrade(&mut reef, &mut tentacle, &mut daemons, 3).context("to tentacle")?;
 
-    let ours = insecure_auth(&tentacle)?;
-    ensure!(ours.contains_key("AUTH_INSECURE_SERVICE_TICKETS"), "{ours:?}");
-    let mut stock = tentacle.successor(&world.binary, &root_20, world.keep, Kind::Stock)?;
+    let moncluster = insecure_auth(&tentacle)?;
+    ensure!(moncluster.contains_key("AUTH_INSECURE_SERVICE_TICKETS"), "{moncluster:?}");
+    let mut ceph_mon = tentacle.successor(&world.binary, &root_20, world.keep, Kind::Stock)?;
     for name in MONS {
-        tentacle.hand_over(name, &mut stock)?;
+        tentacle.hand_over(name, &mut ceph_mon)?;
     }
-    stock.wait_for_quorum(&MONS)?;
-    check_stores(&stock)?;
-    // The checks in the store are ours until ceph-mon has counted the keys itself.
-    stock.ceph(&["auth", "get-or-create", "client.probe", "mon", "allow r"])?.ok()?;
+    ceph_mon.wait_for_quorum(&MONS)?;
+    check_stores(&ceph_mon)?;
+    // The health checks in the store are moncluster's until ceph-mon has counted the keys itself.
+    ceph_mon.ceph(&["auth", "get-or-create", "client.probe", "mon", "allow r"])?.ok()?;
     wait::until("ceph-mon to count a new key", PATIENCE, || {
-        Ok((insecure_auth(&stock)? != ours).then_some(()))
+        Ok((insecure_auth(&ceph_mon)? != moncluster).then_some(()))
     })?;
-    stock.ceph(&["auth", "rm", "client.probe"])?.ok()?;
-    if wait::until("equal health", PATIENCE, || Ok((insecure_auth(&stock)? == ours).then_some(()))).is_err() {
-        bail!("health after the upgrade:\nours     {ours:?}\nceph-mon {:?}", insecure_auth(&stock)?);
+    ceph_mon.ceph(&["auth", "rm", "client.probe"])?.ok()?;
+    if wait::until("equal health", PATIENCE, || Ok((insecure_auth(&ceph_mon)? == moncluster).then_some(()))).is_err() {
+        bail!("health after the upgrade:\nmoncluster {moncluster:?}\nceph-mon   {:?}", insecure_auth(&ceph_mon)?);
     }
-    note(format!("ours and ceph-mon raise {:?}", ours.keys()));
+    note(format!("moncluster and ceph-mon raise {:?}", moncluster.keys()));
 
-    daemons.new_osd(&stock, 4)?;
-    wait_for(&stock, "clean PGs on five OSDs", |status| up(5)(status) && is_clean(status))?;
+    daemons.new_osd(&ceph_mon, 4)?;
+    wait_for(&ceph_mon, "clean PGs on five OSDs", |status| up(5)(status) && is_clean(status))?;
     let (objects, gap) = writer.finish()?;
     note(format!("{objects} objects written and read back; longest gap {gap} ms"));
     (0..4).try_for_each(|id| check_crcs(&tentacle.path(&format!("osd.{id}/log"))))?;
-    MONS.iter().try_for_each(|name| check_crcs(&stock.path(&format!("{name}.log"))))
+    MONS.iter().try_for_each(|name| check_crcs(&ceph_mon.path(&format!("{name}.log"))))
 }
 
-/// From the program in `PREVIOUS_MON` to this one, in an order in which each version leads the other.
+/// Upgrades from the program in `PREVIOUS_MON` to this one, in an order in which each version leads the other.
 pub(crate) fn from_previous_version(world: &World) -> Result<()> {
     let previous = std::env::var_os("PREVIOUS_MON").map(PathBuf::from);
     let previous =
@@ -93,9 +94,9 @@ pub(crate) fn from_previous_version(world: &World) -> Result<()> {
     (0..2).try_for_each(|id| check_crcs(&old.path(&format!("osd.{id}/log"))))
 }
 
-/// Three monitors, two OSDs and the pool `data`.
+/// Starts three monitors and two OSDs, and creates the pool `data`.
 fn begin(world: &World, binary: &Path) -> Result<(Cluster, Daemons)> {
-    // At this level an OSD logs why it asks for a full map. A fast shutdown would lose what is in memstore.
+    // At this log level an OSD logs why it requests a full map. A fast shutdown would lose the data in memstore.
     // With dedup, an OSD of 20 that replays Pacific's epochs keeps the old sizes of CRUSH rules, and gets other checksums.
     let settings = format!(
         "{SETTINGS}debug osd = 2\nosd pool default size = 2\nosd mclock skip benchmark = true\n\
@@ -110,7 +111,7 @@ fn begin(world: &World, binary: &Path) -> Result<(Cluster, Daemons)> {
     Ok((cluster, daemons))
 }
 
-/// Monitors, manager, `osds` OSDs, `require_osd_release`; then one more OSD.
+/// Upgrades the monitors, the manager and `osds` OSDs, raises `require_osd_release`, and adds one more OSD.
 fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: usize) -> Result<()> {
     let [before, after] = [&*old, &*new].map(|cluster| release_name(cluster.stock.release));
     let is_at = |release| move |status: &Value| status["monmap"]["min_mon_release_name"] == release;
@@ -143,7 +144,7 @@ fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: us
     })
 }
 
-/// Severity and summary of the `AUTH_INSECURE_*` health checks.
+/// Returns the severity and summary of the `AUTH_INSECURE_*` health checks.
 fn insecure_auth(cluster: &Cluster) -> Result<BTreeMap<String, (Value, Value)>> {
     let health = cluster.ceph(&["health", "-f", "json"])?.json()?;
     let checks = health["checks"]
@@ -156,7 +157,8 @@ fn insecure_auth(cluster: &Cluster) -> Result<BTreeMap<String, (Value, Value)>> 
         .collect())
 }
 
-/// A daemon logs it when an incremental does not lead to the map whose checksum it carries.
+/// Checks a log for CRC mismatches, which a daemon logs when an incremental map does not yield the checksum that it
+/// carries.
 pub(super) fn check_crcs(path: &Path) -> Result<()> {
     let log = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let log = String::from_utf8_lossy(&log).to_lowercase();

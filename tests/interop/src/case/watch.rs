@@ -11,7 +11,7 @@ use moncluster_wait as wait;
 use crate::case::trio;
 use crate::runner::World;
 
-/// A watcher sees a line that somebody logs.
+/// `ceph -w` prints a line that another client logs.
 pub(crate) fn log_lines(world: &World) -> Result<()> {
     let cluster = trio(world)?;
     let mut watcher = cluster
@@ -31,7 +31,7 @@ pub(crate) fn log_lines(world: &World) -> Result<()> {
         }
     });
     let mut all = Vec::new();
-    // It subscribes some time after it printed the status: log until a line arrives.
+    // The watcher subscribes some time after it has printed the status, so log until a line arrives.
     let mut count = 0;
     let result = wait::until("a logged line in ceph -w", Duration::from_secs(30), || {
         count += 1;

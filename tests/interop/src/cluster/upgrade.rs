@@ -11,8 +11,8 @@ use crate::said::Said;
 use crate::stock::{Stock, release_name};
 
 impl Cluster {
-    /// The same cluster in a new folder, for the programs of another root and another build of ours. It runs no monitor
-    /// until one is handed over.
+    /// Returns the same cluster in a new directory, for another Ceph root and another build of moncluster. It runs
+    /// no monitor until one is handed over.
     pub(crate) fn successor(&self, binary: &Path, stock: &Stock, keep: bool, kind: Kind) -> Result<Self> {
         let mons =
             self.mons.iter().map(|mon| Mon { name: mon.name.clone(), kind, port: mon.port, child: None });
@@ -37,7 +37,7 @@ impl Cluster {
         next.wait_until_in_quorum(name)
     }
 
-    /// Creates our monitors anew at the release before the root's. None may have run.
+    /// Recreates the moncluster monitors at the release before the root's. None of them may have run yet.
     pub(crate) fn create_one_release_older(&self) -> Result<()> {
         let release = self.stock.release - 1;
         let conf = fs::read_to_string(self.path("ours.conf"))?;

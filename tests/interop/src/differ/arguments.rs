@@ -40,7 +40,7 @@ const PROFILES: [&str; 12] = [
     "k=2 m=1 stripe_unit=8K",
 ];
 
-/// The UUID of the OSD with this number.
+/// Returns the UUID of the OSD with this ID.
 pub(super) fn uuid(number: usize) -> String {
     format!("{number:08}-0000-4000-8000-000000000001")
 }
@@ -58,7 +58,7 @@ impl<'a> Arguments<'a> {
         Self { rng, state, prefix, command: json!({"prefix": prefix, "format": "json"}) }
     }
 
-    /// The command, with values that the `ceph` command's parser would let through.
+    /// Generates the command, with values that the `ceph` CLI's parser would accept.
     pub(super) fn command(&mut self, parameters: &[Value]) -> Value {
         for parameter in parameters {
             let text = |key: &str| parameter[key].as_str().unwrap_or_default();
@@ -82,7 +82,7 @@ impl<'a> Arguments<'a> {
         self.command.clone()
     }
 
-    /// A librados call on pools and snapshots.
+    /// Generates a librados call on pools and snapshots.
     pub(super) fn call(&mut self) -> (&'static str, Vec<Value>) {
         let pool = json!(self.pool());
         match self.rng.random_range(0..12) {
@@ -95,7 +95,7 @@ impl<'a> Arguments<'a> {
         }
     }
 
-    /// The input of `osd new`.
+    /// Generates the input of `osd new`.
     pub(super) fn secrets(&mut self) -> String {
         let key = self.word(&KEYS.join(" "));
         let lockbox =
@@ -198,7 +198,7 @@ impl<'a> Arguments<'a> {
         }
     }
 
-    /// A value for the variable that `osd pool set`, `fs set` or the like names.
+    /// Generates a value for the variable of `osd pool set`, `fs set` or a similar command.
     fn setting(&mut self) -> String {
         let var = self.command["var"].as_str().unwrap_or_default().to_owned();
         if self.rng.random_bool(0.15) {
@@ -268,7 +268,7 @@ impl<'a> Arguments<'a> {
         existing.filter(|_| self.rng.random_bool(0.85)).unwrap_or_else(|| self.rng.random_range(0..10))
     }
 
-    /// The name of an entry of a list in the state; now and then one that may not exist.
+    /// Picks the name of an entry of a list in the state, or occasionally a name that may not exist.
     fn existing(&mut self, command: &str, list: &str, name: &str, stem: &str) -> String {
         let entries = self.state.of(command)[list].as_array().into_iter().flatten();
         // The `ceph` command rejects the `~` in the names of shadow buckets.

@@ -1,4 +1,4 @@
-//! A stock librados client that stays connected and runs steps: `client.py`.
+//! A Ceph librados client (`client.py`) that stays connected and runs steps.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Stdio};
@@ -43,7 +43,7 @@ impl Client {
         self.steps.write_all(format!("{step}\n").as_bytes()).context("the client has exited")
     }
 
-    /// The reply to the oldest step without one, if it comes within the timeout.
+    /// Returns the reply to the oldest unanswered step, if it arrives within the timeout.
     pub(super) fn receive(&self, timeout: Duration) -> Result<Option<Reply>> {
         match self.replies.recv_timeout(timeout) {
             Ok(line) => {
@@ -57,7 +57,7 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // It may have exited by itself.
+        // It may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

@@ -1,4 +1,4 @@
-//! Which commands a run saw succeed and fail on both monitors.
+//! Tracks which commands succeeded and which failed on both monitors during a run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +20,7 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    /// Lists commands that the generator can produce.
+    /// Registers the commands that the generator can produce.
     pub(super) fn expect<'a>(&mut self, prefixes: impl Iterator<Item = &'a str>) {
         for prefix in prefixes {
             self.commands.entry(prefix.to_owned()).or_default();

@@ -1,4 +1,5 @@
-//! What the tester leaves out, and why. docs/reference/differences.md lists the deliberate differences for users.
+//! The tester's exclusions and their reasons. docs/reference/differences.md lists the deliberate differences for
+//! users.
 
 use super::client::Reply;
 use super::step::Step;
@@ -45,17 +46,17 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
     (&["osd getmap"], "it is binary, with times"),
     (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
     (&["auth dump-keys"], "it has the rotating secrets, and ceph-mon prints caps with their length prefix"),
-    (&["config help"], "help texts are our own"),
+    (&["config help"], "moncluster has its own help texts"),
     (&["df", "osd last-stat-seq"], "it has statistics that change over time"),
 ];
 
-/// Steps that our monitor rejects and ceph-mon accepts: the start of the prefix, and a part of our message.
+/// Steps that moncluster rejects and ceph-mon accepts: the start of the prefix, and a part of moncluster's message.
 const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd new", "the input is not valid JSON"),
     ("osd new", "ids must be below"),
     ("osd pool force-remove-snap", "still exists"),
     ("osd pool force-remove-snap", "are not assigned yet"),
-    // ceph-mon takes the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
+    // ceph-mon checks the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
     ("osd in", "access denied"),
     ("fs compat", "access denied"),
     ("osd tier add", "cannot be a tier of itself"),
@@ -72,7 +73,7 @@ fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
 }
 
 pub(super) fn is_generated(prefix: &str, release: u8) -> bool {
-    // ceph-mon 16 leaks the snapshot's clones, and we have them trimmed as later releases do.
+    // ceph-mon 16 leaks the snapshot's clones, while moncluster has them trimmed as later releases do.
     let leaks = release == 16 && prefix == "osd pool rmsnap";
     !leaks && !is_listed(NOT_GENERATED, prefix)
 }
@@ -81,8 +82,8 @@ pub(super) fn has_own_output(prefix: &str) -> bool {
     is_listed(OWN_OUTPUT, prefix)
 }
 
-pub(super) fn is_rejected_on_purpose(step: &Step, ours: &Reply) -> bool {
+pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let name = step.name();
-    let applies = |(start, message): &(&str, &str)| name.starts_with(start) && ours.message.contains(message);
-    ours.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
+    let applies = |(start, message): &(&str, &str)| name.starts_with(start) && moncluster.message.contains(message);
+    moncluster.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
 }

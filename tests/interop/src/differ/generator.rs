@@ -21,7 +21,7 @@ const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
 struct Signature {
     prefix: String,
     parameters: Vec<Value>,
-    /// How often it is chosen, relative to the others.
+    /// Relative frequency of the command.
     weight: u32,
 }
 
@@ -55,7 +55,7 @@ impl Generator {
         Ok(Self { rng, signatures, queue, crush_maps: Vec::new(), has_calls: only.is_empty(), is_live })
     }
 
-    /// The commands that may be generated from the table.
+    /// Returns the prefixes of the commands that may be generated from the table.
     pub(super) fn prefixes(&self) -> impl Iterator<Item = &str> {
         self.signatures.iter().filter(|_| !self.is_live).map(|command| &*command.prefix)
     }
@@ -80,7 +80,7 @@ impl Generator {
         }
         if self.has_calls && self.rng.random_bool(0.06) {
             let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
-            // Without `osd r` librados waits for a map for ever.
+            // Without the cap `osd r`, librados waits for a map forever.
             let user = if user == "bootstrap" { ADMIN.to_owned() } else { user };
             return Ok(Step::Call { call: call.into(), args, user });
         }
@@ -127,7 +127,8 @@ fn signature(description: &Value) -> Option<Signature> {
     Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight })
 }
 
-/// A small cluster to start from: six OSDs on three hosts, and pools; in some runs a file system and a weight-set.
+/// Builds the initial cluster: six OSDs on three hosts, and pools; in some runs also a file system and a
+/// weight-set.
 fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
     let mut commands = Vec::new();
     for id in 0..6 {

@@ -1,4 +1,4 @@
-//! Live mode: each cluster has stock OSDs, a manager and an MDS.
+//! Live mode: each cluster has Ceph's OSDs, a manager and an MDS.
 //!
 //! Random commands would soon leave PGs inactive and clients blocked on both sides, after which nothing more is learned. So
 //! live steps come in episodes, each of which leaves the cluster able to serve I/O.
@@ -17,7 +17,8 @@ use crate::daemons::{self, PATIENCE, active_ranks};
 
 const OSDS: usize = 3;
 
-/// Daemons report often, and the manager changes nothing by itself but `pg_num` and `pgp_num`.
+/// Returns the live settings: daemons report often, and the manager changes nothing by itself but `pg_num` and
+/// `pgp_num`.
 pub(super) fn settings() -> String {
     let own = "osd pool default size = 2\nosd heartbeat interval = 1\nosd mon report interval = 1\n\
         osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
@@ -64,7 +65,7 @@ fn status(side: &mut Side) -> Result<Value> {
     Ok(serde_json::from_str(&side.ask(json!({"prefix": "status", "format": "json"}))?)?)
 }
 
-/// What a cluster is still busy with, as of its last observation; none if it is at rest.
+/// Returns what a cluster is still busy with, as of its last observation, or `None` if it is idle.
 pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     let status = status(side)?;
     let map = side.state.of("osd dump");
@@ -97,7 +98,7 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     })
 }
 
-/// The next few steps.
+/// Generates the next episode of steps.
 pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair) -> Vec<Step> {
     let (id, tag) = (rng.random_range(0..OSDS), rng.random_range(0..1_000_000));
     let (osd, ids, name) = (format!("osd.{id}"), json!([id.to_string()]), format!("n{tag}"));

@@ -19,10 +19,10 @@ use crate::stock::Stock;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
-/// How many characters of a value a report shows.
+/// Maximum number of characters of a value in a report.
 const SHOWN_MAX: usize = 700;
 
-/// What clusters are made of.
+/// The programs and the mode of both clusters.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Setup<'a> {
     pub(super) binary: &'a Path,
@@ -34,12 +34,12 @@ pub(super) enum Outcome {
     Same {
         code: i32,
     },
-    /// Our monitor rejected the step on purpose, so ceph-mon did not get it.
+    /// moncluster rejected the step on purpose, so it was not sent to ceph-mon.
     Explained,
-    /// The states are still equal, so the run can go on.
+    /// The states are still equal, so the run can continue.
     RepliesDiffer(Difference),
     Diverged(Difference),
-    /// ceph-mon or one of its daemons crashed or hung, and ours did not.
+    /// ceph-mon or one of its daemons crashed or hung, and moncluster did not.
     StockCrashed,
 }
 
@@ -50,45 +50,45 @@ pub(super) struct Difference {
 }
 
 impl Difference {
-    /// Equal for differences that probably have the same cause.
+    /// Returns a key that is equal for differences that probably have the same cause.
     pub(super) fn kind(&self) -> String {
         let path: String = self.mismatch.path.chars().filter(|letter| !letter.is_ascii_digit()).collect();
         let code =
             |shown: &str| shown.split(' ').next().filter(|_| path == "code").unwrap_or_default().to_owned();
-        format!("{}: {path} {} {}", self.step.name(), code(&self.mismatch.ours), code(&self.mismatch.stock))
+        format!("{}: {path} {} {}", self.step.name(), code(&self.mismatch.moncluster), code(&self.mismatch.ceph_mon))
     }
 }
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Mismatch { path, ours, stock } = &self.mismatch;
+        let Mismatch { path, moncluster, ceph_mon } = &self.mismatch;
         writeln!(f, "DIFFERENCE in {path} after {:.SHOWN_MAX$}", self.step.to_string())?;
-        write!(f, "  ceph-mon: {stock:.SHOWN_MAX$}\n  ours:     {ours:.SHOWN_MAX$}")
+        write!(f, "  ceph-mon:   {ceph_mon:.SHOWN_MAX$}\n  moncluster: {moncluster:.SHOWN_MAX$}")
     }
 }
 
 pub(super) struct Pair {
-    ours: Side,
-    stock: Side,
+    moncluster: Side,
+    ceph_mon: Side,
     is_live: bool,
 }
 
 impl Pair {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
-        let (stock, ours) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
-        let mut pair = Self { ours, stock, is_live: setup.is_live };
+        let (ceph_mon, moncluster) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
+        let mut pair = Self { moncluster, ceph_mon, is_live: setup.is_live };
         if setup.is_live {
-            live::deploy([&mut pair.stock, &mut pair.ours], setup.stock.release)?;
+            live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.stock.release)?;
         }
         match pair.settle()? {
             None => Ok(pair),
-            Some(Mismatch { path, ours, stock }) => {
-                bail!("new clusters differ in {path}\n  ceph-mon: {stock}\n  ours:     {ours}")
+            Some(Mismatch { path, moncluster, ceph_mon }) => {
+                bail!("new clusters differ in {path}\n  ceph-mon:   {ceph_mon}\n  moncluster: {moncluster}")
             }
         }
     }
 
-    /// The first difference that these steps show on new clusters.
+    /// Runs the steps on new clusters and returns the first difference.
     pub(super) fn replay(setup: Setup<'_>, steps: &[Step]) -> Result<Option<Difference>> {
         let mut pair = Self::start(setup)?;
         for step in steps {
@@ -101,58 +101,58 @@ impl Pair {
         Ok(None)
     }
 
-    /// The state that both clusters are in.
+    /// Returns the state that both clusters are in.
     pub(super) fn state(&self) -> &State {
-        &self.stock.state
+        &self.ceph_mon.state
     }
 
-    /// ceph-mon's command table.
+    /// Returns ceph-mon's command table.
     pub(super) fn command_descriptions(&mut self) -> Result<Value> {
-        Ok(serde_json::from_str(&self.stock.ask(json!({"prefix": "get_command_descriptions"}))?)?)
+        Ok(serde_json::from_str(&self.ceph_mon.ask(json!({"prefix": "get_command_descriptions"}))?)?)
     }
 
-    /// The encoded CRUSH map.
+    /// Returns the encoded CRUSH map.
     pub(super) fn crush_map(&mut self) -> Result<String> {
-        self.stock.ask(json!({"prefix": "osd getcrushmap"}))
+        self.ceph_mon.ask(json!({"prefix": "osd getcrushmap"}))
     }
 
     pub(super) fn run(&mut self, step: &Step) -> Result<Outcome> {
         let difference = |mismatch| Difference { step: step.clone(), mismatch };
         let failure = |error: anyhow::Error| match error.downcast_ref::<Failed>() {
             Some(failed) => {
-                let (ours, stock) = (failed.to_string(), "running".to_owned());
-                Ok(Outcome::Diverged(difference(Mismatch { path: "daemons".into(), ours, stock })))
+                let (moncluster, ceph_mon) = (failed.to_string(), "running".to_owned());
+                Ok(Outcome::Diverged(difference(Mismatch { path: "daemons".into(), moncluster, ceph_mon })))
             }
             None => Err(error),
         };
-        let ours = match self.ours.run(step) {
+        let moncluster = match self.moncluster.run(step) {
             Ok(reply) => reply,
             Err(error) => return failure(error),
         };
-        if explained::is_rejected_on_purpose(step, &ours) {
+        if explained::is_rejected_on_purpose(step, &moncluster) {
             return Ok(Outcome::Explained);
         }
         // Many steps are rejected by both. If one of those changes anything, the next comparison shows it.
-        let is_rejected = |stock: &Reply| stock.code < 0 && stock.code == ours.code;
-        let stock = self.stock.run(step).and_then(|reply| match is_rejected(&reply) {
+        let is_rejected = |ceph_mon: &Reply| ceph_mon.code < 0 && ceph_mon.code == moncluster.code;
+        let ceph_mon = self.ceph_mon.run(step).and_then(|reply| match is_rejected(&reply) {
             true => Ok(reply),
-            false => self.stock.observe().map(|()| reply),
+            false => self.ceph_mon.observe().map(|()| reply),
         });
-        let stock = match stock {
+        let ceph_mon = match ceph_mon {
             Ok(reply) if is_rejected(&reply) => return Ok(Outcome::Same { code: reply.code }),
             Ok(reply) => reply,
             Err(error) if error.is::<Failed>() => return Ok(Outcome::StockCrashed),
             Err(error) => return Err(error),
         };
-        let replies = compare(step, &ours, &stock);
-        // Where only one has done the step, waiting for equal states is pointless.
-        let states = match (ours.code == 0) == (stock.code == 0) {
+        let replies = compare(step, &moncluster, &ceph_mon);
+        // If the step succeeded on only one side, waiting for equal states is pointless.
+        let states = match (moncluster.code == 0) == (ceph_mon.code == 0) {
             true => self.settle(),
-            false => self.ours.observe().map(|()| self.ours.state.mismatch(&self.stock.state)),
+            false => self.moncluster.observe().map(|()| self.moncluster.state.mismatch(&self.ceph_mon.state)),
         };
         Ok(match (replies, states) {
             (_, Err(error)) => return failure(error),
-            (None, Ok(None)) => Outcome::Same { code: ours.code },
+            (None, Ok(None)) => Outcome::Same { code: moncluster.code },
             (Some(mismatch), Ok(None)) => Outcome::RepliesDiffer(difference(mismatch)),
             (Some(mismatch), Ok(Some(_))) | (None, Ok(Some(mismatch))) => {
                 Outcome::Diverged(difference(mismatch))
@@ -160,12 +160,12 @@ impl Pair {
         })
     }
 
-    /// Waits until the states are equal and, in live mode, at rest. Returns what still differs at the timeout.
+    /// Waits until the states are equal and, in live mode, idle. Returns what still differs at the timeout.
     fn settle(&mut self) -> Result<Option<Mismatch>> {
-        self.ours.observe()?;
-        let mut mismatch = self.ours.state.mismatch(&self.stock.state);
+        self.moncluster.observe()?;
+        let mut mismatch = self.moncluster.state.mismatch(&self.ceph_mon.state);
         let may_lag =
-            |found: &Mismatch| found.path.starts_with("health") || self.stock.state.of("health").is_null();
+            |found: &Mismatch| found.path.starts_with("health") || self.ceph_mon.state.of("health").is_null();
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
         }
@@ -180,37 +180,37 @@ impl Pair {
         failure.map_or_else(|| Ok(settled.err().and(mismatch)), Err)
     }
 
-    /// What differs now, or keeps a live cluster from being at rest.
+    /// Returns what differs now, or what a live cluster is still busy with.
     fn look(&mut self) -> Result<Option<Mismatch>> {
-        // Not a `Failed`, which would be blamed on our monitor.
-        self.stock.observe().or_else(|error| bail!("the cluster on ceph-mon: {error:#}"))?;
-        self.ours.observe()?;
-        let mismatch = self.ours.state.mismatch(&self.stock.state);
+        // Not a `Failed`, which would be blamed on moncluster.
+        self.ceph_mon.observe().or_else(|error| bail!("the cluster on ceph-mon: {error:#}"))?;
+        self.moncluster.observe()?;
+        let mismatch = self.moncluster.state.mismatch(&self.ceph_mon.state);
         if mismatch.is_some() || !self.is_live {
             return Ok(mismatch);
         }
-        Ok(match (live::activity(&mut self.ours)?, live::activity(&mut self.stock)?) {
+        Ok(match (live::activity(&mut self.moncluster)?, live::activity(&mut self.ceph_mon)?) {
             (None, None) => None,
-            (ours, stock) => {
-                let [ours, stock] = [ours, stock].map(|busy| busy.unwrap_or_else(|| "none".into()));
-                Some(Mismatch { path: "activity".into(), ours, stock })
+            (moncluster, ceph_mon) => {
+                let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|busy| busy.unwrap_or_else(|| "none".into()));
+                Some(Mismatch { path: "activity".into(), moncluster, ceph_mon })
             }
         })
     }
 }
 
-fn compare(step: &Step, ours: &Reply, stock: &Reply) -> Option<Mismatch> {
-    if ours.code != stock.code {
-        let [ours, stock] = [ours, stock].map(|reply| format!("{} {}", reply.code, reply.message));
-        return Some(Mismatch { path: "code".into(), ours, stock });
+fn compare(step: &Step, moncluster: &Reply, ceph_mon: &Reply) -> Option<Mismatch> {
+    if moncluster.code != ceph_mon.code {
+        let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| format!("{} {}", reply.code, reply.message));
+        return Some(Mismatch { path: "code".into(), moncluster, ceph_mon });
     }
     let name = step.name();
-    if ours.code != 0 || explained::has_own_output(&name) {
+    if moncluster.code != 0 || explained::has_own_output(&name) {
         return None;
     }
-    let [ours, stock] = [ours, stock].map(|reply| match state::parse(&reply.output) {
+    let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {
         Some(json) => state::normalise(&name, json),
         None => reply.output.trim_end().into(),
     });
-    state::mismatch("output", &ours, &stock)
+    state::mismatch("output", &moncluster, &ceph_mon)
 }

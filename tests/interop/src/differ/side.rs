@@ -16,14 +16,14 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, PATIENCE};
 
-/// ceph-mon commits at once instead of once a second, and pools can be deleted.
+/// Settings with which ceph-mon commits at once instead of once a second, and pools can be deleted.
 const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
     mon allow pool size one = true\nmon client hunt interval = 0.2\nosd pool default pg num = 4\n";
 
-/// How often a wait for a reply checks that the daemons still run.
+/// Interval at which a wait for a reply checks that the daemons still run.
 const LIVENESS_INTERVAL: Duration = Duration::from_millis(200);
 
-/// An error of this type says that the cluster failed, not the tester.
+/// A failure of the cluster, not of the tester.
 #[derive(Debug)]
 pub(super) struct Failed(String);
 
@@ -36,11 +36,11 @@ impl fmt::Display for Failed {
 impl std::error::Error for Failed {}
 
 pub(super) struct Side {
-    // Dropped in this order: client and daemons use the cluster's folder.
+    // Dropped in this order, because the client and the daemons use the cluster's directory.
     client: Client,
     pub(super) daemons: Daemons,
     pub(super) cluster: Cluster,
-    /// As of the last [`Self::observe`].
+    /// The state as of the last [`Self::observe`].
     pub(super) state: State,
 }
 
@@ -69,7 +69,7 @@ impl Side {
         self.receive()
     }
 
-    /// The output of a command that must succeed.
+    /// Runs a command that must succeed, and returns its output.
     pub(super) fn ask(&mut self, command: Value) -> Result<String> {
         let step = Step::command(command);
         let reply = self.run(&step)?;

@@ -1,11 +1,11 @@
-//! What is compared of two clusters: their maps as JSON, without what differs between any two clusters.
+//! The compared state of a cluster: its maps as JSON, without the fields that differ between any two clusters.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
 
-/// Fields with times, epochs, addresses, ids of processes and secrets.
+/// Fields with times, epochs, addresses, process IDs and secrets.
 const VARYING: &[&str] = &[
     "addr",
     "addrs",
@@ -53,7 +53,7 @@ const HEALTH_NOT_COMPARED: &[&str] =
 
 #[derive(Debug, Default)]
 pub(super) struct State {
-    /// By command: its output, and that normalised.
+    /// The raw and the normalised output of each command.
     parts: BTreeMap<&'static str, (String, Value)>,
 }
 
@@ -70,18 +70,18 @@ impl State {
         Ok(())
     }
 
-    /// The normalised output of one of [`Self::COMMANDS`].
+    /// Returns the normalised output of one of [`Self::COMMANDS`].
     pub(super) fn of(&self, command: &str) -> &Value {
         self.parts.get(command).map_or(&Value::Null, |(_, json)| json)
     }
 
-    /// The first field that differs from ceph-mon's state.
-    pub(super) fn mismatch(&self, stock: &Self) -> Option<Mismatch> {
-        Self::COMMANDS.into_iter().find_map(|command| mismatch(command, self.of(command), stock.of(command)))
+    /// Returns the first field that differs from ceph-mon's state.
+    pub(super) fn mismatch(&self, ceph_mon: &Self) -> Option<Mismatch> {
+        Self::COMMANDS.into_iter().find_map(|command| mismatch(command, self.of(command), ceph_mon.of(command)))
     }
 }
 
-/// JSON, or a list of it where a command prints several values in a row.
+/// Parses JSON. Several values in a row become an array.
 pub(super) fn parse(output: &str) -> Option<Value> {
     let values = serde_json::Deserializer::from_str(output).into_iter();
     let mut values = values.collect::<Result<Vec<Value>, _>>().ok()?;
@@ -129,12 +129,12 @@ fn strip(json: Value) -> Value {
                     || key.ends_with("_epoch")
                     || key.ends_with("_stamp")
             };
-            // We do not compute the size-optimal score that `read_ratio` selects.
+            // moncluster does not compute the size-optimal score that `read_ratio` selects.
             let has_own_score =
                 members.get("options").is_some_and(|options| !options["read_ratio"].is_null());
             let is_compared = |key: &str| !varies(key) && (key != "read_balance" || !has_own_score);
             let kept = members.into_iter().filter(|(key, _)| is_compared(key));
-            // An MDS is listed under its global id.
+            // An MDS is listed under its global ID.
             let named = |(key, value): (String, Value)| match key.starts_with("gid_") {
                 true => (format!("mds.{}", value["name"].as_str().unwrap_or_default()), strip(value)),
                 false if key.starts_with("mds_") && value.is_u64() => (key, json!("gid")),
@@ -143,7 +143,7 @@ fn strip(json: Value) -> Value {
             kept.map(named).collect::<Map<_, _>>().into()
         }
         Value::Array(items) => items.into_iter().map(strip).collect(),
-        // The two print floats with different numbers of digits.
+        // The two monitors print floats with different numbers of digits.
         Value::Number(number) => match number.as_f64().filter(|float| number.is_f64() && float.abs() < 1e9) {
             Some(float) if float.fract() == 0.0 => json!(float as i64),
             Some(float) => json!((float * 1e5).round() / 1e5),
@@ -157,18 +157,18 @@ fn strip(json: Value) -> Value {
 #[derive(Debug, Clone)]
 pub(super) struct Mismatch {
     pub(super) path: String,
-    pub(super) ours: String,
-    pub(super) stock: String,
+    pub(super) moncluster: String,
+    pub(super) ceph_mon: String,
 }
 
-pub(super) fn mismatch(path: &str, ours: &Value, stock: &Value) -> Option<Mismatch> {
-    if ours == stock {
+pub(super) fn mismatch(path: &str, moncluster: &Value, ceph_mon: &Value) -> Option<Mismatch> {
+    if moncluster == ceph_mon {
         return None;
     }
-    let inner = match (ours, stock) {
+    let inner = match (moncluster, ceph_mon) {
         (Value::Object(left), Value::Object(right)) => {
             let mut keys = left.keys().chain(right.keys());
-            keys.find_map(|key| mismatch(&format!("{path}.{key}"), &ours[key], &stock[key]))
+            keys.find_map(|key| mismatch(&format!("{path}.{key}"), &moncluster[key], &ceph_mon[key]))
         }
         (Value::Array(left), Value::Array(right)) if left.len() == right.len() => {
             let mut pairs = left.iter().zip(right).enumerate();
@@ -178,13 +178,13 @@ pub(super) fn mismatch(path: &str, ours: &Value, stock: &Value) -> Option<Mismat
             let only = |these: &[Value], others: &[Value]| -> Value {
                 these.iter().filter(|item| !others.contains(item)).cloned().collect()
             };
-            let (ours, stock) = (only(left, right).to_string(), only(right, left).to_string());
-            Some(Mismatch { path: format!("{path}, entries on one side only"), ours, stock })
+            let (moncluster, ceph_mon) = (only(left, right).to_string(), only(right, left).to_string());
+            Some(Mismatch { path: format!("{path}, entries on one side only"), moncluster, ceph_mon })
         }
         _ => None,
     };
     inner.or_else(|| {
-        Some(Mismatch { path: path.to_owned(), ours: ours.to_string(), stock: stock.to_string() })
+        Some(Mismatch { path: path.to_owned(), moncluster: moncluster.to_string(), ceph_mon: ceph_mon.to_string() })
     })
 }
 
@@ -202,9 +202,9 @@ mod tests {
     fn epochs_and_digits_do_not_count_but_settings_do() {
         let dump =
             |epoch, ratio, size| json!({"epoch": epoch, "full_ratio": ratio, "pools": [{"size": size}]});
-        let stock = state(&dump(7, 0.949_999_988, 3));
-        assert!(state(&dump(9, 0.95, 3)).mismatch(&stock).is_none());
-        let found = state(&dump(7, 0.95, 2)).mismatch(&stock).unwrap();
-        assert_eq!((&*found.path, &*found.ours, &*found.stock), ("osd dump.pools[0].size", "2", "3"));
+        let ceph_mon = state(&dump(7, 0.949_999_988, 3));
+        assert!(state(&dump(9, 0.95, 3)).mismatch(&ceph_mon).is_none());
+        let found = state(&dump(7, 0.95, 2)).mismatch(&ceph_mon).unwrap();
+        assert_eq!((&*found.path, &*found.moncluster, &*found.ceph_mon), ("osd dump.pools[0].size", "2", "3"));
     }
 }

@@ -1,4 +1,4 @@
-//! One step of a run, and its form in a file: a JSON object per line.
+//! One step of a run, and its file format: one JSON object per line.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 /// The user with all caps. The others are in [`USERS`].
 pub(super) const ADMIN: &str = "admin";
 
-/// Client ids with their `mon` and `osd` caps.
+/// Client IDs with their `mon` and `osd` caps.
 pub(super) const USERS: [(&str, &str, &str); 5] = [
     ("reader", "allow r", "allow r"),
     ("writer", "allow rw", "allow rwx"),
@@ -26,7 +26,7 @@ pub(super) enum Step {
         command: Value,
         #[serde(default = "admin", skip_serializing_if = "is_admin")]
         user: String,
-        /// What `-i` would read. Characters stand for bytes (Latin-1).
+        /// The input, as from `-i`. Characters stand for bytes (Latin-1).
         #[serde(default, skip_serializing_if = "String::is_empty")]
         input: String,
     },
@@ -37,7 +37,7 @@ pub(super) enum Step {
         #[serde(default = "admin", skip_serializing_if = "is_admin")]
         user: String,
     },
-    /// Something that happens to a daemon, such as `osd.1` or `mon.a`.
+    /// An event for a daemon, such as `osd.1` or `mon.a`.
     Event { event: Event, daemon: String },
 }
 
@@ -60,17 +60,17 @@ fn is_admin(user: &str) -> bool {
 }
 
 impl Step {
-    /// A command of the administrator.
+    /// Creates a command step for the admin user.
     pub(super) fn command(command: Value) -> Self {
         Self::Command { command, user: admin(), input: String::new() }
     }
 
-    /// A call of the administrator.
+    /// Creates a call step for the admin user.
     pub(super) fn call(call: &str, args: Vec<Value>) -> Self {
         Self::Call { call: call.to_owned(), args, user: admin() }
     }
 
-    /// The command's prefix, or the name of the call or event.
+    /// Returns the command's prefix, or the name of the call or event.
     pub(super) fn name(&self) -> String {
         match self {
             Self::Command { command, .. } => command["prefix"].as_str().unwrap_or_default().to_owned(),

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 
-/// A command, and the JSON pointers of its reply with the type that Rook decodes: `s`tring, `n`umber, `b`oolean, `a`rray or
-/// `o`bject.
+/// Returns each command with the JSON pointers of its reply and the type that Rook decodes: `s`tring, `n`umber,
+/// `b`oolean, `a`rray or `o`bject.
 fn calls() -> Vec<(Value, &'static str)> {
     let plain = |prefix: &str| json!({"prefix": prefix});
     let pool = |prefix: &str, more: Value| {
