@@ -1,4 +1,4 @@
-//! A MonCluster, as its owner sees it.
+//! A MonCluster, accessed as an administrator would.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::kube::{self, Kube};
 
-/// A MonCluster by name.
+/// A handle to a MonCluster, by name.
 #[derive(Debug, Clone)]
 pub(crate) struct Cluster {
     kube: Kube,
@@ -20,7 +20,7 @@ pub(crate) struct Cluster {
     pub(crate) name: String,
 }
 
-/// A member, of what status and pods say.
+/// A member, as the MonCluster's status lists it.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) name: String,
@@ -31,12 +31,12 @@ pub(crate) struct Member {
 }
 
 impl Cluster {
-    /// A cluster that may not exist yet.
+    /// Creates a handle. The cluster need not exist yet.
     pub(crate) fn new(kube: &Kube, namespace: &str, name: &str) -> Self {
         Self { kube: kube.clone(), namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
-    /// Asks for it.
+    /// Applies a MonCluster with this spec.
     pub(crate) fn apply(&self, spec: Value) -> Result<()> {
         let object = json!({
             "apiVersion": "moncluster.io/v1alpha1", "kind": "MonCluster",
@@ -46,20 +46,20 @@ impl Cluster {
         kube::feed(self.kubectl().args(["apply", "-f", "-"]), object.to_string().as_bytes()).map(drop)
     }
 
-    /// Changes its spec.
+    /// Patches the spec.
     pub(crate) fn patch(&self, spec: Value) -> Result<()> {
         let patch = json!({"spec": spec}).to_string();
         kube::ok(self.kubectl().args(["patch", "moncluster", &self.name, "--type=merge", "-p", &patch]))
             .map(drop)
     }
 
-    /// Scales it the way people do.
+    /// Scales the cluster with `kubectl scale`.
     pub(crate) fn scale(&self, replicas: usize) -> Result<()> {
         let replicas = format!("--replicas={replicas}");
         kube::ok(self.kubectl().args(["scale", "moncluster", &self.name, &replicas])).map(drop)
     }
 
-    /// The object, if there is one.
+    /// Returns the MonCluster object, if it exists.
     pub(crate) fn object(&self) -> Result<Option<Value>> {
         self.kube.find(&format!(
             "/apis/moncluster.io/v1alpha1/namespaces/{}/monclusters/{}",
@@ -67,13 +67,13 @@ impl Cluster {
         ))
     }
 
-    /// What it says about itself; nothing yet is an empty object.
+    /// Returns the status, which is null until the operator has written one.
     pub(crate) fn status(&self) -> Result<Value> {
         let object = self.object()?.with_context(|| format!("no MonCluster {}", self.name))?;
         Ok(object["status"].clone())
     }
 
-    /// Whether the status is about the present spec, a condition holds, and all of `size` members are in quorum.
+    /// Returns whether the cluster is Ready for the current spec, with all `size` members in quorum.
     pub(crate) fn is_full(&self, size: usize) -> Result<bool> {
         let object = self.object()?.unwrap_or_default();
         let status = &object["status"];
@@ -85,37 +85,37 @@ impl Cluster {
             && ready["observedGeneration"] == object["metadata"]["generation"])
     }
 
-    /// Waits until it is Ready with so many members; how long that took.
-    pub(crate) fn wait_full(&self, size: usize, patience: Duration) -> Result<Duration> {
+    /// Waits until the cluster is Ready with `size` members. Returns the time that took.
+    pub(crate) fn wait_full(&self, size: usize, timeout: Duration) -> Result<Duration> {
         let start = Instant::now();
-        let full = wait::until(&format!("{size} members in quorum"), patience, || {
+        let full = wait::until(&format!("{size} members in quorum"), timeout, || {
             Ok(self.is_full(size)?.then_some(()))
         });
         full.map_err(|error| self.explained(&error))?;
         Ok(start.elapsed())
     }
 
-    /// Waits until it is Ready with so many members and nothing is being done to it any more: a scenario that begins in
-    /// the midst of an operation would take what comes of that for its own.
-    pub(crate) fn wait_at_rest(&self, size: usize, patience: Duration) -> Result<()> {
-        wait::until(&format!("{size} members in quorum, and no operation"), patience, || {
+    /// Waits until the cluster is Ready with `size` members and no operation is running. A scenario that began
+    /// during an operation would mistake its effects for its own.
+    pub(crate) fn wait_at_rest(&self, size: usize, timeout: Duration) -> Result<()> {
+        wait::until(&format!("{size} members in quorum, and no operation"), timeout, || {
             let is_idle = self.status()?["operation"].is_null();
             Ok((is_idle && self.is_full(size)?).then_some(()))
         })
         .map_err(|error| self.explained(&error))
     }
 
-    /// Waits for a condition of the status.
+    /// Waits until `check` returns a value for the status.
     pub(crate) fn wait_status<T>(
         &self,
         what: &str,
-        patience: Duration,
-        mut ask: impl FnMut(&Value) -> Option<T>,
+        timeout: Duration,
+        mut check: impl FnMut(&Value) -> Option<T>,
     ) -> Result<T> {
-        wait::until(what, patience, || Ok(ask(&self.status()?))).map_err(|error| self.explained(&error))
+        wait::until(what, timeout, || Ok(check(&self.status()?))).map_err(|error| self.explained(&error))
     }
 
-    /// Members that vote.
+    /// Returns the voting members.
     pub(crate) fn members(&self) -> Result<Vec<Member>> {
         let status = self.status()?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -131,7 +131,7 @@ impl Cluster {
             .collect())
     }
 
-    /// The names of these, in order.
+    /// Returns the sorted names of the voting members.
     pub(crate) fn names(&self) -> Result<Vec<String>> {
         let mut names: Vec<_> = self.members()?.into_iter().map(|member| member.name).collect();
         names.sort();
@@ -143,7 +143,7 @@ impl Cluster {
         kube::ok(self.kubectl().args(words))
     }
 
-    /// The leader's name.
+    /// Returns the leader's name.
     pub(crate) fn leader(&self) -> Result<String> {
         self.wait_status("a leader", Duration::from_secs(30), |status| {
             status["quorum"]["leader"].as_str().map(str::to_owned)
@@ -155,7 +155,7 @@ impl Cluster {
         self.member(&leader)
     }
 
-    /// A member that does not lead.
+    /// Returns a member that is not the leader.
     pub(crate) fn peon(&self) -> Result<Member> {
         let leader = self.leader()?;
         self.members()?.into_iter().find(|member| member.name != leader).context("no peon")
@@ -168,7 +168,7 @@ impl Cluster {
             .with_context(|| format!("no mon.{name}"))
     }
 
-    /// A pod of the cluster; none when it is gone.
+    /// Returns a pod of the cluster, or `None` if it does not exist.
     pub(crate) fn pod(&self, name: &str) -> Result<Option<Value>> {
         self.kube.find(&format!("/api/v1/namespaces/{}/pods/{name}", self.namespace))
     }
@@ -178,7 +178,7 @@ impl Cluster {
         kube::ok(self.kubectl().args(["delete", "pod", name, "--wait=false"])).map(drop)
     }
 
-    /// Where clients find it, as whom.
+    /// Returns the addresses and the admin credentials for a client.
     pub(crate) fn target(&self) -> Result<Target> {
         let status = self.status()?;
         let monitors = monitor_addresses(status["endpoints"]["monHost"].as_str().unwrap_or_default());
@@ -191,7 +191,7 @@ impl Cluster {
         Ok(Target::new(monitors, admin, key.clone()))
     }
 
-    /// The keyring that clients are given.
+    /// Returns the client keyring from its Secret.
     pub(crate) fn keyring(&self) -> Result<String> {
         let status = self.status()?;
         let secret = status["endpoints"]["keyringSecretName"].as_str().context("status names no keyring")?;
@@ -201,7 +201,7 @@ impl Cluster {
         Ok(decoded)
     }
 
-    /// Writes a ceph.conf and a keyring for the stock tools.
+    /// Writes a ceph.conf and a keyring for Ceph's tools.
     pub(crate) fn write_configuration(&self, folder: &Path, seen_at: &Path) -> Result<()> {
         let status = self.status()?;
         let host = status["endpoints"]["monHost"].as_str().context("status names no mon_host")?;
@@ -216,24 +216,24 @@ impl Cluster {
         Ok(())
     }
 
-    /// What the monitors have said lately, those whose pods are still there.
+    /// Returns the last minute of the logs of the monitor pods that still exist.
     pub(crate) fn said_lately(&self) -> String {
         let all = ["logs", "--selector=moncluster.io/member", "--prefix", "--since=60s", "--tail=-1"];
-        let said = self.kubectl().args(all).output();
-        said.map(|said| String::from_utf8_lossy(&said.stdout).into_owned()).unwrap_or_default()
+        let output = self.kubectl().args(all).output();
+        output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
     }
 
-    /// An error with the story after it: summaries show only the first line.
+    /// Appends the diagnostics to an error. Summaries show only its first line.
     pub(crate) fn explained(&self, error: &anyhow::Error) -> anyhow::Error {
         anyhow::anyhow!("{error:#}\n{}", self.story())
     }
 
-    /// What there is to know when something did not happen.
+    /// Returns diagnostics for a failure: objects, status and events.
     pub(crate) fn story(&self) -> String {
         let mut text = String::from("the cluster:\n");
         let show = |words: &[&str]| {
-            let said = self.kubectl().args(words).output();
-            said.map(|said| String::from_utf8_lossy(&said.stdout).into_owned()).unwrap_or_default()
+            let output = self.kubectl().args(words).output();
+            output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
         };
         text.push_str(&show(&["get", "moncluster,pods,pvc", "-o", "wide"]));
         let status = self.status().unwrap_or_default();
@@ -266,7 +266,7 @@ impl Cluster {
     }
 }
 
-/// A condition of a status; null when it is not there.
+/// Returns a condition of a status, or null if it is missing.
 pub(crate) fn condition<'a>(status: &'a Value, kind: &str) -> &'a Value {
     let all = status["conditions"].as_array().map(Vec::as_slice).unwrap_or_default();
     all.iter().find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)

@@ -1,4 +1,4 @@
-//! What the operator does, step by step; `kubectl moncluster status -w` tells what happens meanwhile.
+//! A step-by-step demo of the operator. `kubectl moncluster status -w` shows the progress meanwhile.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -13,12 +13,12 @@ use crate::kube::{self, Kube};
 use crate::lab;
 use crate::world::{CHART, OPERATORS};
 
-/// For everything that may have to pull images first.
+/// Timeout for steps that may have to pull images first.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// Shows everything, on a lab that is up or on the cluster that `KUBECONFIG` names.
+/// Runs the demo, on a running lab or on the cluster that `KUBECONFIG` names.
 pub(crate) fn demo(kube: &Kube) -> Result<()> {
-    say("A Kubernetes");
+    say("A Kubernetes cluster");
     show(kube.kubectl().args(["get", "nodes"]))?;
 
     say("helm install: the operator, two replicas");
@@ -68,7 +68,7 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
                 })
             })?;
         }
-        _ => println!("    (nodes of a cluster that is not ours are left alone)"),
+        _ => println!("    (skipped: nodes are killed only in the lab)"),
     }
     show(cluster.kubectl().args(["get", "moncluster,pods", "-o", "wide"]))?;
     wait::until("the operation to end", PATIENCE, || {
@@ -82,7 +82,7 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
     Ok(())
 }
 
-/// The plugin, telling what changes until it is dropped.
+/// The kubectl plugin, which prints status changes until it is dropped.
 struct Watcher(Child);
 
 impl Watcher {
@@ -90,7 +90,7 @@ impl Watcher {
         // Flags of a plugin come after its name.
         let mut command = kube.kubectl();
         command.args(["moncluster", "status", "-c", &cluster.name, "-n", &cluster.namespace, "-w"]);
-        // Not the terminal itself, where it would keep to the top and paint over our steps.
+        // Pipe its output: on a terminal it would redraw the screen over the demo's steps.
         let mut child = command.stdout(Stdio::piped()).spawn().context("cannot start kubectl moncluster")?;
         let screens = child.stdout.take().context("kubectl moncluster has no output")?;
         std::thread::spawn(move || {
@@ -101,16 +101,16 @@ impl Watcher {
         Ok(Self(child))
     }
 
-    /// Ends it; an error when it has ended before.
+    /// Stops the plugin. Fails if it has already exited.
     fn end(&mut self) -> Result<()> {
-        ensure!(self.0.try_wait()?.is_none(), "kubectl moncluster status -w ended by itself");
-        self.0.kill().context("cannot end kubectl moncluster")
+        ensure!(self.0.try_wait()?.is_none(), "kubectl moncluster status -w exited unexpectedly");
+        self.0.kill().context("cannot stop kubectl moncluster")
     }
 }
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

@@ -1,4 +1,4 @@
-//! A cluster through its command line: our own in network namespaces, or the one that `KUBECONFIG` names.
+//! Access to a Kubernetes cluster through kubectl: the local lab, or the cluster that `KUBECONFIG` names.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::Places;
 use crate::lab::Lab;
 
-/// The cluster.
+/// A Kubernetes cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct Kube {
     lab: Option<Lab>,
@@ -19,47 +19,47 @@ pub(crate) struct Kube {
 }
 
 impl Kube {
-    /// The cluster that the environment chooses.
+    /// Selects the cluster according to `KUBECONFIG`.
     pub(crate) fn of(places: &Places) -> Result<Self> {
         let existing = std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty());
         let lab = (!existing).then(|| Lab::new(&places.programs));
         Ok(Self { lab, places: places.clone() })
     }
 
-    /// Our own lab, if that is what we use.
+    /// Returns the local lab, if it is used.
     pub(crate) fn lab(&self) -> Option<&Lab> {
         self.lab.as_ref()
     }
 
-    /// Image archives that the nodes of a lab need.
+    /// Returns the image archives that the nodes of a lab need.
     pub(crate) fn images(&self) -> Result<Vec<PathBuf>> {
         let image = self.places.image.clone().context("no image: start this through cargo xtask k8s")?;
         Ok(vec![self.places.programs.join("pause.tar"), image])
     }
 
-    /// kubectl as the administrator; its plugins are found.
+    /// Builds a kubectl command for the administrator, with the plugin on its PATH.
     pub(crate) fn kubectl(&self) -> Command {
         self.client("kubectl")
     }
 
-    /// helm as the administrator.
+    /// Builds a helm command for the administrator.
     pub(crate) fn helm(&self) -> Command {
         let mut helm = self.client("helm");
-        // Nothing is looked up in charts or caches of the user.
+        // Keep helm away from the user's charts and caches.
         helm.env("HELM_CACHE_HOME", std::env::temp_dir().join("moncluster-helm"));
         helm
     }
 
-    /// A read of the API server: the path of a resource.
+    /// Reads a resource path from the API server.
     pub(crate) fn get(&self, path: &str) -> Result<Value> {
         let text = match &self.lab {
             Some(lab) => lab.get(path)?,
             None => ok(self.kubectl().args(["get", "--raw", path]))?,
         };
-        serde_json::from_str(&text).with_context(|| format!("GET {path}: no JSON"))
+        serde_json::from_str(&text).with_context(|| format!("GET {path}: invalid JSON"))
     }
 
-    /// The same, with nothing where there is no such object.
+    /// Like `get`, but returns `None` if the object does not exist.
     pub(crate) fn find(&self, path: &str) -> Result<Option<Value>> {
         match self.get(path) {
             Ok(value) => Ok(Some(value)),
@@ -76,8 +76,8 @@ impl Kube {
                 command
             }
             None => {
-                let ours = self.places.programs.join(name);
-                Command::new(if ours.exists() { ours.into_os_string() } else { OsString::from(name) })
+                let built = self.places.programs.join(name);
+                Command::new(if built.exists() { built.into_os_string() } else { OsString::from(name) })
             }
         };
         let path = std::env::var_os("PATH").unwrap_or_default();
@@ -89,7 +89,7 @@ impl Kube {
     }
 }
 
-/// Runs a command with an input; what it prints.
+/// Runs a command with `input`, and returns its output.
 pub(crate) fn feed(command: &mut Command, input: &[u8]) -> Result<String> {
     let mut child = command
         .stdin(Stdio::piped())
@@ -98,15 +98,15 @@ pub(crate) fn feed(command: &mut Command, input: &[u8]) -> Result<String> {
         .spawn()
         .with_context(|| format!("cannot start {command:?}"))?;
     child.stdin.take().context("no pipe")?.write_all(input)?;
-    let said = child.wait_with_output()?;
-    if !said.status.success() {
+    let output = child.wait_with_output()?;
+    if !output.status.success() {
         let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
-        bail!("{}: {}", words.join(" "), String::from_utf8_lossy(&said.stderr).trim());
+        bail!("{}: {}", words.join(" "), String::from_utf8_lossy(&output.stderr).trim());
     }
-    Ok(String::from_utf8_lossy(&said.stdout).into_owned())
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Runs a command that must succeed; what it prints.
+/// Runs a command that must succeed, and returns its output.
 pub(crate) fn ok(command: &mut Command) -> Result<String> {
     feed(command, &[])
 }

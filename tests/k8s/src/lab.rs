@@ -1,14 +1,15 @@
-//! A Kubernetes cluster of several nodes on this machine: real programs, each node in a network namespace of its own.
+//! The lab: a multi-node Kubernetes cluster on this machine. It runs the real programs, each node in its own
+//! network namespace.
 //!
 //! ```text
 //!   mcl-ctl                          mcl-n1                    mcl-n2 ...
 //!   etcd, kube-apiserver,            containerd, kubelet,
 //!   controller-manager, scheduler,   kube-proxy, pods
-//!   kube-proxy (for our clients)     10.77.0.11
+//!   kube-proxy (for test clients)    10.77.0.11
 //!   10.77.0.1 --- bridge ---- c1 --- eth0   pods 10.88.1.0/24
 //! ```
-//! Nothing leads out of the namespaces, so nothing in them is reachable from elsewhere. Names in the cluster are
-//! not resolved: nothing of ours asks for any. Pod disks are folders, given out as local volumes.
+//! No route leaves the namespaces, so nothing in them is reachable from outside. There is no cluster DNS, which
+//! moncluster does not need. Pod disks are directories, provided as local volumes.
 
 mod cgroup;
 mod control_plane;
@@ -36,25 +37,25 @@ use rustix::thread::LinkNameSpaceType;
 pub(crate) use disk::empty;
 pub(crate) use network::is_dual_stack;
 
-/// Where a lab keeps its files, and which programs it runs.
+/// The lab's data directory and the directory of its programs.
 #[derive(Debug, Clone)]
 pub(crate) struct Lab {
     folder: PathBuf,
     programs: PathBuf,
 }
 
-/// One lab per machine: its namespaces have names.
+/// The lab's data directory. There is one lab per machine, because its network namespaces have fixed names.
 const FOLDER: &str = "/var/tmp/moncluster-k8s";
-/// The namespace of the control plane and of our clients.
+/// The network namespace of the control plane and the test clients.
 const CONTROL: &str = "mcl-ctl";
 
 impl Lab {
-    /// The machine's lab; it may be down.
+    /// Returns a handle to the machine's lab, which may be down.
     pub(crate) fn new(programs: &Path) -> Self {
         Self { folder: PathBuf::from(FOLDER), programs: programs.to_owned() }
     }
 
-    /// Why no lab can run here; none when it can.
+    /// Returns the reason why no lab can run here, or `None` if one can.
     pub(crate) fn obstacle(&self) -> Option<String> {
         if !rustix::process::geteuid().is_root() {
             return Some("network namespaces and containers need root".to_owned());
@@ -74,19 +75,19 @@ impl Lab {
         network::obstacle().or_else(cgroup::obstacle)
     }
 
-    /// Keeps others from changing the lab while the answer lives.
+    /// Locks the lab against other commands until the returned file is dropped.
     pub(crate) fn lock(&self) -> Result<File> {
         let file = File::create(self.folder.with_extension("lock"))?;
-        ensure!(file.try_lock().is_ok(), "another command uses the lab: wait for it to end");
+        ensure!(file.try_lock().is_ok(), "another command uses the lab: wait for it to finish");
         Ok(file)
     }
 
-    /// Starts everything, from nothing. What is left of another lab is removed first. It is tried twice: of many starts
-    /// one saw a node that was never ready, and none of this is what is tested.
+    /// Starts the lab from scratch, after removing the leftovers of an earlier one. Retries once: in one of many
+    /// starts a node never became ready, and the lab is not what is under test.
     pub(crate) fn up(&self, nodes: usize, images: &[PathBuf]) -> Result<()> {
         ensure!((1..=9).contains(&nodes), "a lab has 1 to 9 nodes");
         let Err(error) = self.start(nodes, images) else { return Ok(()) };
-        println!("the Kubernetes did not come up: {error:#}\n{}\nonce more, from nothing", self.story(nodes));
+        println!("the Kubernetes cluster did not come up: {error:#}\n{}\nretrying from scratch", self.story(nodes));
         self.start(nodes, images)
     }
 
@@ -113,24 +114,24 @@ impl Lab {
         self.wait_for_nodes(nodes)
     }
 
-    /// Ends everything that `up` started and removes what it made. Does nothing where there is nothing.
+    /// Stops everything that `up` started and removes what it created. Does nothing if the lab is down.
     pub(crate) fn down(&self) -> Result<()> {
         leftovers::remove(&self.folder)
     }
 
-    /// How many nodes it has; none when it is down.
+    /// Returns the number of nodes, or `None` if the lab is down.
     pub(crate) fn nodes(&self) -> Option<usize> {
         let alive = process::is_running(&self.folder, "apiserver");
         alive.then(|| fs::read_to_string(self.path("nodes")).ok()?.trim().parse().ok()).flatten()
     }
 
-    /// A node dies whole: its cable is cut and every process of it killed. The Node object stays.
+    /// Kills a node: disconnects it and kills all its processes. The Node object stays.
     pub(crate) fn kill_node(&self, number: usize) -> Result<()> {
         network::cut(number)?;
         node::kill(self, number)
     }
 
-    /// A dead node is switched on again, with the disks it had.
+    /// Restarts a dead node with its old disks.
     pub(crate) fn return_node(&self, number: usize) -> Result<()> {
         node::kill(self, number)?;
         node::clear_memory(self, number)?;
@@ -139,22 +140,22 @@ impl Lab {
         node::join(self, number, &[])
     }
 
-    /// Whether a node's programs run.
+    /// Returns whether a node's kubelet is running.
     pub(crate) fn node_runs(&self, number: usize) -> bool {
         process::is_running(&self.folder, &format!("n{number}.kubelet"))
     }
 
-    /// Cuts a node's cable; everything on it goes on.
+    /// Disconnects a node from the network. Its processes keep running.
     pub(crate) fn cut(&self, number: usize) -> Result<()> {
         network::cut(number)
     }
 
-    /// Plugs it in again.
+    /// Reconnects a node.
     pub(crate) fn mend(&self, number: usize) -> Result<()> {
         network::mend(number)
     }
 
-    /// Gives one more name to an image that all nodes have.
+    /// Adds a tag to an image on all nodes.
     pub(crate) fn tag_image(&self, image: &str, name: &str) -> Result<()> {
         let nodes = self.nodes().context("the lab is down")?;
         (1..=nodes).try_for_each(|number| {
@@ -163,7 +164,7 @@ impl Lab {
         })
     }
 
-    /// The process of a container; none when it does not run.
+    /// Returns the process of a container, or `None` if it is not running.
     pub(crate) fn container_process(&self, node: usize, id: &str) -> Result<Option<Pid>> {
         let tasks = output(node::ctr(self, node).args(["tasks", "ls"]))?;
         let line = tasks.lines().find(|line| line.starts_with(id) && line.contains("RUNNING"));
@@ -171,7 +172,8 @@ impl Lab {
         Ok(pid.and_then(Pid::from_raw))
     }
 
-    /// Moves the calling thread, and all that it starts from now on, into the namespace of the control plane.
+    /// Moves the calling thread, and everything that it starts from now on, into the control plane's network
+    /// namespace.
     pub(crate) fn enter(&self) -> Result<()> {
         let namespace = File::open(format!("/run/netns/{CONTROL}"))?;
         let kind = Some(LinkNameSpaceType::Network);
@@ -179,40 +181,40 @@ impl Lab {
             .context("cannot enter the lab's network")
     }
 
-    /// The network of a machine that is no node: the path of its namespace. It reaches load balancers, and nothing else of
-    /// the cluster.
+    /// Returns the network namespace path of a machine outside the cluster. It reaches only the load balancers.
     pub(crate) fn outside(&self) -> Result<PathBuf> {
         Ok(Path::new("/run/netns").join(network::make_outside()?))
     }
 
-    /// The folder behind a local volume, by the volume's name.
+    /// Returns the directory behind a local volume.
     pub(crate) fn disk(&self, volume: &str) -> Result<PathBuf> {
         disk::folder(self, volume)
     }
 
-    /// Makes volumes again that a scenario has deleted.
+    /// Recreates the PVs that a scenario has deleted.
     pub(crate) fn restore_disks(&self) -> Result<()> {
         disk::make(self, self.nodes().context("the lab is down")?)
     }
 
-    /// Makes volumes that were given back available again, empty.
+    /// Wipes released PVs and makes them available again.
     pub(crate) fn recycle_disks(&self) -> Result<()> {
         disk::recycle(self)
     }
 
-    /// The administrator's configuration for clients.
+    /// Returns the path of the administrator's kubeconfig.
     pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.path("pki/admin.kubeconfig")
     }
 
-    /// kubectl as the administrator. Works from wherever the caller is.
+    /// Builds a kubectl command for the administrator. Works from any network namespace.
     pub(crate) fn kubectl(&self) -> Command {
         let mut command = self.inside(&self.program("kubectl"));
         command.env("KUBECONFIG", self.kubeconfig());
         command
     }
 
-    /// Reads from the API server. Scenarios do so five times a second: a kubectl for each would take half a core.
+    /// Reads from the API server. Scenarios do so five times a second, and running kubectl for each would take half
+    /// a core.
     pub(crate) fn get(&self, path: &str) -> Result<String> {
         let mut socket = UnixStream::connect(self.path(control_plane::API_SOCKET))?;
         socket.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
@@ -223,14 +225,14 @@ impl Lab {
         }
     }
 
-    /// A program that runs in the namespace of the control plane.
+    /// Builds a command that runs in the control plane's network namespace.
     pub(crate) fn inside(&self, program: &Path) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{CONTROL}")).arg(program);
         command
     }
 
-    /// One of the lab's programs.
+    /// Returns the path of one of the lab's programs.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
         self.programs.join(name)
     }
@@ -239,11 +241,11 @@ impl Lab {
         self.folder.join(name)
     }
 
-    /// What there is to know when it did not come up: the nodes, and how the logs of each end.
+    /// Returns diagnostics for a failed start: the nodes, and the last lines of their logs.
     fn story(&self, nodes: usize) -> String {
-        let said = self.kubectl().args(["get", "nodes"]).output();
+        let result = self.kubectl().args(["get", "nodes"]).output();
         let mut text =
-            said.map(|said| String::from_utf8_lossy(&said.stdout).into_owned()).unwrap_or_default();
+            result.map(|result| String::from_utf8_lossy(&result.stdout).into_owned()).unwrap_or_default();
         for number in 1..=nodes {
             for program in ["containerd", "kubelet"] {
                 let name = format!("n{number}.{program}.log");
@@ -259,19 +261,19 @@ impl Lab {
 
     fn wait_for_nodes(&self, nodes: usize) -> Result<()> {
         wait::until("all nodes to be ready", Duration::from_secs(90), || {
-            let said = self.kubectl().args(["get", "nodes", "--no-headers"]).output()?;
-            let text = String::from_utf8_lossy(&said.stdout).into_owned();
+            let result = self.kubectl().args(["get", "nodes", "--no-headers"]).output()?;
+            let text = String::from_utf8_lossy(&result.stdout).into_owned();
             Ok((text.lines().filter(|line| line.contains(" Ready ")).count() == nodes).then_some(()))
         })
     }
 }
 
-/// A node's name.
+/// Returns a node's name.
 pub(crate) fn node_name(number: usize) -> String {
     format!("n{number}")
 }
 
-/// A node's number, by its name.
+/// Parses a node's number from its name.
 pub(crate) fn node_number(name: &str) -> Result<usize> {
     let number = name.strip_prefix('n').and_then(|number| number.parse().ok());
     number.with_context(|| format!("no node {name}: they are n1, n2, ..."))
@@ -282,13 +284,13 @@ fn run(command: &mut Command) -> Result<()> {
     output(command).map(drop)
 }
 
-/// Runs a command that must succeed, for what it prints.
+/// Runs a command that must succeed, and returns its output.
 fn output(command: &mut Command) -> Result<String> {
-    let said = command.output().with_context(|| format!("cannot start {command:?}"))?;
-    if !said.status.success() {
-        bail!("{command:?}: {}", String::from_utf8_lossy(&said.stderr).trim());
+    let result = command.output().with_context(|| format!("cannot start {command:?}"))?;
+    if !result.status.success() {
+        bail!("{command:?}: {}", String::from_utf8_lossy(&result.stderr).trim());
     }
-    Ok(String::from_utf8_lossy(&said.stdout).into_owned())
+    Ok(String::from_utf8_lossy(&result.stdout).into_owned())
 }
 
 fn on_path(program: &str) -> bool {

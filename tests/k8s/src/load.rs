@@ -1,8 +1,8 @@
-//! Clients that write and read all the time, through the stock protocol, and remember every answer.
+//! Clients that continuously write and read over Ceph's protocol, and record every reply.
 //!
-//! Each writer has a register of its own and a monitor that it likes best, so that at most one of them is connected to
-//! whatever is taken away; a reader looks at all registers. In the end the history must be linearizable, which includes
-//! that no acknowledged write is lost.
+//! Each writer has its own register and its own preferred monitor, so that at most one writer is connected to a
+//! failing monitor. A reader reads all registers. At the end the history must be linearizable, which implies that
+//! no acknowledged write is lost.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,17 +17,17 @@ use mon_sim::history::{Action, History, Key, Operation, Outcome, Value};
 use serde_json::json;
 use tokio::sync::watch;
 
-/// Writers, one for each monitor of the usual cluster.
+/// Number of writers: one for each monitor of the usual cluster.
 const WRITERS: u64 = 3;
-/// Pause between two operations of a client: enough to see gaps of a tenth of a second, little enough that a small
-/// machine has time for everything else.
+/// Pause between two operations of a client: short enough to detect gaps of 0.1 s, long enough to leave a small
+/// machine time for everything else.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Silence after which clients leave a monitor: shorter than usual, because a dead node says nothing.
+/// Keepalive interval and timeout. They are shorter than usual, because a dead node sends no reset.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(300), Duration::from_millis(1000));
-/// How long the last operations may take when all is well again.
+/// Timeout for the last operations, once the cluster is healthy again.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Clients at work.
+/// The running clients.
 #[derive(Debug)]
 pub(crate) struct Load {
     stop: watch::Sender<bool>,
@@ -35,13 +35,13 @@ pub(crate) struct Load {
     thread: Option<JoinHandle<Result<()>>>,
 }
 
-/// What clients share.
+/// State shared by the clients.
 #[derive(Debug)]
 struct Shared {
-    /// What the names of the registers begin with: no load sees what another wrote.
+    /// Prefix of the register names, unique to each load.
     registers: String,
     start: Instant,
-    /// The same moment by the wall's clock.
+    /// `start` as wall-clock time.
     started: SystemTime,
     seen: Mutex<Seen>,
 }
@@ -56,17 +56,17 @@ impl Shared {
     }
 }
 
-/// What they have seen.
+/// The clients' observations.
 #[derive(Debug, Default)]
 struct Seen {
     history: Vec<Operation>,
-    /// When acknowledgements of writes arrived, whose ever.
+    /// Arrival times of the write acknowledgements of all clients.
     acks: Vec<Duration>,
-    /// Errors that monitors answered, by text.
+    /// Counts of the monitors' error replies, by text.
     errors: BTreeMap<String, usize>,
 }
 
-/// What came of a load.
+/// The result of a load.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Summary {
     /// Acknowledged writes.
@@ -96,19 +96,19 @@ impl Load {
         moncluster_wait::until("the first write", PATIENCE, || {
             if load.thread.as_ref().is_some_and(JoinHandle::is_finished) {
                 load.join()?;
-                bail!("the clients ended before they wrote anything");
+                bail!("the clients exited before they wrote anything");
             }
             Ok((!load.shared.seen().acks.is_empty()).then_some(()))
         })?;
         Ok(load)
     }
 
-    /// This moment, for [`Load::longest_gap`] and [`Load::writes_after`].
+    /// Returns the current time, for [`Load::longest_gap`] and [`Load::writes_after`].
     pub(crate) fn now(&self) -> Duration {
         self.shared.start.elapsed()
     }
 
-    /// The longest time between two acknowledged writes since a moment; what lasts counts, too.
+    /// Returns the longest time between two acknowledged writes after `since`, including a gap that is still open.
     pub(crate) fn longest_gap(&self, since: Duration) -> Duration {
         let seen = self.shared.seen();
         let after = seen.acks.iter().copied().filter(|ack| *ack >= since);
@@ -117,15 +117,15 @@ impl Load {
         moments.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max().unwrap_or_default()
     }
 
-    /// The sum of the times without a write since a moment that were longer than `least`.
+    /// Returns the sum of the write gaps after `since` that were longer than `least`.
     pub(crate) fn gaps_over(&self, since: Duration, least: Duration) -> Duration {
         let seen = self.shared.seen();
         let after: Vec<Duration> = seen.acks.iter().copied().filter(|ack| *ack >= since).collect();
         after.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).filter(|gap| *gap > least).sum()
     }
 
-    /// The times without a write since a moment that were longer than `least`: how long, and when they began, as the logs
-    /// of the pods tell time.
+    /// Formats the write gaps after `since` that were longer than `least`, each with its length and its start in
+    /// the time format of the pod logs.
     pub(crate) fn gaps(&self, since: Duration, least: Duration) -> Vec<String> {
         let seen = self.shared.seen();
         let after: Vec<Duration> = seen.acks.iter().copied().filter(|ack| *ack >= since).collect();
@@ -140,18 +140,18 @@ impl Load {
         long.map(|(moment, gap)| format!("{:.2} s from {}", gap.as_secs_f64(), began(moment))).collect()
     }
 
-    /// How long after a moment a write was acknowledged that was asked for after it; none if there is none yet.
+    /// Returns the time from `moment` to the next acknowledged write, or `None` if there is none yet.
     pub(crate) fn writes_after(&self, moment: Duration) -> Option<Duration> {
         let seen = self.shared.seen();
         seen.acks.iter().find(|ack| **ack > moment).map(|ack| *ack - moment)
     }
 
     fn join(&mut self) -> Result<()> {
-        let thread = self.thread.take().context("the load was ended before")?;
+        let thread = self.thread.take().context("the load was already stopped")?;
         thread.join().map_err(|_| anyhow::anyhow!("a client panicked"))?
     }
 
-    /// Ends the clients after a last look at everything, and checks what they saw.
+    /// Stops the clients after a final read of all registers, and checks their history.
     pub(crate) fn finish(mut self) -> Result<Summary> {
         self.stop.send_replace(true);
         self.join()?;
@@ -178,7 +178,7 @@ impl Drop for Load {
     }
 }
 
-/// All clients, until they are told to stop and have read everything once more.
+/// Runs all clients until they are stopped, then reads every register once more.
 async fn clients(target: Target, shared: Arc<Shared>, stopped: watch::Receiver<bool>) -> Result<()> {
     let mut tasks = tokio::task::JoinSet::new();
     for key in 0..WRITERS {
@@ -199,14 +199,14 @@ async fn clients(target: Target, shared: Arc<Shared>, stopped: watch::Receiver<b
 }
 
 async fn open(target: &Target, first: Option<usize>) -> Result<Client> {
-    // What is not answered when a connection ends they send again, as stock clients do.
+    // Unanswered requests are resent after a reconnect, as Ceph's clients do.
     let target = Target { keepalive: KEEPALIVE, connect_timeout: KEEPALIVE.1, first, ..target.clone() };
     Ok(Client::open(target).await?)
 }
 
 async fn write(client: Client, key: u64, shared: Arc<Shared>, stopped: watch::Receiver<bool>) -> Result<()> {
     let mut pace = pace();
-    // Every write of every writer of every load has a value of its own.
+    // Every write of every writer has a unique value.
     for count in 0_u64.. {
         if *stopped.borrow() {
             break;
@@ -224,7 +224,7 @@ async fn write(client: Client, key: u64, shared: Arc<Shared>, stopped: watch::Re
                 seen.acks.push(returned);
                 Outcome::Written
             }
-            // The client has another global id and could not send it again.
+            // The client has a new global ID and could not resend the write.
             Err(ClientError::Lost) => Outcome::Unknown,
             Err(error) => return Err(error.into()),
             Ok(reply) => {
@@ -287,10 +287,11 @@ async fn look(client: &Client, key: u64, shared: &Shared) -> Result<()> {
     Ok(())
 }
 
-/// What happened to a register in the seconds before an operation's end, and who wrote what it was told.
+/// Formats the operations on a register in the seconds before `stuck` returned, and the write of the value that it
+/// read.
 fn before(history: &[Operation], stuck: &Operation) -> String {
     const RECENT: Duration = Duration::from_secs(2);
-    let told = |operation: &Operation| match (operation.action, stuck.outcome) {
+    let wrote_value = |operation: &Operation| match (operation.action, stuck.outcome) {
         (Action::Write(value), Outcome::Held(Some(held))) => value == held,
         _ => false,
     };
@@ -298,7 +299,7 @@ fn before(history: &[Operation], stuck: &Operation) -> String {
         operation.invoked <= stuck.returned && operation.returned + RECENT >= stuck.invoked
     };
     let of_it = history.iter().filter(|operation| operation.key == stuck.key);
-    let lines = of_it.filter(|operation| told(operation) || recent(operation));
+    let lines = of_it.filter(|operation| wrote_value(operation) || recent(operation));
     lines.map(|operation| format!("    {operation:?}\n")).collect()
 }
 

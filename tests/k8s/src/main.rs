@@ -1,7 +1,7 @@
-//! The operator on a real Kubernetes: a cluster in network namespaces, and scenarios. `cargo xtask k8s` builds what is
-//! needed and runs this.
+//! Tests of the operator on real Kubernetes: a cluster in network namespaces, and scenarios. `cargo xtask k8s`
+//! builds the prerequisites and runs this.
 //!
-//! With `KUBECONFIG` set, the cluster that it names is used instead of one of our own.
+//! If `KUBECONFIG` is set, the cluster that it names is used instead of the local lab.
 
 mod cluster;
 mod demo;
@@ -29,7 +29,7 @@ use crate::world::World;
 #[derive(Parser)]
 #[command(
     name = "cargo xtask k8s",
-    about = "A real Kubernetes on this machine, and the operator's scenarios on it",
+    about = "Run a real Kubernetes cluster on this machine, and the operator's scenarios on it",
     after_help = "Examples:\n  \
         cargo xtask k8s up\n  \
         cargo xtask k8s kubectl get pods -A\n  \
@@ -42,16 +42,16 @@ struct Arguments {
     command: Command,
 }
 
-/// Where things are that `cargo xtask` has made.
+/// Paths of the artifacts that `cargo xtask` has built.
 #[derive(clap::Args, Debug, Clone)]
 pub(crate) struct Places {
-    /// The folder with the programs of Kubernetes.
+    /// Directory with the Kubernetes binaries.
     #[arg(long, hide = true)]
     programs: PathBuf,
-    /// The root with stock Ceph.
+    /// Path of the Ceph root.
     #[arg(long, hide = true)]
     stock: PathBuf,
-    /// The folder with kubectl-moncluster.
+    /// Directory with kubectl-moncluster.
     #[arg(long, hide = true)]
     plugins: PathBuf,
     /// The container image.
@@ -61,88 +61,88 @@ pub(crate) struct Places {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start a cluster on this machine, from nothing.
+    /// Start a new cluster on this machine.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s up\n  \
         cargo xtask k8s up --nodes 3")]
     Up {
-        /// How many nodes.
+        /// Number of nodes.
         #[arg(long, default_value_t = NODES)]
         nodes: usize,
     },
-    /// End it, and remove what it left.
+    /// Stop the cluster and remove its files.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s down")]
     Down,
-    /// Show its nodes and pods.
+    /// Show the cluster's nodes and pods.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s status")]
     Status,
-    /// A node dies whole: its cable is cut, every process of it is killed.
+    /// Kill a node: disconnect it and kill all its processes.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s node-kill n2")]
     NodeKill {
-        /// n1, n2, ...
+        /// The node: n1, n2, ...
         node: String,
     },
-    /// It is switched on again.
+    /// Restart a killed node.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s node-return n2")]
     NodeReturn {
-        /// n1, n2, ...
+        /// The node: n1, n2, ...
         node: String,
     },
-    /// A node's cable is cut; everything on it goes on.
+    /// Disconnect a node from the network. Its processes keep running.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s partition n3")]
     Partition {
-        /// n1, n2, ...
+        /// The node: n1, n2, ...
         node: String,
     },
-    /// It is plugged in again.
+    /// Reconnect a partitioned node.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s heal n3")]
     Heal {
-        /// n1, n2, ...
+        /// The node: n1, n2, ...
         node: String,
     },
-    /// Run the scenarios, on a cluster that is made for it and ended afterwards (`KEEP=1`: left as it is).
+    /// Run the scenarios on a new cluster, which is removed afterwards unless `KEEP=1` is set.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s test\n  \
-        cargo xtask k8s test --part gate        those that the gate runs\n  \
-        KEEP=1 cargo xtask k8s test drain       those whose name contains it")]
+        cargo xtask k8s test --part gate        the gate's scenarios\n  \
+        KEEP=1 cargo xtask k8s test drain       scenarios whose name contains 'drain'")]
     Test {
-        /// Only those whose name contains this.
+        /// Run only the scenarios whose name contains this.
         #[arg(default_value = "")]
         filter: String,
-        /// Only those that the gate runs, or only the others.
+        /// Run only the gate's scenarios, or only the others.
         #[arg(long)]
         part: Option<Part>,
     },
-    /// Show what the operator does, on a cluster that is made for it (`KEEP=1`: left up), or on that of KUBECONFIG.
+    /// Run a demo of the operator on a new cluster (`KEEP=1` leaves it up), or on the one that KUBECONFIG names.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s demo")]
     Demo,
-    /// kubectl as the administrator, with our plugin.
+    /// Run kubectl as the administrator, with the moncluster plugin.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s kubectl get pods -A\n  \
         cargo xtask k8s kubectl moncluster status")]
     Kubectl {
-        /// What kubectl is asked for.
+        /// Arguments for kubectl.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// helm as the administrator.
+    /// Run helm as the administrator.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s helm list -A")]
     Helm {
-        /// What helm is asked for.
+        /// Arguments for helm.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
 }
 
-/// Five for the largest cluster of the scenarios.
+/// Default number of nodes, enough for the largest cluster of the scenarios.
 const NODES: usize = 5;
 
 fn main() -> ExitCode {
@@ -162,7 +162,7 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
         Command::Up { nodes } => {
             let lab = own(&kube)?;
             if let Some(obstacle) = lab.obstacle() {
-                bail!("no Kubernetes can run here: {obstacle}");
+                bail!("cannot run Kubernetes here: {obstacle}");
             }
             let _lock = lab.lock()?;
             lab.up(nodes, &kube.images()?)?;
@@ -190,7 +190,7 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs scenarios. Without `KEEP`, in a lab of their own from nothing; with it, in the one that is up.
+/// Runs scenarios in a new lab or, with `KEEP`, in the running one.
 fn test(kube: &Kube, places: &Places, choice: &Choice) -> Result<ExitCode> {
     let keep = std::env::var_os("KEEP").is_some();
     let world = World { kube: kube.clone(), timings: Timings::default(), stock: places.stock.clone() };
@@ -205,9 +205,9 @@ fn test(kube: &Kube, places: &Places, choice: &Choice) -> Result<ExitCode> {
     if !keep || lab.nodes().is_none() {
         let start = std::time::Instant::now();
         lab.up(NODES, &kube.images()?)?;
-        println!("a Kubernetes of {NODES} nodes: {:.0} s", start.elapsed().as_secs_f64());
+        println!("started Kubernetes with {NODES} nodes: {:.0} s", start.elapsed().as_secs_f64());
     }
-    // From here on we are where services have their addresses.
+    // From here on this thread runs in the namespace where Service addresses are routed.
     lab.enter()?;
     let ok = runner::run(&world, choice);
     if !keep {
@@ -219,7 +219,7 @@ fn test(kube: &Kube, places: &Places, choice: &Choice) -> Result<ExitCode> {
 fn show(kube: &Kube) -> Result<()> {
     let Some(lab) = kube.lab() else { return demo::demo(kube) };
     if let Some(obstacle) = lab.obstacle() {
-        bail!("no Kubernetes can run here: {obstacle}; set KUBECONFIG to use one that exists");
+        bail!("cannot run Kubernetes here: {obstacle}; set KUBECONFIG to use an existing cluster");
     }
     let _lock = lab.lock()?;
     lab.up(NODES, &kube.images()?)?;
@@ -231,7 +231,7 @@ fn show(kube: &Kube) -> Result<()> {
 }
 
 fn own(kube: &Kube) -> Result<&Lab> {
-    kube.lab().context("KUBECONFIG names a cluster that is not ours to change: unset it")
+    kube.lab().context("this command changes only the local lab: unset KUBECONFIG")
 }
 
 fn status(kube: &Kube) -> Result<()> {

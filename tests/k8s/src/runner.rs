@@ -1,4 +1,4 @@
-//! Runs scenarios one after the other and prints a line for each, in the form of the standard test harness.
+//! Runs scenarios one after the other and prints a line for each, in the format of the standard test harness.
 
 use std::time::Instant;
 
@@ -7,19 +7,20 @@ use anyhow::Result;
 use crate::scenario::{self, Part, Scenario};
 use crate::world::World;
 
-/// Which scenarios.
+/// The selection of scenarios to run.
 #[derive(Debug, Clone)]
 pub(crate) struct Choice {
-    /// Words of which one must be in the name, separated by commas.
+    /// Comma-separated words, one of which must be in the name.
     pub(crate) filter: String,
-    /// None for all.
+    /// `None` selects all.
     pub(crate) part: Option<Part>,
 }
 
-/// After so many failures in a row the cluster or the image is broken, and each further scenario would wait minutes for nothing.
+/// After this many consecutive failures the cluster or the image is broken, and each further scenario would wait
+/// minutes in vain.
 const FAILURES_IN_A_ROW_MAX: usize = 3;
 
-/// Runs what matches; true when nothing failed.
+/// Runs the selected scenarios. Returns `true` if none failed.
 pub(crate) fn run(world: &World, choice: &Choice) -> bool {
     let (mut failures, mut in_a_row) = (Vec::new(), 0);
     for scenario in choice.scenarios() {
@@ -60,24 +61,24 @@ impl Choice {
     }
 }
 
-/// Why a scenario cannot run here.
+/// Returns the reason why a scenario cannot run here, if any.
 fn obstacle(world: &World, scenario: &Scenario) -> Option<String> {
     if world.kube.lab().is_none() && scenario.needs_nodes {
-        return Some("it needs nodes of our own: unset KUBECONFIG".to_owned());
+        return Some("it needs the local lab's nodes: unset KUBECONFIG".to_owned());
     }
     if scenario.needs_dual_stack && !crate::lab::is_dual_stack() {
         return Some("it needs IPv6: set DUAL_STACK=1".to_owned());
     }
     let ceph = world.stock.join("usr/bin/ceph");
-    (scenario.needs_stock && !ceph.exists()).then(|| "no stock Ceph here (cargo xtask stock 18)".to_owned())
+    (scenario.needs_stock && !ceph.exists()).then(|| "no Ceph root here (cargo xtask stock 18)".to_owned())
 }
 
-/// Why nothing can run here, in a line that the caller counts.
+/// Reports all selected scenarios as skipped, in lines that the caller counts.
 pub(crate) fn skip_all(reason: &str, choice: &Choice) {
     for scenario in choice.scenarios() {
         println!("test {} ... skipped: {reason}", scenario.name);
     }
 }
 
-/// What a scenario does.
+/// The function of a scenario.
 pub(crate) type Run = fn(&World) -> Result<()>;

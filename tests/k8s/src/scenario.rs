@@ -1,4 +1,4 @@
-//! The scenarios. In each, clients write and read all the time, and what they saw is checked at the end.
+//! The scenarios. In each, clients continuously write and read, and their history is checked at the end.
 
 mod api;
 mod change;
@@ -26,17 +26,17 @@ use crate::runner::Run;
 /// A scenario.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Scenario {
-    /// Its name.
+    /// The name that filters match.
     pub(crate) name: &'static str,
-    /// What it does.
+    /// The test function.
     pub(crate) run: Run,
-    /// Whether it kills, cuts off or drains nodes.
+    /// Whether it kills, partitions or drains nodes.
     pub(crate) needs_nodes: bool,
-    /// Whether it runs the stock command line.
+    /// Whether it runs the `ceph` CLI.
     pub(crate) needs_stock: bool,
     /// Whether it needs IPv6 beside IPv4.
     pub(crate) needs_dual_stack: bool,
-    /// Whether the gate runs it: the others repeat much of what these do, or what the operator's crash points do.
+    /// Whether the gate runs it. The others largely repeat these, or the operator's crash point tests.
     pub(crate) gate: bool,
 }
 
@@ -48,23 +48,23 @@ const fn in_gate(name: &'static str, run: Run) -> Scenario {
     Scenario { gate: true, ..on_nodes(name, run) }
 }
 
-/// Which of them to run.
+/// A subset of the scenarios.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Part {
-    /// Those of the gate.
+    /// The gate's scenarios.
     Gate,
-    /// All others.
+    /// All other scenarios.
     Rest,
 }
 
 impl Part {
-    /// Whether a scenario belongs to it.
+    /// Returns whether a scenario belongs to this part.
     pub(crate) fn has(self, scenario: &Scenario) -> bool {
         scenario.gate == (self == Self::Gate)
     }
 }
 
-/// All of them. The first ones build what the others use, and the last one takes it down.
+/// All scenarios. The first ones install what the others use, and the last one uninstalls it.
 pub(crate) const ALL: &[Scenario] = &[
     on_nodes("lab::a_node_dies_and_returns", node::dies_and_returns),
     on_nodes("api::good_and_bad_objects", api::good_and_bad_objects),

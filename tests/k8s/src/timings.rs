@@ -1,9 +1,9 @@
-//! How long things took, beside what they should take.
+//! Measured times and their targets.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// Measurements of a run. A shared machine may be slow: what is over its target is marked, and fails nothing.
+/// Measurements of a run. A shared machine may be slow, so a missed target is marked but is not a failure.
 #[derive(Debug, Default)]
 pub(crate) struct Timings(Mutex<Vec<Line>>);
 

@@ -1,5 +1,5 @@
-//! What scenarios run in: a cluster of nodes with the operator, and one MonCluster that is healthy when a scenario
-//! begins.
+//! The environment of the scenarios: a Kubernetes cluster with the operator, and one MonCluster that is healthy
+//! when a scenario begins.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,31 +15,31 @@ use crate::lab::{self, Lab};
 use crate::load::Load;
 use crate::timings::Timings;
 
-/// Where the operator is installed.
+/// The operator's namespace.
 pub(crate) const OPERATORS: &str = "moncluster";
-/// Where the monitors of scenarios are.
+/// The namespace of the scenarios' monitors.
 pub(crate) const MONS: &str = "mons";
 pub(crate) const CHART: &str = "charts/moncluster";
-/// How long a healthy cluster may take to form on a machine with other things to do.
+/// Timeout for a healthy cluster to form on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 #[derive(Debug)]
 pub(crate) struct World {
-    /// The cluster of nodes.
+    /// The Kubernetes cluster.
     pub(crate) kube: Kube,
-    /// What was measured.
+    /// The measurements so far.
     pub(crate) timings: Timings,
-    /// The root with stock Ceph.
+    /// Path of the Ceph root.
     pub(crate) stock: PathBuf,
 }
 
 impl World {
-    /// The nodes.
+    /// Returns the local lab.
     pub(crate) fn lab(&self) -> Result<&Lab> {
-        self.kube.lab().context("this needs a cluster of our own")
+        self.kube.lab().context("this needs the local lab")
     }
 
-    /// The cluster that most scenarios use: three members on three nodes of five, healthy.
+    /// Returns the healthy cluster that most scenarios use: three members on three of five nodes.
     pub(crate) fn baseline(&self) -> Result<Cluster> {
         self.mend_nodes()?;
         self.install()?;
@@ -61,7 +61,7 @@ impl World {
         Ok(cluster)
     }
 
-    /// Runs a scenario on a new, healthy MonCluster that has the nodes to itself, and removes that afterwards.
+    /// Runs a scenario on a new, healthy MonCluster that has the nodes to itself, and removes it afterwards.
     pub(crate) fn with_own_cluster(
         &self,
         spec: Value,
@@ -80,7 +80,7 @@ impl World {
         result
     }
 
-    /// Runs something while no operator does.
+    /// Runs `run` with the operator scaled to zero.
     pub(crate) fn without_operator(&self, run: impl FnOnce() -> Result<()>) -> Result<()> {
         let scale = |count: usize| {
             let replicas = format!("--replicas={count}");
@@ -100,7 +100,7 @@ impl World {
         scale(2).and(result)
     }
 
-    /// Makes the namespaces; both take only pods without any privilege.
+    /// Creates the namespaces. Both enforce the `restricted` pod security level.
     pub(crate) fn namespaces(&self) -> Result<()> {
         for name in [OPERATORS, MONS] {
             let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {
@@ -111,7 +111,7 @@ impl World {
         Ok(())
     }
 
-    /// Installs the operator, or brings it to the values of the tests.
+    /// Installs the operator, or upgrades it to the tests' values.
     pub(crate) fn install(&self) -> Result<()> {
         self.namespaces()?;
         let mut helm = self.kube.helm();
@@ -130,7 +130,7 @@ impl World {
         kube::ok(&mut helm).map(drop)
     }
 
-    /// All nodes run, are connected, take pods, and are known to the API server.
+    /// Restores all nodes: running, connected, schedulable, and registered with the API server.
     pub(crate) fn mend_nodes(&self) -> Result<()> {
         let lab = self.lab()?;
         let nodes = lab.nodes().context("the lab is down")?;
@@ -156,7 +156,7 @@ impl World {
         lab.recycle_disks()
     }
 
-    /// Removes a MonCluster and everything of it.
+    /// Deletes a MonCluster and all its objects.
     pub(crate) fn forget(&self, cluster: &Cluster) -> Result<()> {
         let _ = cluster.patch(json!({"deletionPolicy": "Delete"}));
         kube::ok(cluster.kubectl().args([
@@ -177,7 +177,7 @@ impl World {
         Load::start(cluster.target()?)
     }
 
-    /// Ends clients; the history is checked.
+    /// Stops the clients and checks their history.
     pub(crate) fn finish(&self, load: Load) -> Result<()> {
         let summary = load.finish()?;
         ensure!(summary.writes > 10, "only {} writes were acknowledged", summary.writes);
@@ -188,12 +188,12 @@ impl World {
         Ok(())
     }
 
-    /// The same for clients that had little to do.
+    /// Like `finish`, without requiring a minimum number of writes.
     pub(crate) fn finish_short(&self, load: Load) -> Result<()> {
         load.finish().map(drop)
     }
 
-    /// The operator's pods, the one at work first.
+    /// Returns the operator's pods, the active one first.
     pub(crate) fn operators(&self) -> Result<Vec<Value>> {
         let path = format!(
             "/api/v1/namespaces/{OPERATORS}/pods?labelSelector=app.kubernetes.io%2Fcomponent%3Doperator"
@@ -204,15 +204,15 @@ impl World {
         Ok(pods)
     }
 
-    /// The node on which the operator that is at work runs.
+    /// Returns the node of the active operator.
     pub(crate) fn operator_node(&self) -> Result<usize> {
         let pods = self.operators()?;
         let pod = pods.first().context("no operator runs")?;
         lab::node_number(pod["spec"]["nodeName"].as_str().unwrap_or_default())
     }
 
-    /// Kills the operator that is at work, hard; false when none is. A pod whose container has died before is deleted
-    /// as well: the kubelet would let it wait longer and longer, and the next one begins at once.
+    /// Kills the active operator with SIGKILL. Returns `false` if there is none. A pod whose container has died
+    /// before is also deleted: the kubelet's backoff would keep growing, while a new pod starts at once.
     pub(crate) fn kill_operator(&self) -> Result<bool> {
         let holder = self.lease_holder()?;
         let pods = self.operators()?;
@@ -228,20 +228,20 @@ impl World {
         Ok(true)
     }
 
-    /// The pod that holds the operators' lease; empty when nobody does.
+    /// Returns the pod that holds the operator's Lease, or an empty string.
     fn lease_holder(&self) -> Result<String> {
         let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{OPERATORS}/leases/moncluster-operator");
         let lease = self.kube.find(&lease)?.unwrap_or_default();
         Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
     }
 
-    /// Kills the first process of a pod's only container with SIGKILL, as the kernel does when memory runs out.
+    /// Kills the first process of a pod's only container with SIGKILL, as the OOM killer does.
     pub(crate) fn kill_container(&self, pod: &Value) -> Result<()> {
         let pid = self.container_process(pod)?;
         kill_process(pid, Signal::KILL).context("cannot kill the container")
     }
 
-    /// The process of a pod's only container, as the machine numbers it.
+    /// Returns the host PID of a pod's only container.
     pub(crate) fn container_process(&self, pod: &Value) -> Result<Pid> {
         let node = lab::node_number(pod["spec"]["nodeName"].as_str().context("the pod has no node")?)?;
         let id = pod["status"]["containerStatuses"][0]["containerID"]

@@ -1,4 +1,4 @@
-//! Control groups of the nodes: the kubelet wants a root for each, and everything in them dies with the node.
+//! The nodes' cgroups. Each kubelet needs a root cgroup, and everything in it is killed with the node.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,22 +7,22 @@ use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
 
 const MOUNT: &str = "/sys/fs/cgroup";
-/// What a kubelet uses.
+/// The cgroup controllers that a kubelet uses.
 const CONTROLLERS: [&str; 9] =
     ["cpu", "cpuacct", "cpuset", "memory", "pids", "devices", "freezer", "blkio", "systemd"];
 
-/// A node's group, as the kubelet names it.
+/// Returns a node's cgroup, as the kubelet names it.
 pub(super) fn name(number: usize) -> String {
     format!("/mcl-n{number}")
 }
 
-/// Why there can be no groups here.
+/// Returns the reason why cgroups cannot be used here, if any.
 pub(super) fn obstacle() -> Option<String> {
     let made = make(0).and_then(|()| remove(0));
-    made.err().map(|error| format!("control groups cannot be made: {error:#}"))
+    made.err().map(|error| format!("cannot create cgroups: {error:#}"))
 }
 
-/// Makes a node's group in every hierarchy.
+/// Creates a node's cgroup in every hierarchy.
 pub(super) fn make(number: usize) -> Result<()> {
     if is_unified() {
         let root = Path::new(MOUNT);
@@ -35,7 +35,7 @@ pub(super) fn make(number: usize) -> Result<()> {
         return Ok(());
     }
     for group in folders(number) {
-        fs::create_dir_all(&group).with_context(|| format!("cannot make {}", group.display()))?;
+        fs::create_dir_all(&group).with_context(|| format!("cannot create {}", group.display()))?;
         // A new cpuset is empty, and nothing can run in it.
         for file in
             ["cpuset.cpus", "cpuset.mems"].iter().filter(|_| group.to_string_lossy().contains("/cpuset/"))
@@ -46,7 +46,7 @@ pub(super) fn make(number: usize) -> Result<()> {
     Ok(())
 }
 
-/// Kills everything in a node's group.
+/// Kills all processes in a node's cgroup.
 pub(super) fn kill(number: usize) {
     for group in folders(number) {
         for folder in descendants(&group) {
@@ -59,7 +59,7 @@ pub(super) fn kill(number: usize) {
     }
 }
 
-/// Removes a node's group; what lived in it must be dead.
+/// Removes a node's cgroup. Its processes must have exited.
 pub(super) fn remove(number: usize) -> Result<()> {
     for group in folders(number).iter().filter(|group| group.exists()) {
         for folder in descendants(group) {
@@ -84,7 +84,7 @@ fn folders(number: usize) -> Vec<PathBuf> {
     hierarchies.filter(|hierarchy| hierarchy.exists()).map(|hierarchy| hierarchy.join(name)).collect()
 }
 
-/// A folder and all below it, the deepest first.
+/// Returns a directory and all its descendants, deepest first.
 fn descendants(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {

@@ -1,4 +1,4 @@
-//! etcd, the API server, the controller manager and the scheduler; and a kube-proxy for clients beside them.
+//! etcd, the API server, the controller manager and the scheduler, and a kube-proxy for the test clients.
 
 use std::process::Command;
 use std::time::Duration;
@@ -11,17 +11,17 @@ use super::network::SERVER;
 use super::{CONTROL, Lab, network, process};
 use crate::kube;
 
-/// Seconds without a sign of life after which a node counts as NotReady. Kubernetes' default is 40 to 50; the
-/// scenarios that wait for it would take that much longer.
+/// Seconds without a heartbeat after which a node is NotReady. Kubernetes' default of 40 to 50 would slow down the
+/// scenarios that wait for it.
 const NODE_GRACE_S: u32 = 16;
 
-/// Where `kubectl proxy` serves the API to root alone.
+/// The socket on which `kubectl proxy` serves the API, to root only.
 pub(super) const API_SOCKET: &str = "api.sock";
 
-/// Starts all, and returns when the API server is ready.
+/// Starts the control plane, and returns when the API server is ready.
 pub(super) fn start(lab: &Lab) -> Result<()> {
     let mut etcd = Command::new(lab.program("etcd"));
-    // Its data need not outlive a power cut; the disk is left to the monitors.
+    // etcd's data need not survive a power cut. This leaves the disk's bandwidth to the monitors.
     etcd.arg("--data-dir").arg(lab.path("etcd")).args([
         "--unsafe-no-fsync",
         "--listen-client-urls=http://127.0.0.1:2379",
@@ -73,8 +73,8 @@ pub(super) fn start(lab: &Lab) -> Result<()> {
     process::start(&lab.folder, CONTROL, "scheduler", &mut scheduler)
 }
 
-/// Makes the addresses of services work in the control plane's namespace, where our clients are. kube-proxy waits half
-/// a minute for a Node object of its name, so it is shown one, which is taken away again.
+/// Routes Service addresses in the control plane's namespace, where the test clients run. kube-proxy waits half a
+/// minute for a Node object with its name, so one is created temporarily.
 pub(super) fn route_services(lab: &Lab) -> Result<()> {
     let node = json!({
         "apiVersion": "v1", "kind": "Node", "metadata": {"name": "ctl"},
@@ -91,7 +91,7 @@ pub(super) fn route_services(lab: &Lab) -> Result<()> {
     routed
 }
 
-/// kube-proxy for one namespace.
+/// Builds the kube-proxy command for one namespace.
 pub(super) fn proxy(lab: &Lab, name: &str) -> Command {
     let mut proxy = Command::new(lab.program("kube-proxy"));
     proxy.args([
@@ -99,7 +99,7 @@ pub(super) fn proxy(lab: &Lab, name: &str) -> Command {
         &format!("--hostname-override={name}"),
         "--proxy-mode=iptables",
         &format!("--cluster-cidr={}", network::families("10.88.0.0/16", "fd88::/16").join(",")),
-        // Those belong to the whole machine.
+        // The conntrack settings are global to the machine.
         "--conntrack-max-per-core=0",
         "--conntrack-tcp-timeout-established=0",
         "--conntrack-tcp-timeout-close-wait=0",

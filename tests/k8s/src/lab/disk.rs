@@ -1,4 +1,4 @@
-//! Disks of the nodes: folders, given out as local volumes of the default storage class.
+//! The nodes' disks: directories, provided as local PVs of the default storage class.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use super::{Lab, node_name, node_number};
 use crate::kube;
 
-/// How many monitors a node can keep the data of, those that were replaced included.
+/// Number of PVs per node, including those of replaced monitors.
 const PER_NODE: usize = 8;
 
-/// Makes the storage class and all volumes.
+/// Creates the storage class and all PVs.
 pub(super) fn make(lab: &Lab, nodes: usize) -> Result<()> {
     let mut objects = vec![json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
@@ -28,22 +28,22 @@ pub(super) fn make(lab: &Lab, nodes: usize) -> Result<()> {
     apply(lab, &objects)
 }
 
-/// The folder behind a volume.
+/// Returns the directory behind a PV.
 pub(super) fn folder(lab: &Lab, volume: &str) -> Result<PathBuf> {
     let (node, disk) = volume.split_once('-').with_context(|| format!("no volume {volume}"))?;
     Ok(lab.path(node).join("disks").join(disk))
 }
 
-/// Volumes are kept when their claims are deleted; this empties those and gives them out again.
+/// Wipes the PVs that were retained after their PVCs were deleted, and makes them available again.
 pub(super) fn recycle(lab: &Lab) -> Result<()> {
-    let said = super::output(lab.kubectl().args(["get", "pv", "-o", "json"]))?;
-    let volumes: Value = serde_json::from_str(&said)?;
+    let listed = super::output(lab.kubectl().args(["get", "pv", "-o", "json"]))?;
+    let volumes: Value = serde_json::from_str(&listed)?;
     let mut again = Vec::new();
     for released in
         volumes["items"].as_array().into_iter().flatten().filter(|v| v["status"]["phase"] == "Released")
     {
         let name = released["metadata"]["name"].as_str().context("a volume without a name")?;
-        let (node, disk) = name.split_once("-disk").with_context(|| format!("volume {name} is not ours"))?;
+        let (node, disk) = name.split_once("-disk").with_context(|| format!("volume {name} does not belong to the lab"))?;
         empty(&folder(lab, name)?)?;
         super::run(lab.kubectl().args(["delete", "pv", name, "--wait=true"]))?;
         again.push(volume(lab, node_number(node)?, disk.parse()?)?);
@@ -51,7 +51,7 @@ pub(super) fn recycle(lab: &Lab) -> Result<()> {
     if again.is_empty() { Ok(()) } else { apply(lab, &again) }
 }
 
-/// Removes everything in a folder, but not the folder: it may be mounted.
+/// Removes the content of a directory, but not the directory itself, which may be mounted.
 pub(crate) fn empty(folder: &Path) -> Result<()> {
     ensure!(folder.is_dir(), "no disk {}", folder.display());
     for entry in fs::read_dir(folder)?.flatten() {

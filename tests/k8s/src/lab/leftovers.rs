@@ -1,4 +1,4 @@
-//! What a lab leaves on the machine, and its removal, also when the lab's starter died half way.
+//! Cleanup of everything that a lab leaves on the machine, also after a start that died halfway.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use moncluster_wait as wait;
 
 use super::{cgroup, network, process};
 
-/// Ends every process of the lab, then removes namespaces, mounts, control groups and files.
+/// Kills every process of the lab, then removes its namespaces, mounts, cgroups and files.
 pub(super) fn remove(folder: &Path) -> Result<()> {
     let records: Vec<PathBuf> = fs::read_dir(folder)
         .into_iter()
@@ -19,14 +19,14 @@ pub(super) fn remove(folder: &Path) -> Result<()> {
         .map(|entry| entry.path())
         .filter(|path| path.extension().is_some_and(|ending| ending == "pid"))
         .collect();
-    // Kubelets first, so that they do not start again what is ended.
+    // Kubelets first, so that they do not restart what is killed.
     records
         .iter()
         .filter(|record| record.to_string_lossy().contains("kubelet"))
         .for_each(|r| process::kill_recorded(r));
     records.iter().for_each(|record| process::kill_recorded(record));
     process::kill_by_argument("containerd-shim", &folder.display().to_string())?;
-    wait::until("the lab's containers to end", Duration::from_secs(20), || {
+    wait::until("the lab's containers to exit", Duration::from_secs(20), || {
         (0..=9).for_each(cgroup::kill);
         Ok((0..=9).all(|number| cgroup::remove(number).is_ok()).then_some(()))
     })?;
@@ -38,7 +38,7 @@ pub(super) fn remove(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Unmounts everything under a folder.
+/// Unmounts everything under a directory.
 pub(super) fn unmount(folder: &Path) -> Result<()> {
     let mounted = || -> Result<Vec<PathBuf>> {
         let mounts = fs::read_to_string("/proc/mounts")?;

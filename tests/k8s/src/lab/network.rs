@@ -1,4 +1,4 @@
-//! Namespaces, one bridge, a cable for every node, static routes between their pods.
+//! The lab's network: namespaces, one bridge, a veth pair for every node, and static routes between their pods.
 
 use std::process::Command;
 
@@ -6,35 +6,35 @@ use anyhow::Result;
 
 use super::{CONTROL, output, run};
 
-/// Where the API server listens.
+/// The API server's address.
 pub(super) const SERVER: &str = "10.77.0.1";
 
-/// A node's namespace.
+/// Returns a node's network namespace.
 pub(super) fn namespace(number: usize) -> String {
     format!("mcl-n{number}")
 }
 
-/// A node's address.
+/// Returns a node's IPv4 address.
 fn address(number: usize) -> String {
     format!("10.77.0.1{number}")
 }
 
-/// The addresses of a node's pods.
+/// Returns the IPv4 range of a node's pods.
 fn pods(number: usize) -> String {
     format!("10.88.{number}.0/24")
 }
 
-/// Whether there is IPv6 beside IPv4. Not every kernel has what that takes.
+/// Returns whether IPv6 is enabled beside IPv4. Not every kernel supports that.
 pub(crate) fn is_dual_stack() -> bool {
     std::env::var_os("DUAL_STACK").is_some()
 }
 
-/// One value for each family that there is.
+/// Returns one value for each enabled IP family.
 pub(super) fn families<T>(v4: T, v6: T) -> Vec<T> {
     if is_dual_stack() { vec![v4, v6] } else { vec![v4] }
 }
 
-/// All addresses of a node. Every other one has IPv6 first, and so have its pods.
+/// Returns all addresses of a node. Even-numbered nodes and their pods have IPv6 first.
 pub(super) fn addresses(number: usize) -> Vec<String> {
     let mut all = families(address(number), format!("fd77::1{number}"));
     if number.is_multiple_of(2) {
@@ -47,11 +47,11 @@ pub(super) fn pod_ranges(number: usize) -> Vec<String> {
     families(pods(number), format!("fd88:{number}::/64"))
 }
 
-/// The addresses that load balancers give: nobody has them, and nodes know what to do with them.
+/// The address range of load balancers. No interface has these addresses; the nodes route them.
 pub(super) const BALANCED: &str = "10.99.0.0/24";
 
-/// Makes a namespace that is no node. It has a cable to the first node, and knows neither pods nor Services, only that this node
-/// takes what is for load balancers.
+/// Creates a namespace outside the cluster. It is linked to the first node, and has a route only for the load
+/// balancers, not for pods or Services.
 pub(super) fn make_outside() -> Result<String> {
     let (outside, node) = ("mcl-out", namespace(1));
     let there = output(ip().args(["netns", "list"]))?;
@@ -70,22 +70,22 @@ pub(super) fn make_outside() -> Result<String> {
     Ok(outside.to_owned())
 }
 
-/// Why there can be no namespaces here.
+/// Returns the reason why network namespaces cannot be used here, if any.
 pub(super) fn obstacle() -> Option<String> {
     let probe = "mcl-probe";
     let made = run(ip().args(["netns", "add", probe]));
     let _ = ip().args(["netns", "del", probe]).output();
-    made.err().map(|error| format!("network namespaces cannot be made: {error:#}"))
+    made.err().map(|error| format!("cannot create network namespaces: {error:#}"))
 }
 
-/// Makes all of it.
+/// Creates the whole network.
 pub(super) fn make(nodes: usize) -> Result<()> {
     run(ip().args(["netns", "add", CONTROL]))?;
     within(CONTROL, "link set lo up")?;
     within(CONTROL, "link add br0 type bridge")?;
     within(CONTROL, &format!("addr add {SERVER}/24 dev br0"))?;
     within(CONTROL, "link set br0 up")?;
-    // Addresses of services become those of pods later than the kernel asks for a route.
+    // The kernel looks up a route before Service addresses are translated to pod addresses.
     within(CONTROL, "route add 10.96.0.0/16 dev br0")?;
     within(CONTROL, &format!("route add {BALANCED} dev br0"))?;
     for number in 1..=nodes {
@@ -123,17 +123,17 @@ fn add_ipv6(nodes: usize) -> Result<()> {
     Ok(())
 }
 
-/// Cuts a node off.
+/// Disconnects a node.
 pub(super) fn cut(number: usize) -> Result<()> {
     within(CONTROL, &format!("link set {} down", cable(number)))
 }
 
-/// Undoes that.
+/// Reconnects a node.
 pub(super) fn mend(number: usize) -> Result<()> {
     within(CONTROL, &format!("link set {} up", cable(number)))
 }
 
-/// Removes every namespace of ours.
+/// Removes all of the lab's namespaces.
 pub(super) fn remove() -> Result<()> {
     for name in output(ip().args(["netns", "list"]))?.lines().filter_map(|line| line.split(' ').next()) {
         if name.starts_with("mcl-") {
@@ -143,10 +143,10 @@ pub(super) fn remove() -> Result<()> {
     Ok(())
 }
 
-/// Whether kube-proxy has made services reachable from the control plane's namespace.
+/// Returns whether kube-proxy has made Services reachable from the control plane's namespace.
 pub(super) fn services_are_routed() -> bool {
-    enter(CONTROL).args(["iptables", "-t", "nat", "-S", "KUBE-SERVICES"]).output().is_ok_and(|said| {
-        said.status.success() && String::from_utf8_lossy(&said.stdout).contains("-j KUBE-SVC-")
+    enter(CONTROL).args(["iptables", "-t", "nat", "-S", "KUBE-SERVICES"]).output().is_ok_and(|rules| {
+        rules.status.success() && String::from_utf8_lossy(&rules.stdout).contains("-j KUBE-SVC-")
     })
 }
 

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{Lab, cgroup, control_plane, leftovers, network, node_name, process, run};
 
-/// Where a node keeps everything.
+/// Returns a node's data directory.
 fn folder(lab: &Lab, number: usize) -> PathBuf {
     lab.path(&node_name(number))
 }
@@ -54,7 +54,7 @@ pub(super) fn start_runtime(lab: &Lab, number: usize) -> Result<()> {
     )
 }
 
-/// Loads images and starts what makes a node of it.
+/// Loads images, and starts the kubelet and kube-proxy.
 pub(super) fn join(lab: &Lab, number: usize, images: &[PathBuf]) -> Result<()> {
     wait::until("containerd to answer", Duration::from_secs(30), || {
         Ok(ctr(lab, number).arg("version").output()?.status.success().then_some(()))
@@ -83,7 +83,7 @@ pub(super) fn kill(lab: &Lab, number: usize) -> Result<()> {
     }
     // Shims outlive containerd, and containers their shims.
     process::kill_by_argument("containerd-shim", &folder(lab, number).display().to_string())?;
-    wait::until("a node's processes to end", Duration::from_secs(20), || {
+    wait::until("a node's processes to exit", Duration::from_secs(20), || {
         cgroup::kill(number);
         let alive = ["kubelet", "proxy", "containerd"];
         Ok((!alive.iter().any(|program| process::is_running(&lab.folder, &format!("n{number}.{program}"))))
@@ -91,7 +91,7 @@ pub(super) fn kill(lab: &Lab, number: usize) -> Result<()> {
     })
 }
 
-/// Removes what a machine forgets when it loses power: mounts, sockets, the state of containers.
+/// Removes the state that a power cut would lose: mounts, sockets and container state.
 pub(super) fn clear_memory(lab: &Lab, number: usize) -> Result<()> {
     let folder = folder(lab, number);
     leftovers::unmount(&folder)?;
@@ -100,7 +100,7 @@ pub(super) fn clear_memory(lab: &Lab, number: usize) -> Result<()> {
     Ok(())
 }
 
-/// The command line of a node's containerd.
+/// Builds a `ctr` command for a node's containerd.
 pub(super) fn ctr(lab: &Lab, number: usize) -> Command {
     let mut command = Command::new("ctr");
     command.arg("-a").arg(folder(lab, number).join("run/containerd.sock")).args(["-n", "k8s.io"]);
@@ -130,7 +130,7 @@ state = "{folder}/run/containerd"
     )
 }
 
-/// JSON is YAML, too.
+/// Returns the kubelet's configuration as JSON, which is valid YAML.
 fn kubelet(lab: &Lab, number: usize) -> serde_json::Value {
     let folder = folder(lab, number);
     let name = node_name(number);
@@ -152,7 +152,7 @@ fn kubelet(lab: &Lab, number: usize) -> serde_json::Value {
         "failSwapOn": false,
         "nodeStatusUpdateFrequency": "4s",
         "resolvConf": "",
-        // The nodes share one disk; what others fill must not evict pods.
+        // The nodes share the host's disk. Other users filling it must not evict pods.
         "evictionHard": {"memory.available": "50Mi", "nodefs.available": "1%", "imagefs.available": "1%"},
         "imageGCHighThresholdPercent": 100,
         "imageGCLowThresholdPercent": 99,

@@ -1,4 +1,4 @@
-//! The cluster's certificates, and a kubeconfig for each of its programs. Made anew for every lab.
+//! The cluster's certificates, and a kubeconfig for each of its programs. Generated for every lab.
 
 use std::fs;
 use std::net::IpAddr;
@@ -14,8 +14,8 @@ use serde_json::json;
 use super::network::{SERVER, addresses};
 use super::node_name;
 
-/// Writes `ca.crt`, `NAME.crt`, `NAME.key` and `NAME.kubeconfig` for everybody, and the key that signs the tokens of
-/// service accounts.
+/// Writes `ca.crt`; `NAME.crt`, `NAME.key` and `NAME.kubeconfig` for each program; and the key that signs service
+/// account tokens.
 pub(super) fn make(folder: &Path, nodes: usize) -> Result<()> {
     fs::create_dir_all(folder)?;
     let authority = Authority::new(folder)?;
@@ -91,7 +91,7 @@ impl<'a> Authority<'a> {
     }
 }
 
-/// JSON is YAML, too.
+/// Writes a kubeconfig as JSON, which is valid YAML.
 fn kubeconfig(folder: &Path, name: &str) -> Result<()> {
     let file = |ending: &str| folder.join(ending);
     let config = json!({

@@ -1,5 +1,5 @@
-//! Programs that run until they are killed. Each is known by its process id and the moment of its start, so that a
-//! number which the kernel gave to somebody else meanwhile is never signalled.
+//! Background processes. Each is identified by its process ID and start time, so that a reused ID is never
+//! signalled.
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
@@ -9,9 +9,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// Starts a program in a network namespace, apart from our own process group; its output goes to `log/NAME.log`.
-/// `nsenter` and not `ip netns exec`: the latter also gives a mount namespace, where containerd would not see the
-/// volumes that the kubelet mounts.
+/// Starts a program in a network namespace and its own process group, with its output in `log/NAME.log`. Uses
+/// `nsenter`, because `ip netns exec` also creates a mount namespace, in which containerd would not see the volumes
+/// that the kubelet mounts.
 pub(super) fn start(folder: &Path, namespace: &str, name: &str, program: &mut Command) -> Result<()> {
     let log = File::options().create(true).append(true).open(folder.join(format!("log/{name}.log")))?;
     let mut command = Command::new("nsenter");
@@ -24,12 +24,12 @@ pub(super) fn start(folder: &Path, namespace: &str, name: &str, program: &mut Co
         .process_group(0)
         .spawn()
         .with_context(|| format!("cannot start {name}"))?;
-    let birth = birth(child.id()).with_context(|| format!("{name} ended at once"))?;
+    let birth = birth(child.id()).with_context(|| format!("{name} exited immediately"))?;
     fs::write(folder.join(format!("{name}.pid")), format!("{} {birth}", child.id()))?;
     Ok(())
 }
 
-/// Whether a program that was started by this name still runs.
+/// Returns whether the program that was started under this name is still running.
 pub(super) fn is_running(folder: &Path, name: &str) -> bool {
     pid(&folder.join(format!("{name}.pid"))).is_some()
 }
@@ -39,15 +39,15 @@ pub(super) fn kill(folder: &Path, name: &str) {
     kill_recorded(&folder.join(format!("{name}.pid")));
 }
 
-/// Kills what a file names.
+/// Kills the process group that a PID file names.
 pub(super) fn kill_recorded(file: &Path) {
     if let Some(pid) = pid(file) {
-        // It may end by itself at this moment.
+        // It may exit at this very moment.
         let _ = kill_process_group(pid, Signal::KILL);
     }
 }
 
-/// Kills every process with a word of its command line that begins with `prefix`, with its children.
+/// Kills every process of `program` that has an argument starting with `prefix`.
 pub(super) fn kill_by_argument(program: &str, prefix: &str) -> Result<()> {
     for entry in fs::read_dir("/proc")?.flatten() {
         let Some(number) = entry.file_name().to_str().and_then(|name| name.parse::<i32>().ok()) else {
@@ -55,9 +55,9 @@ pub(super) fn kill_by_argument(program: &str, prefix: &str) -> Result<()> {
         };
         let line = fs::read(entry.path().join("cmdline")).unwrap_or_default();
         let words: Vec<_> = line.split(|byte| *byte == 0).map(String::from_utf8_lossy).collect();
-        let ours = words.first().is_some_and(|first| first.contains(program))
+        let matches = words.first().is_some_and(|first| first.contains(program))
             && words.iter().any(|word| word.starts_with(prefix));
-        if let (true, Some(pid)) = (ours, Pid::from_raw(number)) {
+        if let (true, Some(pid)) = (matches, Pid::from_raw(number)) {
             let _ = kill_process(pid, Signal::KILL);
         }
     }
@@ -71,10 +71,10 @@ fn pid(file: &Path) -> Option<Pid> {
     (birth(number)? == recorded).then(|| Pid::from_raw(i32::try_from(number).ok()?)).flatten()
 }
 
-/// When a process was started, in the kernel's ticks; none for one that is gone or waits to be reaped.
+/// Returns the start time of a process in kernel ticks, or `None` if it is gone or a zombie.
 fn birth(number: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{number}/stat")).ok()?;
-    // The name, in parentheses, may hold anything; the state and 18 more fields come before the start.
+    // The name, in parentheses, may hold anything. The state and 18 more fields come before the start time.
     let mut fields = stat.rsplit_once(") ")?.1.split(' ');
     let state = fields.next()?;
     // The state is that of its first thread; others may still hold ports.
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_that_is_somebody_elses_is_not_taken() {
+    fn reused_pid_does_not_count_as_running() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("a.pid");
         let us = std::process::id();

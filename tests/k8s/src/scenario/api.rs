@@ -1,4 +1,4 @@
-//! Objects that the API server must take, and objects that it must refuse with a reason that helps.
+//! Objects that the API server must accept, and objects that it must reject with a helpful reason.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,12 @@ use crate::cluster::condition;
 use crate::kube;
 use crate::world::{MONS, OPERATORS, World};
 
-/// Where they are; its README says what a file holds.
+/// Directory of the test objects. Its README describes the file format.
 const CORPUS: &str = "operator/api/testdata";
 const DEFINITION: &str = "crds/moncluster.yaml";
 
-/// Applies all, without keeping any. No operator may run meanwhile: it would begin to make clusters of what is only there to
-/// be changed.
+/// Applies all objects without keeping any. No operator may run meanwhile: it would create clusters for objects
+/// that exist only to be updated.
 pub(super) fn good_and_bad_objects(world: &World) -> Result<()> {
     let definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/monclusters.moncluster.io";
     let installed = world.kube.find(definition)?.is_some();
@@ -29,15 +29,15 @@ pub(super) fn good_and_bad_objects(world: &World) -> Result<()> {
     if installed {
         operators(world, 2)?;
     } else {
-        // The chart brings its own.
+        // The chart installs its own CRD.
         kube::ok(world.kube.kubectl().args(["delete", "-f", DEFINITION]))?;
     }
     outcome
 }
 
-/// Waits until objects of the kind can be made. `kubectl wait` fails where it looks before there are any conditions.
+/// Waits until the CRD is established. `kubectl wait` fails if it checks before there are any conditions.
 fn established(world: &World, definition: &str) -> Result<()> {
-    moncluster_wait::until("the kind to be established", Duration::from_secs(30), || {
+    moncluster_wait::until("the CRD to be established", Duration::from_secs(30), || {
         let object = world.kube.find(definition)?.unwrap_or_default();
         Ok((condition(&object["status"], "Established")["status"] == "True").then_some(()))
     })
@@ -48,7 +48,7 @@ fn corpus(world: &World) -> Result<()> {
     for file in &good {
         let refused =
             refusal(world, &fs::read_to_string(file)?).with_context(|| file.display().to_string())?;
-        ensure!(refused.is_none(), "{} was refused: {}", file.display(), refused.unwrap_or_default());
+        ensure!(refused.is_none(), "{} was rejected: {}", file.display(), refused.unwrap_or_default());
     }
     let bad = files("bad")?;
     for file in &bad {
@@ -57,15 +57,16 @@ fn corpus(world: &World) -> Result<()> {
         let wanted =
             wanted.with_context(|| format!("{}: no '# expect: ' in its first line", file.display()))?;
         let refused = refusal(world, &text).with_context(|| file.display().to_string())?;
-        let said = refused.with_context(|| format!("{} was taken", file.display()))?;
-        ensure!(said.contains(wanted), "{}: refused, but without '{wanted}':\n{said}", file.display());
+        let message = refused.with_context(|| format!("{} was accepted", file.display()))?;
+        ensure!(message.contains(wanted), "{}: rejected, but without '{wanted}':\n{message}", file.display());
     }
-    println!("    {} good objects taken, {} bad ones refused", good.len(), bad.len());
+    println!("    {} good objects accepted, {} bad ones rejected", good.len(), bad.len());
     ensure!(good.len() >= 3 && bad.len() >= 10, "the corpus is gone");
     Ok(())
 }
 
-/// What the API server says to the last document when those before it are there; none when it takes it.
+/// Applies the earlier documents, then returns the API server's error for the last one, or `None` if it is
+/// accepted.
 fn refusal(world: &World, text: &str) -> Result<Option<String>> {
     let documents: Vec<&str> = text.split("\n---\n").collect();
     let (last, before) = documents.split_last().context("no document")?;

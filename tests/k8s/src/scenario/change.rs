@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::world::{PATIENCE, World};
 
-/// Names for the image that differ, so that changing to one is a change.
+/// Another repository name for the same image, so that switching to it is a spec change.
 const OTHER: &str = "localhost/moncluster-next";
 
-/// A new image: peons first, the leader last and after it has handed over.
+/// A new image is rolled out: peons first, the leader last and after it has stepped down.
 pub(super) fn rolled(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -22,9 +22,9 @@ pub(super) fn rolled(world: &World) -> Result<()> {
     let image = change_image(world, &cluster)?;
     let Rolled { order, leaders, led_in_the_end } = wait_rolled(&cluster, &image)?;
     ensure!(order.first() != Some(&leader), "the leader mon.{leader} was restarted first: {order:?}");
-    // An election may have made one that had been restarted before the leader.
-    let (last, others) = order.split_last().context("nobody was restarted")?;
-    let led = led_in_the_end.context("nobody led")?;
+    // An election may have made an already restarted member the leader.
+    let (last, others) = order.split_last().context("no member was restarted")?;
+    let led = led_in_the_end.context("there was no leader")?;
     ensure!(*last == led || others.contains(&led), "mon.{led} led and was not restarted last: {order:?}");
     let ceilings = (Duration::from_millis(200), Duration::from_secs(1));
     world.timings.time(
@@ -38,12 +38,12 @@ pub(super) fn rolled(world: &World) -> Result<()> {
     world.timings.time("rolling change: longest write gap", load.longest_gap(mark), ceilings.1);
     world.timings.number("rolling change: leader changes", leaders.len().saturating_sub(1) as f64, 1.0, "");
     println!("    restarted {order:?}, led by {leaders:?}");
-    // Two for each peon that leaves and comes back, and for the leader.
+    // Two for each peon that leaves and returns, and for the leader.
     println!("    election epochs: {} -> {}", epoch, election_epoch(&cluster)?);
     world.finish(load)
 }
 
-/// Gives the cluster an image of another name; its reference.
+/// Switches the cluster to an image with another name, and returns its reference.
 pub(super) fn change_image(world: &World, cluster: &Cluster) -> Result<String> {
     let object = cluster.object()?.context("no MonCluster")?;
     let now = object["spec"]["image"]["tag"].as_str().unwrap_or_default();
@@ -55,17 +55,17 @@ pub(super) fn change_image(world: &World, cluster: &Cluster) -> Result<String> {
     Ok(image)
 }
 
-/// What a change did.
+/// The course of a rolling update.
 pub(super) struct Rolled {
     /// The members, in the order in which they were restarted.
     order: Vec<String>,
-    /// The leaders, one after the other.
+    /// The successive leaders.
     leaders: Vec<String>,
-    /// The leader when one was left to be restarted.
+    /// The leader when only one member remained to be restarted.
     led_in_the_end: Option<String>,
 }
 
-/// Waits until every member runs an image.
+/// Waits until every member runs `image`.
 pub(super) fn wait_rolled(cluster: &Cluster, image: &str) -> Result<Rolled> {
     let (mut order, mut leaders): (Vec<String>, Vec<String>) = Default::default();
     let mut led_in_the_end = None;

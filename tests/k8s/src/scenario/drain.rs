@@ -1,4 +1,4 @@
-//! Maintenance of nodes, one after the other.
+//! Node maintenance with `kubectl drain`.
 
 use std::time::{Duration, Instant};
 
@@ -8,8 +8,8 @@ use crate::cluster::Member;
 use crate::kube;
 use crate::world::{PATIENCE, World};
 
-/// Every node is drained in turn, the way people do it, while clients write. Nobody is replaced, nothing is done by hand,
-/// and writes go on.
+/// Every node is drained in turn while clients write. No member is replaced, no manual step is needed, and writes
+/// continue.
 pub(super) fn every_node(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -36,7 +36,7 @@ pub(super) fn every_node(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// Takes one member off its node, and gives the node free again.
+/// Drains one member from its node, and uncordons the node.
 pub(super) fn one_member(world: &World, member: &Member) -> Result<()> {
     let mut drain = world.kube.kubectl();
     let only = "--pod-selector=moncluster.io/member";
@@ -44,7 +44,7 @@ pub(super) fn one_member(world: &World, member: &Member) -> Result<()> {
     kube::ok(world.kube.kubectl().args(["uncordon", &member.node])).map(drop)
 }
 
-/// Drains every node and gives it free again; how many they are.
+/// Drains and uncordons every node. Returns the number of nodes.
 pub(super) fn each_node(world: &World) -> Result<usize> {
     let nodes = world.lab()?.nodes().unwrap_or_default();
     for number in 1..=nodes {

@@ -1,4 +1,4 @@
-//! A MonCluster is deleted, by mistake or for good.
+//! Deletion of a MonCluster, by mistake or permanently.
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::kube;
 use crate::world::{MONS, PATIENCE, World};
 
-/// Deleted with the default policy and applied again: the same cluster, with its data.
+/// A MonCluster that is deleted with the default policy and applied again is the same cluster, with its data.
 pub(super) fn deleted_and_adopted(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -24,19 +24,19 @@ pub(super) fn deleted_and_adopted(world: &World) -> Result<()> {
         "replaceAfter": {"nodeUnreachable": "60s"}, "maxReplacementsPerHour": 10,
     }}))?;
     cluster.wait_full(3, PATIENCE)?;
-    ensure!(cluster.status()?["fsid"] == fsid, "another cluster was made in its place");
+    ensure!(cluster.status()?["fsid"] == fsid, "another cluster was created in its place");
     ensure!(cluster.keyring()? == keyring, "clients have another key");
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     ensure!(names == after, "other members: {names:?} -> {after:?}");
     if world.stock.join("usr/bin/ceph").exists() {
         ensure!(stock_ceph(world, &cluster, &["config-key", "get", "kept"])?.trim() == "yes");
     }
-    // What the clients before it wrote is there: new ones start from it.
+    // The earlier clients' writes are present, and new clients start from them.
     let load = world.load(&cluster)?;
     world.finish_short(load)
 }
 
-/// Deleted with the policy Delete: nothing is left.
+/// A MonCluster that is deleted with the policy Delete leaves no objects behind.
 pub(super) fn deleted_for_good(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;

@@ -1,4 +1,4 @@
-//! The chart and the sample, as the README tells people to use them.
+//! The chart and the sample, used as the README describes.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,8 +10,8 @@ use crate::cluster::Cluster;
 use crate::kube;
 use crate::world::{CHART, MONS, OPERATORS, PATIENCE, World};
 
-/// `helm install`, `kubectl apply`, `kubectl wait`, `helm test`; three members on three nodes; the stock command line
-/// from inside a pod's network.
+/// Runs `helm install`, `kubectl apply`, `kubectl wait` and `helm test`. Checks for three members on three nodes,
+/// and runs the `ceph` CLI from inside a pod's network.
 pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -35,7 +35,8 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     let health = stock_ceph(world, &cluster, &["health"])?;
     ensure!(!health.contains("HEALTH_ERR"), "ceph health says: {health}");
     super::upgrade::serves_msgr1(world, &cluster)?;
-    // The name of all members, ceph-mons, leads to pods, and monitors have the addresses of their Services.
+    // The Service of all members, ceph-mons, resolves to pod addresses, while monitors have the addresses of their
+    // own Services.
     let pod = cluster.pod(&cluster.peon()?.pod)?.unwrap_or_default();
     let called = format!("{}:3300", pod["status"]["podIP"].as_str().unwrap_or_default());
     stock_ceph(world, &cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
@@ -48,7 +49,7 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// An upgrade of the chart takes the cluster over as it is; uninstalling stops no monitor and removes no object of theirs.
+/// A chart upgrade leaves the cluster unchanged. Uninstalling stops no monitor and removes none of their objects.
 pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -76,8 +77,8 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
         "3m",
     ]))?;
     let mark = load.now();
-    ensure!(cluster.object()?.is_some(), "the MonCluster went with the chart");
-    ensure!(pods(&cluster)? == before, "monitors went with the chart");
+    ensure!(cluster.object()?.is_some(), "the MonCluster was removed with the chart");
+    ensure!(pods(&cluster)? == before, "monitors were removed with the chart");
     moncluster_wait::until("writes without an operator", Duration::from_secs(30), || {
         Ok((load.now() > mark + Duration::from_secs(3)).then_some(()))
     })?;
@@ -89,7 +90,7 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// A second installation for all namespaces is warned of the first, and the first not of itself.
+/// A second installation for all namespaces warns about the first, and the first does not warn about itself.
 pub(super) fn twice(world: &World) -> Result<()> {
     world.install()?;
     let notes = |release| {
@@ -98,11 +99,11 @@ pub(super) fn twice(world: &World) -> Result<()> {
         kube::ok(helm.args(["--set", "crds.install=false"]))
     };
     ensure!(notes("second")?.contains("WARNING: the operator moncluster/moncluster-operator"), "no warning");
-    ensure!(!notes("moncluster")?.contains("WARNING: the operator"), "it is warned of itself");
+    ensure!(!notes("moncluster")?.contains("WARNING: the operator"), "the installation warns about itself");
     Ok(())
 }
 
-/// The stock command from inside the network of a member's pod.
+/// Runs the `ceph` CLI from inside the network of a member's pod.
 pub(super) fn stock_ceph(world: &World, cluster: &Cluster, words: &[&str]) -> Result<String> {
     let member = cluster.peon()?;
     let pod = cluster.pod(&member.pod)?.unwrap_or_default();
@@ -110,7 +111,7 @@ pub(super) fn stock_ceph(world: &World, cluster: &Cluster, words: &[&str]) -> Re
     stock_ceph_from(world, cluster, Path::new(&format!("/proc/{process}/ns/net")), words)
 }
 
-/// The stock command from inside a network.
+/// Runs the `ceph` CLI from inside a network namespace.
 pub(super) fn stock_ceph_from(
     world: &World,
     cluster: &Cluster,

@@ -1,4 +1,4 @@
-//! The operator is killed hard again and again while something happens: what was begun is finished, and nothing gets worse.
+//! The operator is killed repeatedly during an operation. The operation must finish, and nothing may get worse.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -10,10 +10,10 @@ use crate::cluster::{Cluster, Member};
 use crate::world::{PATIENCE, World};
 use crate::{kube, lab};
 
-/// Time between two attempts to kill the operator: enough to begin something.
+/// Interval between attempts to kill the operator: long enough for it to start an action.
 const PERIOD: Duration = Duration::from_secs(6);
 
-/// 3 -> 5 -> 3.
+/// Scales 3 -> 5 -> 3.
 pub(super) fn scaling(world: &World) -> Result<()> {
     during(world, |cluster| {
         for size in [5, 3] {
@@ -48,7 +48,7 @@ pub(super) fn a_replacement(world: &World) -> Result<()> {
     world.mend_nodes()
 }
 
-/// A node dies with its member, and nobody tells Kubernetes.
+/// A node dies with its member, and its Node object stays.
 pub(super) fn the_death_of_a_node(world: &World) -> Result<()> {
     during(world, |cluster| {
         let victim = away_from_the_operator(world, cluster)?;
@@ -67,7 +67,7 @@ pub(super) fn the_loss_of_a_disk(world: &World) -> Result<()> {
     })
 }
 
-/// A member's node is cut off for less than it takes to be replaced.
+/// A member's node is partitioned for less than the replacement timeout.
 pub(super) fn a_partition(world: &World) -> Result<()> {
     during(world, |cluster| {
         let victim = away_from_the_operator(world, cluster)?;
@@ -98,14 +98,15 @@ pub(super) fn a_change(world: &World) -> Result<()> {
     })
 }
 
-/// A member whose node does not run the operator, so that killing it leaves somebody to kill.
+/// Returns a member whose node does not run the active operator, so that there is still an operator to kill
+/// afterwards.
 fn away_from_the_operator(world: &World, cluster: &Cluster) -> Result<Member> {
     let operator = lab::node_name(world.operator_node()?);
     let other = cluster.members()?.into_iter().find(|member| member.node != operator);
-    other.context("every member is beside the operator")
+    other.context("every member is on the operator's node")
 }
 
-/// Does something while clients write and the operator at work is killed hard every few seconds, as long as it takes.
+/// Runs `work` while clients write and the active operator is killed every few seconds.
 fn during(world: &World, work: impl FnOnce(&Cluster) -> Result<()>) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -114,7 +115,7 @@ fn during(world: &World, work: impl FnOnce(&Cluster) -> Result<()>) -> Result<()
         let killer = scope.spawn(|| {
             let mut deaths = 0;
             while !ended.load(Ordering::Relaxed) {
-                // Between two containers, and until a lease has run out, there is nobody to kill.
+                // There is no operator to kill during a container restart, or until the lease has expired.
                 deaths += usize::from(world.kill_operator().unwrap_or(false));
                 let next = Instant::now() + PERIOD;
                 while Instant::now() < next && !ended.load(Ordering::Relaxed) {

@@ -1,4 +1,4 @@
-//! Two of three nodes die: there is no quorum, and nobody but people may decide what to do.
+//! Two of three nodes die. There is no quorum, and only the administrator may decide how to recover.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,8 @@ use crate::kube;
 use crate::lab;
 use crate::world::{MONS, PATIENCE, World};
 
-/// Nothing is made worse, the status says what is the matter and who could carry on, and the return of one node heals.
+/// The operator changes nothing, the status names the problem and the recovery candidates, and the return of one
+/// node restores the quorum.
 pub(super) fn two_of_three(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -23,35 +24,35 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     for victim in &victims {
         world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
     }
-    // Two nodes that do not answer may have a quorum among themselves, for all that the operator can see. One whose Node
-    // object is gone does not run.
+    // As far as the operator can see, two unreachable nodes may have a quorum among themselves. A node whose Node
+    // object is deleted is known to be down.
     kube::ok(world.kube.kubectl().args(["delete", "node", &victims[1].node]))?;
-    let status = cluster.wait_status("the loss to be told", PATIENCE + PATIENCE, |status| {
+    let status = cluster.wait_status("the loss to be reported", PATIENCE + PATIENCE, |status| {
         let available = condition(status, "Available");
         (status["quorum"]["state"] == "Lost" && available["reason"] == "QuorumLost").then(|| status.clone())
     })?;
     let message = condition(&status, "Available")["message"].as_str().unwrap_or_default().to_owned();
     println!("    {message}");
     let left = members.iter().find(|member| victims.iter().all(|victim| victim.name != member.name));
-    let left = left.context("nobody is left")?;
+    let left = left.context("no member is left")?;
     let candidates = status["recovery"]["candidates"].as_array().cloned().unwrap_or_default();
     let survivor = candidates.iter().find(|candidate| candidate["name"] == left.name.as_str());
     let survivor =
         survivor.with_context(|| format!("mon.{} is no candidate: {}", left.name, status["recovery"]))?;
-    ensure!(survivor["reachable"] == true, "the survivor is said not to answer: {survivor}");
+    ensure!(survivor["reachable"] == true, "the survivor is reported as unreachable: {survivor}");
     ensure!(
         survivor["lastCommitted"].as_u64() > Some(0),
-        "nothing is said of the survivor's data: {survivor}"
+        "the survivor's last committed version is not reported: {survivor}"
     );
-    // For a while, nothing is done about it.
+    // For a while, the operator must do nothing.
     let start = Instant::now();
     wait::until("some time without a change", PATIENCE, || {
         let now = cluster.status()?;
-        ensure!(now["operation"].is_null(), "an operation was begun without a quorum: {}", now["operation"]);
+        ensure!(now["operation"].is_null(), "an operation was started without a quorum: {}", now["operation"]);
         Ok((start.elapsed() > Duration::from_secs(20)).then_some(()))
     })?;
     let now = cluster.kubectl().args(["get", "pvc", "-o", "name"]).output()?.stdout;
-    ensure!(now == claims, "volumes were made or deleted without a quorum");
+    ensure!(now == claims, "volumes were created or deleted without a quorum");
     ensure!(cluster.status()?["quorum"]["monmapEpoch"] == epoch, "the monmap changed without a quorum");
 
     world.lab()?.return_node(lab::node_number(&victims[0].node)?)?;
@@ -63,11 +64,12 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// They never come back, and people say so with one `kubectl apply`: the third goes on with its data, and is soon one of three.
+/// The nodes never return, and the administrator confirms that with one `kubectl apply`. The third member continues
+/// with its data, and the cluster soon has three again.
 pub(super) fn two_for_good(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
-    let has_stock = world.stock.join("usr/bin/ceph").exists();
-    if has_stock {
+    let has_ceph_cli = world.stock.join("usr/bin/ceph").exists();
+    if has_ceph_cli {
         stock_ceph(world, &cluster, &["config-key", "set", "survives", "yes"])?;
     }
     let load = world.load(&cluster)?;
@@ -89,7 +91,7 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
     for victim in &victims {
         world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
     }
-    cluster.wait_status("the quorum to be missed", PATIENCE, |status| {
+    cluster.wait_status("the loss of the quorum to be reported", PATIENCE, |status| {
         (status["quorum"]["state"] == "Unknown" || status["quorum"]["state"] == "Lost").then_some(())
     })?;
     let start = Instant::now();
@@ -99,18 +101,18 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
     cluster.wait_full(3, PATIENCE * 2)?;
     world.timings.time("a majority given up -> three again", start.elapsed(), Duration::from_secs(120));
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
-    let left = members.iter().find(|member| !names.contains(&member.name)).context("nobody is left")?;
+    let left = members.iter().find(|member| !names.contains(&member.name)).context("no member is left")?;
     ensure!(
         after.contains(&left.name) && !after.iter().any(|name| names.contains(name)),
         "members {after:?}"
     );
-    if has_stock {
+    if has_ceph_cli {
         ensure!(stock_ceph(world, &cluster, &["config-key", "get", "survives"])?.trim() == "yes");
     }
     let load = world.load(&cluster)?;
-    // The nodes return with what was on them, and nobody there begins anew.
+    // The nodes return with their old data, and no lost member restarts there.
     world.mend_nodes()?;
-    wait::until("the pods of the lost to be gone", PATIENCE, || {
+    wait::until("the pods of the lost members to be gone", PATIENCE, || {
         let gone = |victim: &Member| Ok::<_, anyhow::Error>(cluster.pod(&victim.pod)?.is_none());
         Ok((gone(&victims[0])? && gone(&victims[1])?).then_some(()))
     })?;
@@ -118,8 +120,8 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// A kept cluster comes back where Kubernetes cannot give members their addresses: here because other Services have them.
-/// Confirmed by people, the members go on at new ones, with their data.
+/// A retained cluster is recreated where its members cannot get their old addresses, here because other Services
+/// have them. Once the administrator confirms, the members continue at new addresses, with their data.
 pub(super) fn the_addresses(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -147,7 +149,7 @@ pub(super) fn the_addresses(world: &World) -> Result<()> {
         kube::feed(cluster.kubectl().args(["create", "-f", "-"]), taken.to_string().as_bytes())?;
     }
     cluster.apply(json!({"replicas": 3}))?;
-    cluster.wait_status("the addresses to be missed", PATIENCE, |status| {
+    cluster.wait_status("the lost addresses to be reported", PATIENCE, |status| {
         status["recovery"]["advice"].as_str()?.contains("--new-addresses").then_some(())
     })?;
     // kubectl takes no flags before a plugin's name.
@@ -163,24 +165,24 @@ pub(super) fn the_addresses(world: &World) -> Result<()> {
     world.forget(&cluster)
 }
 
-/// Waits until a MonRecovery says so, and not the opposite.
+/// Waits until a MonRecovery reaches `phase`. Fails if it ends in the other final phase.
 fn wait_phase(world: &World, cluster: &Cluster, name: &str, phase: &str) -> Result<()> {
     let path = format!("/apis/moncluster.io/v1alpha1/namespaces/{}/monrecoveries/{name}", cluster.namespace);
-    let mut said = Value::Null;
+    let mut printed = Value::Null;
     wait::until(&format!("the MonRecovery to be {phase}"), PATIENCE, || {
         let status = world.kube.get(&path)?["status"].clone();
-        if status != said {
+        if status != printed {
             println!("    {name}: {} {}", status["phase"], status["message"]);
-            said = status.clone();
+            printed = status.clone();
         }
         let ended = ["Succeeded", "Failed"].iter().any(|end| status["phase"] == *end);
-        ensure!(!ended || status["phase"] == phase, "it ended otherwise: {status}");
+        ensure!(!ended || status["phase"] == phase, "the MonRecovery ended in another phase: {status}");
         Ok(ended.then_some(()))
     })
     .map_err(|error| cluster.explained(&error))
 }
 
-/// The operator at work stays, or nobody could tell.
+/// Returns two members that are not on the active operator's node. The operator must survive to report the loss.
 fn two_away_from_the_operator(world: &World, members: &[Member]) -> Result<Vec<Member>> {
     let operator = lab::node_name(world.operator_node()?);
     let victims: Vec<_> = members.iter().filter(|member| member.node != operator).take(2).cloned().collect();

@@ -1,4 +1,4 @@
-//! People delete what the cluster needs.
+//! An administrator deletes objects that the cluster needs.
 
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
@@ -9,7 +9,8 @@ use super::node::wait_replaced;
 use crate::cluster::Cluster;
 use crate::world::{PATIENCE, World};
 
-/// A member's Service comes back with its address. If another has taken that meanwhile, the member is replaced.
+/// A member's deleted Service is recreated with its address. If another Service has taken that meanwhile, the
+/// member is replaced.
 pub(super) fn service_deleted(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let (load, member) = (world.load(cluster)?, cluster.member("b")?);
@@ -35,8 +36,8 @@ pub(super) fn service_deleted(world: &World) -> Result<()> {
     })
 }
 
-/// Claim and pod of each member in turn. None starts empty under its name, and clients are given the new addresses, also
-/// where somebody has added a key to their ConfigMap.
+/// Deletes the PVC and pod of each member in turn. No member restarts empty under its old name, and the client
+/// ConfigMap gets the new addresses, even if a foreign key was added to it.
 pub(super) fn claims_deleted(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let load = world.load(cluster)?;
@@ -50,7 +51,7 @@ pub(super) fn claims_deleted(world: &World) -> Result<()> {
         ensure!(cluster.names()? == ["d", "e", "f"], "members {:?}", cluster.names());
         wait::until("the new addresses for clients", PATIENCE, || {
             let data = get(cluster, "configmap", "ceph-client")?["data"].take();
-            ensure!(data["theirs"] == "yes", "their key is gone");
+            ensure!(data["theirs"] == "yes", "the foreign key is gone");
             let members = data["data"].as_str().context("no endpoints")?.split(',');
             let is_new = members.filter_map(|member| member.split('=').next()).eq(["d", "e", "f"]);
             Ok((is_new && data["mon_host"] == cluster.status()?["endpoints"]["monHost"]).then_some(()))
@@ -59,7 +60,7 @@ pub(super) fn claims_deleted(world: &World) -> Result<()> {
     })
 }
 
-/// A claim that has lost the cluster's label is somebody else's: the others are adopted, and it stays as it is.
+/// A PVC that has lost the cluster's label is foreign: it is left unchanged, and the others are adopted.
 pub(super) fn label_removed(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let (fsid, member) = (cluster.status()?["fsid"].clone(), cluster.member("b")?);
@@ -71,13 +72,13 @@ pub(super) fn label_removed(world: &World) -> Result<()> {
         let after = get(cluster, "pvc", &member.claim)?;
         cluster.run(&["delete", "pvc", &member.claim, "--wait=false"])?;
         healed?;
-        ensure!(cluster.status()?["fsid"] == fsid, "another cluster was made in its place");
-        ensure!(before == after, "the claim was changed: {after}");
+        ensure!(cluster.status()?["fsid"] == fsid, "another cluster was created in its place");
+        ensure!(before == after, "the PVC was changed: {after}");
         Ok(())
     })
 }
 
-/// A namespace that is deleted after the operator goes once its MonCluster is released.
+/// A namespace that is deleted after the operator is removed once its MonCluster is released.
 pub(super) fn operator_deleted_first(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -88,11 +89,11 @@ pub(super) fn operator_deleted_first(world: &World) -> Result<()> {
     world.without_operator(|| {
         cluster.run(&["delete", "namespace", "brief", "--wait=false"])?;
         wait::until("the MonCluster to wait for an operator", PATIENCE, || {
-            let object = cluster.object()?.context("it went without one")?;
+            let object = cluster.object()?.context("the MonCluster was removed without an operator")?;
             Ok(object["metadata"]["deletionTimestamp"].is_string().then_some(()))
         })?;
         crate::kube::ok(world.kube.kubectl().args(["moncluster", "release", "-n", "brief"]))?;
-        wait::until("the namespace to go", PATIENCE, || {
+        wait::until("the namespace to be removed", PATIENCE, || {
             Ok(world.kube.find("/api/v1/namespaces/brief")?.is_none().then_some(()))
         })
     })

@@ -1,4 +1,4 @@
-//! What else there is in a Kubernetes cluster: objects of other people, backups, GitOps.
+//! Coexistence with the rest of a Kubernetes cluster: foreign objects, backups, GitOps.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::cluster::{Cluster, condition};
 use crate::kube;
 use crate::world::{MONS, PATIENCE, World};
 
-/// Objects that have the names of ours: a Service and a Secret stay as they are, and a claim is not used.
+/// Foreign objects have the names that the operator needs. The Service and the Secret are left unchanged, and the
+/// PVC is not used.
 pub(super) fn names_are_taken(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -26,31 +27,31 @@ pub(super) fn names_are_taken(world: &World) -> Result<()> {
         let before = get(&cluster, kind, name)?;
         cluster.wait_status(&format!("{name} to be in the way"), PATIENCE, |status| {
             let applied = condition(status, "ObjectsApplied");
-            let says = applied["message"].as_str().is_some_and(|text| text.contains(name));
-            (applied["reason"] == "NameTaken" && says).then_some(())
+            let is_named = applied["message"].as_str().is_some_and(|text| text.contains(name));
+            (applied["reason"] == "NameTaken" && is_named).then_some(())
         })?;
         ensure!(get(&cluster, kind, name)? == before, "{kind} {name} was changed");
         kube::ok(cluster.kubectl().args(["delete", kind, name]))?;
     }
     cluster.wait_full(1, PATIENCE)?;
     let names: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
-    ensure!(names == ["b"], "members {names:?}, beside somebody's claim for a mon.a");
+    ensure!(names == ["b"], "members {names:?}, beside a foreign PVC for mon.a");
     let theirs = get(&cluster, "pvc", "guest-mon-a-data")?;
-    ensure!(theirs["metadata"]["labels"].is_null(), "their claim was changed: {theirs}");
+    ensure!(theirs["metadata"]["labels"].is_null(), "the foreign PVC was changed: {theirs}");
     kube::ok(cluster.kubectl().args(["delete", "pvc", "guest-mon-a-data"]))?;
     world.forget(&cluster)
 }
 
-/// The label by which Argo CD prunes, as older operators set it, goes; and no object without an owner has it.
+/// The label by which Argo CD prunes, which older operators set, is removed. No object without an owner has it.
 pub(super) fn nothing_is_pruned(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let kinds = "service,pvc,secret,configmap";
-    let ours = format!("moncluster.io/cluster={}", cluster.name);
+    let selector = format!("moncluster.io/cluster={}", cluster.name);
     let label = format!("app.kubernetes.io/instance={}", cluster.name);
-    kube::ok(cluster.kubectl().args(["label", kinds, "-l", &ours, &label]))?;
+    kube::ok(cluster.kubectl().args(["label", kinds, "-l", &selector, &label]))?;
     wait::until("the label to be gone", PATIENCE, || {
-        let said = kube::ok(cluster.kubectl().args(["get", kinds, "-l", &label, "-o", "json"]))?;
-        let found: Value = serde_json::from_str(&said)?;
+        let listed = kube::ok(cluster.kubectl().args(["get", kinds, "-l", &label, "-o", "json"]))?;
+        let found: Value = serde_json::from_str(&listed)?;
         let mut left = found["items"].as_array().into_iter().flatten();
         Ok(left.all(|object| !object["metadata"]["ownerReferences"].is_null()).then_some(()))
     })
@@ -58,7 +59,7 @@ pub(super) fn nothing_is_pruned(world: &World) -> Result<()> {
     cluster.wait_full(3, PATIENCE).map(drop)
 }
 
-/// A backup brings the members' Services back, each with a new address.
+/// A restore from backup recreates the members' Services, each with a new address.
 pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let members = cluster.members()?;

@@ -1,4 +1,4 @@
-//! Nodes and disks that die.
+//! Node and disk failures.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -13,14 +13,14 @@ use crate::kube;
 use crate::lab;
 use crate::world::{PATIENCE, World};
 
-/// The lab itself: Kubernetes notices the death of a node, and its return.
+/// Tests the lab itself: Kubernetes notices the death of a node, and its return.
 pub(super) fn dies_and_returns(world: &World) -> Result<()> {
     world.mend_nodes()?;
     let lab = world.lab()?;
     let start = Instant::now();
     lab.kill_node(1)?;
-    ensure!(!lab.node_runs(1), "n1 lives on");
-    wait::until("n1 to be seen dead", Duration::from_secs(90), || {
+    ensure!(!lab.node_runs(1), "n1 is still running");
+    wait::until("n1 to become NotReady", Duration::from_secs(90), || {
         let node = world.kube.get("/api/v1/nodes/n1")?;
         let conditions = node["status"]["conditions"].as_array();
         Ok(conditions
@@ -34,7 +34,7 @@ pub(super) fn dies_and_returns(world: &World) -> Result<()> {
     world.mend_nodes()
 }
 
-/// A member's node dies and its Node object is deleted: another member takes the place at once, on a spare node.
+/// A member's node dies and its Node object is deleted. The member is replaced at once, on a spare node.
 pub(super) fn deleted(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -49,7 +49,7 @@ pub(super) fn deleted(world: &World) -> Result<()> {
     world.mend_nodes()
 }
 
-/// The leader's node dies and nobody tells Kubernetes: after `nodeUnreachable` another member takes the place.
+/// The leader's node dies and its Node object stays. The member is replaced after `nodeUnreachable`.
 pub(super) fn dead(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -67,10 +67,10 @@ pub(super) fn dead(world: &World) -> Result<()> {
         load.longest_gap(mark),
         Duration::from_secs(3),
     );
-    // The old member's pod hangs on the dead node. It must not keep people from their work on other nodes.
+    // The old member's pod is stuck on the dead node. It must not block draining other nodes.
     drain::one_member(world, &cluster.peon()?)?;
     cluster.wait_full(3, PATIENCE)?;
-    // What was replaced must not come back with its node.
+    // A replaced member must not return with its node.
     world.mend_nodes()?;
     wait::until("the old member's pod to be gone", PATIENCE, || {
         Ok(cluster.pod(&victim.pod)?.is_none().then_some(()))
@@ -80,8 +80,8 @@ pub(super) fn dead(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// A member's disk is wiped under it and its container dies: it must not start with an empty store under an identity that
-/// has voted. Another member takes its place.
+/// A member's disk is wiped and its container dies. It must not start with an empty store under an identity that
+/// has voted, so it is replaced.
 pub(super) fn disk_wiped(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -93,29 +93,29 @@ pub(super) fn disk_wiped(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// Wipes a member's disk under it, and kills its container.
+/// Wipes a running member's disk, and kills its container.
 pub(super) fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<()> {
     let pod = cluster.pod(&victim.pod)?.context("the member has no pod")?;
     lab::empty(&disk_of(world, cluster, victim)?)?;
-    // A write that fails ends the monitor by itself: there may be nobody to kill any more.
+    // A failed write makes the monitor exit, so it may be gone already.
     let _ = world.kill_container(&pod);
     Ok(())
 }
 
-/// The folder behind a member's volume.
+/// Returns the directory behind a member's volume.
 pub(super) fn disk_of(world: &World, cluster: &Cluster, member: &Member) -> Result<PathBuf> {
     world.lab()?.disk(&cluster.run(&["get", "pvc", &member.claim, "-o", "jsonpath={.spec.volumeName}"])?)
 }
 
-/// Waits until the cluster is full without the victim, and checks that this was done by a replacement in one step.
-pub(super) fn wait_replaced(cluster: &Cluster, victim: &Member, patience: Duration) -> Result<()> {
-    wait::until(&format!("mon.{} to be replaced", victim.name), patience, || {
+/// Waits until the cluster is complete without the victim, and checks that a single Replace operation did that.
+pub(super) fn wait_replaced(cluster: &Cluster, victim: &Member, timeout: Duration) -> Result<()> {
+    wait::until(&format!("mon.{} to be replaced", victim.name), timeout, || {
         let gone = cluster.members()?.iter().all(|member| member.name != victim.name);
         Ok((gone && cluster.is_full(3)?).then_some(()))
     })
     .map_err(|error| cluster.explained(&error))?;
-    // The operation goes on for a moment after that: what belonged to the old member is put away.
-    cluster.wait_status("the replacement in the history", patience, |status| {
+    // The operation continues briefly after that, to clean up the old member's objects.
+    cluster.wait_status("the replacement in the history", timeout, |status| {
         let replaced = |finished: &Value| finished["type"] == "Replace" && finished["result"] == "Succeeded";
         status["history"].as_array()?.iter().any(replaced).then_some(())
     })

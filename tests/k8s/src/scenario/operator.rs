@@ -1,4 +1,4 @@
-//! What the operator takes, and what happens without it.
+//! The operator's resource usage, and behaviour without an operator.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use moncluster_wait as wait;
 
 use crate::world::{PATIENCE, World};
 
-/// Memory and time that the operator at work takes when nothing happens, and the programs that it starts.
+/// Measures the memory and CPU time of the idle active operator, and checks that it starts no child processes.
 pub(super) fn footprint(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let pods = world.operators()?;
@@ -27,11 +27,11 @@ pub(super) fn footprint(world: &World) -> Result<()> {
     };
     let (before, start) = (ticks()?, Instant::now());
     wait::until(
-        "half a minute of nothing",
+        "30 idle seconds",
         PATIENCE,
         || Ok((start.elapsed().as_secs() >= 30).then_some(())),
     )?;
-    // A tick is a hundredth of a second on every Linux that we know.
+    // A tick is a hundredth of a second on all known Linux systems.
     let share = (ticks()? - before) as f64 / start.elapsed().as_secs_f64();
     let status = fs::read_to_string(format!("/proc/{process}/status"))?;
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB"));
@@ -43,7 +43,7 @@ pub(super) fn footprint(world: &World) -> Result<()> {
     cluster.wait_full(3, PATIENCE).map(drop)
 }
 
-/// No operator runs while a pod dies: it comes back all the same.
+/// A pod that is deleted while no operator runs still comes back.
 pub(super) fn down_for_a_healing(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;

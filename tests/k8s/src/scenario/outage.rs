@@ -1,4 +1,4 @@
-//! Most or all members are away at once, or one goes while another is.
+//! Outages of most or all members at once, and overlapping failures.
 
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
@@ -9,7 +9,7 @@ use crate::cluster::condition;
 use crate::lab;
 use crate::world::{PATIENCE, World};
 
-/// Two pods are deleted, then all three, then all nodes lose power. The same members come back, and need no operator.
+/// Two pods are deleted, then all three, then all nodes lose power. The same members return, without an operator.
 pub(super) fn everything_returns(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let (load, lab, members) = (world.load(cluster)?, world.lab()?, cluster.members()?);
@@ -35,24 +35,25 @@ pub(super) fn everything_returns(world: &World) -> Result<()> {
     })
 }
 
-/// No empty cluster takes the place of one whose stores are all gone.
+/// A cluster whose stores are all lost is not replaced by an empty one.
 pub(super) fn every_store_lost(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let fsid = cluster.status()?["fsid"].clone();
         world.without_operator(|| {
             cluster.members()?.iter().try_for_each(|member| wipe(world, cluster, member))
         })?;
-        let status = cluster.wait_status("the loss to be told", PATIENCE, |status| {
+        let status = cluster.wait_status("the loss to be reported", PATIENCE, |status| {
             (condition(status, "Available")["reason"] == "QuorumLost").then(|| status.clone())
         })?;
         println!("    {}", status["recovery"]["advice"]);
-        ensure!(status["fsid"] == fsid && status["operation"].is_null(), "something was begun: {status}");
+        ensure!(status["fsid"] == fsid && status["operation"].is_null(), "an operation was started: {status}");
         ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
         Ok(())
     })
 }
 
-/// While a dead member has no successor, which takes a spare node, it stays in the map and no other may be drained.
+/// While there is no spare node to replace a dead member, it stays in the monmap and no other member may be
+/// drained.
 pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let (load, dead, other) = (world.load(cluster)?, cluster.peon()?, cluster.leading_member()?);
@@ -60,11 +61,11 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
         spare.iter().try_for_each(|node| cluster.run(&["cordon", node]).map(drop))?;
         world.lab()?.kill_node(lab::node_number(&dead.node)?)?;
         cluster.run(&["delete", "node", &dead.node])?;
-        cluster.wait_status("the lack of a node to be told", PATIENCE, |status| {
+        cluster.wait_status("the lack of a node to be reported", PATIENCE, |status| {
             (condition(status, "Healing")["reason"] == "NoSpareNode").then_some(())
         })?;
         ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
-        // Kubernetes still takes the dead pod for ready.
+        // Kubernetes still counts the dead pod as ready.
         cluster.run(&["wait", "pdb", "--all", "--for=jsonpath={.spec.maxUnavailable}=0", "--timeout=60s"])?;
         let only = "--pod-selector=moncluster.io/member";
         let drain = |timeout| cluster.run(&["drain", &other.node, only, "--delete-emptydir-data", timeout]);

@@ -1,4 +1,4 @@
-//! Clients that are not in the Kubernetes cluster.
+//! Clients outside the Kubernetes cluster.
 
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
@@ -9,8 +9,8 @@ use crate::cluster::Cluster;
 use crate::kube;
 use crate::world::{MONS, PATIENCE, World};
 
-/// A running cluster gets load balancers: its members are replaced while clients write, and the stock command works from a
-/// machine that is no node, with the addresses that members themselves use.
+/// A running cluster gets load balancers. Its members are replaced while clients write, and the `ceph` CLI works
+/// from a machine outside the cluster, with the addresses that the members themselves use.
 pub(super) fn load_balancers(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -31,22 +31,22 @@ pub(super) fn load_balancers(world: &World) -> Result<()> {
     .map_err(|error| cluster.explained(&error))?;
     world.finish(load)?;
 
-    let said = stock_ceph_from(world, &cluster, &outside, &["-s"])?;
-    ensure!(said.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{said}");
+    let output = stock_ceph_from(world, &cluster, &outside, &["-s"])?;
+    ensure!(output.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{output}");
     stock_ceph_from(world, &cluster, &outside, &["config-key", "set", "greeting", "hello"])?;
     let found = stock_ceph_from(world, &cluster, &outside, &["config-key", "get", "greeting"])?;
     ensure!(found.trim() == "hello", "ceph config-key get says {found}");
-    // Each monitor by itself: after the first contact clients use the addresses of the monmap.
+    // Contact each monitor: after the first connection, clients use the addresses of the monmap.
     for member in cluster.members()? {
         stock_ceph_from(world, &cluster, &outside, &["tell", &format!("mon.{}", member.name), "version"])?;
     }
     world.forget(&cluster)
 }
 
-/// What a load balancer does in the cluster: it gives the next Service that waits for one an address.
+/// Acts as the load balancer controller: assigns an address to the next pending Service.
 fn balance(cluster: &Cluster) -> Result<()> {
-    let said = kube::ok(cluster.kubectl().args(["get", "services", "-o", "json"]))?;
-    let all: Value = serde_json::from_str(&said)?;
+    let output = kube::ok(cluster.kubectl().args(["get", "services", "-o", "json"]))?;
+    let all: Value = serde_json::from_str(&output)?;
     let wants = |service: &&Value| service["spec"]["type"] == "LoadBalancer";
     let balanced: Vec<_> = all["items"].as_array().into_iter().flatten().filter(wants).collect();
     let given = |service: &Value| service["status"]["loadBalancer"]["ingress"][0]["ip"].clone();
@@ -64,7 +64,7 @@ fn balance(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Services of either family, on nodes whose pods have either family first.
+/// Tests Services of each IP family, on nodes whose pods have either family first.
 pub(super) fn both_families(world: &World) -> Result<()> {
     ["IPv4", "IPv6"].into_iter().try_for_each(|family| {
         world.with_own_cluster(json!({"replicas": 5, "network": {"ipFamily": family}}), |cluster| {

@@ -1,4 +1,4 @@
-//! Nodes that are cut off, and live.
+//! Network partitions of running nodes.
 
 use std::time::{Duration, Instant};
 
@@ -8,10 +8,10 @@ use moncluster_wait as wait;
 use crate::lab;
 use crate::world::{PATIENCE, World};
 
-/// For how long, less than `nodeUnreachable`: nobody may be replaced.
+/// Duration of a partition. It is shorter than `nodeUnreachable`, so no member may be replaced.
 pub(super) const CUT: Duration = Duration::from_secs(40);
 
-/// The leader's node is cut off for a while, then connected again.
+/// The leader's node is partitioned for a while, then reconnected.
 pub(super) fn member(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -19,7 +19,7 @@ pub(super) fn member(world: &World) -> Result<()> {
     let number = lab::node_number(&leader.node)?;
     let mark = load.now();
     world.lab()?.cut(number)?;
-    let seen = cluster.wait_status("the leader to be missed", PATIENCE, |status| {
+    let seen = cluster.wait_status("another leader to be reported", PATIENCE, |status| {
         let state = status["quorum"]["state"].as_str().unwrap_or_default();
         let other = status["quorum"]["leader"].as_str().is_some_and(|now| now != leader.name);
         (other && state != "Full").then_some(())
@@ -33,7 +33,7 @@ pub(super) fn member(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// The node of the operator at work is cut off: the other replica takes over, and works.
+/// The active operator's node is partitioned. The other replica takes over and reconciles.
 pub(super) fn operator(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -43,7 +43,7 @@ pub(super) fn operator(world: &World) -> Result<()> {
     let taken = wait::until("the other operator to take over", PATIENCE, || {
         Ok((world.operators()?.first().context("no operator runs")?["metadata"]["name"] != old).then_some(()))
     });
-    // It acts: a pod elsewhere that is deleted is seen to come back.
+    // The new operator works: it reports the return of a pod that is deleted on another node.
     let acts = taken.and_then(|()| {
         let node = lab::node_name(number);
         let other =
@@ -61,8 +61,8 @@ pub(super) fn operator(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// Lets time pass: that nobody does anything meanwhile is what is looked at.
+/// Waits for `time`, during which the operator must do nothing.
 pub(super) fn last(time: Duration) -> Result<()> {
     let start = Instant::now();
-    wait::until("the end of the cut", time + PATIENCE, || Ok((start.elapsed() >= time).then_some(())))
+    wait::until("the end of the partition", time + PATIENCE, || Ok((start.elapsed() >= time).then_some(())))
 }

@@ -1,4 +1,4 @@
-//! Pods and containers that die on nodes that live.
+//! Pod and container failures on healthy nodes.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cluster::{Cluster, Member};
 use crate::world::{PATIENCE, World};
 
-/// A pod that takes longer to come back has its story told while it can be seen.
+/// Diagnostics are printed if a pod takes longer than this to return.
 const SLOW: Duration = Duration::from_secs(10);
 
 /// A peon's pod is deleted; the same member comes back.
@@ -25,7 +25,7 @@ pub(super) fn peon_deleted(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// The leader's pod is deleted: it hands over, and comes back.
+/// The leader's pod is deleted. The leader steps down, and the member comes back.
 pub(super) fn leader_deleted(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -42,7 +42,8 @@ pub(super) fn leader_deleted(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// The leader's container gets SIGKILL; another leads within a second, and the kubelet starts it again.
+/// The leader's container gets SIGKILL. Another member leads within a second, and the kubelet restarts the
+/// container.
 pub(super) fn container_killed(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -58,7 +59,7 @@ pub(super) fn container_killed(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// Deletes a member's pod and waits until another of the same name is in quorum.
+/// Deletes a member's pod and waits until its replacement pod is in quorum.
 pub(crate) fn delete_and_wait(cluster: &Cluster, member: &Member) -> Result<()> {
     let start = Instant::now();
     let uid = |pod: Option<Value>| pod.map(|pod| pod["metadata"]["uid"].clone());
@@ -86,7 +87,7 @@ pub(super) fn kill_and_wait(world: &World, cluster: &Cluster, leader: &Member) -
     let before = epoch(&cluster.status()?);
     let restarts = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"].as_u64();
     world.kill_container(&pod)?;
-    // A member elected meanwhile may lead for a moment only, so that no status tells: what tells is the election.
+    // An interim leader may lead too briefly to appear in the status, so check the election epoch instead.
     wait::until("the container to run again", PATIENCE, || {
         let now = cluster.pod(&leader.pod)?.unwrap_or_default();
         Ok((restarts(&now) > restarts(&pod)).then_some(()))
@@ -96,7 +97,7 @@ pub(super) fn kill_and_wait(world: &World, cluster: &Cluster, leader: &Member) -
     cluster.wait_full(3, PATIENCE).map(drop)
 }
 
-/// Nobody was replaced.
+/// Checks that the member was not replaced.
 pub(super) fn same_members(cluster: &Cluster, member: &Member) -> Result<()> {
     let after = cluster.member(&member.name)?;
     ensure!(after.claim == member.claim, "mon.{} has another volume now", member.name);

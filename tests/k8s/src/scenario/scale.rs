@@ -1,4 +1,4 @@
-//! More members, and fewer.
+//! Scaling up and down.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::kube;
 use crate::world::{MONS, PATIENCE, World};
 
-/// 3 -> 5 -> 3, with a majority and one more in quorum all the time.
+/// Scales 3 -> 5 -> 3, with at least one member more than a majority in quorum at all times.
 pub(super) fn three_five_three(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
@@ -26,7 +26,7 @@ pub(super) fn three_five_three(world: &World) -> Result<()> {
     world.finish(load)
 }
 
-/// 1 -> 3 -> 5 -> 3, from a cluster of one.
+/// Scales 1 -> 3 -> 5 -> 3.
 pub(super) fn from_one(world: &World) -> Result<()> {
     world.mend_nodes()?;
     world.install()?;
@@ -39,14 +39,14 @@ pub(super) fn from_one(world: &World) -> Result<()> {
         cluster.scale(size)?;
         cluster.wait_full(size, PATIENCE)?;
     }
-    let refused = cluster.scale(1).err().context("scaling down to one was taken without allowSingle")?;
+    let refused = cluster.scale(1).err().context("scaling down to one was accepted without allowSingle")?;
     ensure!(format!("{refused:#}").contains("allowSingle"), "{refused:#}");
     world.finish(load)?;
     kube::ok(cluster.kubectl().args(["delete", "moncluster", "grown", "--timeout=90s"]))?;
     world.forget(&cluster)
 }
 
-/// 5 -> 3 -> 5 where claims are kept: the newcomers get new names, and none of the old stores.
+/// Scales 5 -> 3 -> 5 with retained PVCs. The new members get new names, and none of the old stores.
 pub(super) fn beside_kept_claims(world: &World) -> Result<()> {
     let spec = json!({"replicas": 5, "storage": {"retention": {"whenScaledDown": "Retain"}}});
     world.with_own_cluster(spec, |cluster| {
@@ -61,7 +61,7 @@ pub(super) fn beside_kept_claims(world: &World) -> Result<()> {
     })
 }
 
-/// Waits for the new size; a quorum that could lose nobody on the way is an error.
+/// Waits for the new size. Fails if at any time the quorum could not tolerate a failure.
 fn never_at_risk(cluster: &Cluster, size: usize) -> Result<Duration> {
     let start = std::time::Instant::now();
     moncluster_wait::until(&format!("{size} members"), PATIENCE, || {

@@ -14,7 +14,7 @@ use crate::cluster::{Cluster, Member, condition};
 use crate::lab;
 use crate::world::{PATIENCE, World};
 
-/// Nodes without a member.
+/// Returns the nodes without a member.
 pub(super) fn spare_nodes(world: &World, cluster: &Cluster) -> Result<Vec<String>> {
     let (members, nodes) = (cluster.members()?, world.lab()?.nodes().context("the lab is down")?);
     Ok((1..=nodes)
@@ -23,7 +23,7 @@ pub(super) fn spare_nodes(world: &World, cluster: &Cluster) -> Result<Vec<String
         .collect())
 }
 
-/// Runs something while the only free volume is on this node.
+/// Runs `run` while the only available PV is on `node`.
 fn with_one_volume(
     world: &World,
     cluster: &Cluster,
@@ -42,7 +42,7 @@ fn with_one_volume(
     run().and(world.lab()?.restore_disks())
 }
 
-/// Two stores are damaged, one after the other, with one volume to spare: the first one's is given back for the second.
+/// Two stores are damaged in turn, with one spare PV. The first member's PV is released and reused for the second.
 pub(super) fn one_spare_volume(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let load = world.load(cluster)?;
@@ -62,48 +62,49 @@ pub(super) fn one_spare_volume(world: &World) -> Result<()> {
     })
 }
 
-/// Overwrites the table files of a member's store, and kills its container.
+/// Overwrites the SST files of a member's store, and kills its container.
 fn damage(world: &World, cluster: &Cluster, victim: &Member) -> Result<()> {
     let mut find = std::process::Command::new("find");
     let tables = crate::kube::ok(find.arg(disk_of(world, cluster, victim)?).args(["-name", "*.sst"]))?;
-    ensure!(!tables.is_empty(), "the store has no table file");
+    ensure!(!tables.is_empty(), "the store has no SST file");
     tables.lines().try_for_each(|table| fs::write(table, "no table"))?;
     world.kill_container(&cluster.pod(&victim.pod)?.context("the member has no pod")?)
 }
 
-/// The only free volume is on a node that has a member: the status says that a volume is what lacks.
+/// The only available PV is on a node that already has a member. The status reports the lack of a volume.
 pub(super) fn volumes_on_one_node(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 1}), |cluster| {
         with_one_volume(world, cluster, &cluster.member("a")?.node, || {
             cluster.scale(3)?;
-            let told = cluster.wait_status("the lack of a volume to be told", PATIENCE, |status| {
+            let message = cluster.wait_status("the lack of a volume to be reported", PATIENCE, |status| {
                 let mut messages =
                     status["conditions"].as_array()?.iter().filter_map(|it| it["message"].as_str());
                 messages.find(|text| text.contains("volume")).map(str::to_owned)
             })?;
-            println!("    {told}");
+            println!("    {message}");
             Ok(())
         })?;
         cluster.wait_at_rest(3, PATIENCE)
     })
 }
 
-/// A quota keeps the third pod away, and the status says so. Pods request resources, so that they are not evicted first.
+/// A quota blocks the third pod, and the status reports that. Pods request resources, so that they are not evicted
+/// first.
 pub(super) fn quota(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 1}), |cluster| {
         let pod = cluster.pod(&cluster.member("a")?.pod)?.unwrap_or_default();
         ensure!(pod["status"]["qosClass"] == "Burstable", "the pod is {}", pod["status"]["qosClass"]);
         put(cluster, "ResourceQuota", "two", json!({"spec": {"hard": {"pods": "2"}}}))?;
         cluster.scale(3)?;
-        let told = cluster.wait_status("the quota to be told", PATIENCE, |status| {
+        let reported = cluster.wait_status("the quota to be reported", PATIENCE, |status| {
             condition(status, "ObjectsApplied")["message"].as_str()?.contains("exceeded quota").then_some(())
         });
         cluster.run(&["delete", "resourcequota", "two"])?;
-        told.and_then(|()| cluster.wait_at_rest(3, PATIENCE))
+        reported.and_then(|()| cluster.wait_at_rest(3, PATIENCE))
     })
 }
 
-/// A newcomer copies a store that is larger than its memory, and nobody is killed for it.
+/// A new member syncs a store that is larger than its memory limit, and no monitor is OOM-killed.
 pub(super) fn memory(world: &World) -> Result<()> {
     const KEYS: usize = 5_000;
     let memory = json!({"memory": "256Mi"});
@@ -130,7 +131,7 @@ pub(super) fn memory(world: &World) -> Result<()> {
                     cluster.pod(&member.pod)?.unwrap_or_default()["status"]["containerStatuses"][0].take();
                 ensure!(
                     container["restartCount"] == 0,
-                    "mon.{} has ended: {}",
+                    "mon.{} has exited: {}",
                     member.name,
                     container["lastState"]
                 );

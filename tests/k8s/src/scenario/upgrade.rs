@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, condition};
 use crate::kube;
 use crate::world::{PATIENCE, World};
 
-/// A cluster at pacific without msgr1 refuses tentacle, goes to reef and gains msgr1 while clients write.
+/// A cluster at pacific without msgr1 rejects tentacle, upgrades to reef and enables msgr1 while clients write.
 pub(super) fn msgr1_release_and_key(world: &World) -> Result<()> {
     let spec = json!({"replicas": 3, "release": "pacific", "network": {"msgr1": false}});
     world.with_own_cluster(spec, |cluster| {
@@ -48,13 +48,13 @@ pub(super) fn msgr1_release_and_key(world: &World) -> Result<()> {
 }
 
 fn refused(cluster: &Cluster, why: &str) -> Result<()> {
-    cluster.wait_status("the release to be refused", PATIENCE, |status| {
+    cluster.wait_status("the release to be rejected", PATIENCE, |status| {
         let ready = condition(status, "Ready");
         (ready["reason"] == "ReleaseRefused" && ready["message"].as_str()?.contains(why)).then_some(())
     })
 }
 
-/// The stock client logs in over msgr1 at each address that ceph-csi is given.
+/// Checks that the `ceph` CLI authenticates over msgr1 at each address that ceph-csi is given.
 pub(super) fn serves_msgr1(world: &World, cluster: &Cluster) -> Result<()> {
     let exported = kube::ok(cluster.plugin().args(["export", "--for", "csi"]))?;
     for monitor in cluster.target()?.monitors {
@@ -65,7 +65,7 @@ pub(super) fn serves_msgr1(world: &World, cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// The Secret follows a rotation that the spec requests, and one by the Ceph CLI.
+/// Checks that the Secret follows a key rotation requested in the spec, and one done with the `ceph` CLI.
 fn rotates(world: &World, cluster: &Cluster) -> Result<()> {
     let first = cluster.keyring()?;
     cluster.patch(json!({"auth": {"adminKeyGeneration": 1}}))?;
