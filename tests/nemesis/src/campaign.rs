@@ -1,4 +1,4 @@
-//! Rounds on one cluster, in an order that the seed chooses, and the account of them.
+//! A campaign: rounds of faults on one cluster, in a seeded order, and their report.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,40 +16,40 @@ use crate::cluster::{Cluster, Tools};
 use crate::fault::Class;
 use crate::round::{self, Broken, Finals, Outline};
 
-/// What is to be done to a cluster.
+/// The parameters of a campaign.
 #[derive(Debug, Clone)]
 pub(crate) struct Campaign {
-    /// How many monitors.
+    /// Number of monitors.
     pub(crate) size: usize,
-    /// How many rounds must count.
+    /// Number of rounds in which a fault must take effect.
     pub(crate) rounds: u64,
-    /// Chooses everything but the timing.
+    /// Determines everything but the timing.
     pub(crate) seed: u64,
-    /// Only faults of these classes.
+    /// The fault classes to inject.
     pub(crate) classes: Vec<Class>,
-    /// Distinguishes its network from that of another.
+    /// Distinguishes its network from those of concurrent campaigns.
     pub(crate) number: u8,
 }
 
-/// A round that did not happen may be repeated so often, in all.
+/// Maximum total number of extra rounds, for faults that did not take effect.
 const REPEATS: u64 = 10;
 
-/// What came of a campaign.
+/// The result of a campaign.
 #[derive(Debug, Default)]
 pub(crate) struct Account {
     /// All rounds.
     pub(crate) outlines: Vec<Outline>,
-    /// Why it ended early.
+    /// The reason why it ended early.
     pub(crate) failure: Option<String>,
-    /// Classes that cannot be had here, and why.
+    /// Fault classes that are unavailable here, with the reason.
     pub(crate) skipped: Vec<String>,
 }
 
-/// Runs it in a folder, which holds everything that is needed to look into a failure.
+/// Runs a campaign in a directory, which keeps everything needed to debug a failure.
 pub(crate) fn run(campaign: &Campaign, folder: &Path, tools: &Tools) -> Account {
     let mut account = Account::default();
     let mut history = Vec::new();
-    // Outlives the failure: its disks are mounted for as long as it lives.
+    // Declared here to outlive a failure: its disks stay mounted until it is dropped.
     let mut cluster = None;
     if let Err(error) = rounds(campaign, folder, tools, &mut account, &mut history, &mut cluster) {
         if let Some(cluster) = &mut cluster {
@@ -95,7 +95,7 @@ fn rounds(
             Ok(outline) => {
                 println!(
                     "    {size} monitors, round {:>3}: {class:<10} {} answers, {} unknown, longest gap {:>4} ms, \
-                     whole after {:>4} ms: {}",
+                     recovered after {:>4} ms: {}",
                     number + 1,
                     outline.answered,
                     outline.unknown,
@@ -117,7 +117,7 @@ fn rounds(
     cluster.compare_stores().context("after the last round")
 }
 
-/// Classes whose means are there.
+/// Returns the fault classes whose tools are available.
 fn possible(campaign: &Campaign, cluster: &Cluster, account: &mut Account) -> Vec<Class> {
     let mut missing: BTreeMap<Class, &str> = BTreeMap::new();
     if cluster.tools.faketime.is_none() {
@@ -132,7 +132,7 @@ fn possible(campaign: &Campaign, cluster: &Cluster, account: &mut Account) -> Ve
     possible
 }
 
-/// Writes down what is needed to look into a failure; says where it is.
+/// Saves what is needed to debug a failure, and returns a description of the files.
 fn keep(folder: &Path, history: &[Operation]) -> Result<String> {
     let mut text = String::from("client key action invoked_us returned_us outcome\n");
     let mut sorted: Vec<&Operation> = history.iter().collect();
@@ -149,7 +149,7 @@ fn keep(folder: &Path, history: &[Operation]) -> Result<String> {
         ));
     }
     fs::write(folder.join("history.txt"), text)?;
-    // The disks are mounted for this process alone: copies outlive it.
+    // The disks are mounted only for this process, so copy the stores.
     let stores = folder.join("stores");
     for entry in fs::read_dir(folder.join("disk"))? {
         let data = entry?.path().join("data");
@@ -163,18 +163,18 @@ fn keep(folder: &Path, history: &[Operation]) -> Result<String> {
     }
     let place = folder.display();
     Ok(format!(
-        "what to look at:\n  \
+        "files for debugging:\n  \
          {place}/history.txt   what clients saw in the failed round, by register and time\n  \
          {place}/log/          the monitors' logs\n  \
          {place}/stores/NAME   their stores (`mon ceph-mon -i NAME --mon-data DIR -c {place}/ceph.conf`, ceph-kvstore-tool)"
     ))
 }
 
-/// A line per class.
+/// Formats a table with one line per fault class.
 pub(crate) fn table(outlines: &[Outline]) -> String {
     let mut text = format!(
         "{:<10} {:>6} {:>6} {:>9} {:>8} {:>9} {:>9}\n",
-        "fault", "rounds", "missed", "answers", "unknown", "gap ms", "whole ms"
+        "fault", "rounds", "missed", "answers", "unknown", "gap ms", "heal ms"
     );
     for class in Class::ALL {
         let of_class: Vec<&Outline> = outlines.iter().filter(|outline| outline.class == class).collect();

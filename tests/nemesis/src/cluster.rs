@@ -1,4 +1,4 @@
-//! The monitors under test, all in one folder.
+//! The monitors under test, all in one directory.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,12 +27,12 @@ use tokio::runtime::Handle;
 use crate::member::{Member, PORT};
 use crate::network::Network;
 
-/// What a cluster is made of and with.
+/// The programs and the runtime that a cluster needs.
 #[derive(Debug, Clone)]
 pub(crate) struct Tools {
-    /// The monitor's program.
+    /// Path of the monitor binary.
     pub(crate) mon: PathBuf,
-    /// The library that fakes wall clocks, where it is installed.
+    /// Path of libfaketime, if it is installed.
     pub(crate) faketime: Option<PathBuf>,
     /// Runs the clients.
     pub(crate) runtime: Handle,
@@ -42,24 +42,24 @@ pub(crate) struct Tools {
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) network: Network,
-    /// Its voters; the order has no meaning.
+    /// The voters, in no particular order.
     pub(crate) members: Vec<Member>,
-    /// Where everything is.
+    /// The directory with all files of the cluster.
     pub(crate) folder: PathBuf,
-    /// What it is made with.
+    /// The programs and the runtime.
     pub(crate) tools: Tools,
     fsid: Fsid,
     admin: CryptoKey,
     ever: usize,
 }
 
-/// How long everybody may take to be together again.
+/// Timeout for all monitors to be back in one quorum.
 const TOGETHER: Duration = Duration::from_secs(60);
-/// How long a command of the test itself may take.
+/// Timeout for the test's own commands.
 const COMMAND: Duration = Duration::from_secs(30);
 
 impl Cluster {
-    /// Makes a cluster and starts it.
+    /// Creates a cluster and starts it.
     pub(crate) fn make(folder: &Path, number: u8, size: usize, tools: Tools) -> Result<Self> {
         ["log", "disk"].iter().try_for_each(|name| fs::create_dir_all(folder.join(name)))?;
         let network = Network::make(number)?;
@@ -79,14 +79,14 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// A new monitor with a place in the network and a disk, and nothing on it.
+    /// Creates a new monitor with a network slot and an empty disk.
     pub(crate) fn next_member(&mut self) -> Result<Member> {
         self.ever += 1;
         let slot = self.network.add()?;
         Member::make(&self.folder, format!("m{}", self.ever), slot)
     }
 
-    /// Where a monitor listens.
+    /// Returns a monitor's address.
     pub(crate) fn address(&self, member: &Member) -> SocketAddr {
         (self.network.address(member.slot), PORT).into()
     }
@@ -154,7 +154,7 @@ impl Cluster {
         command
     }
 
-    /// Makes a monitor's data directory.
+    /// Creates a monitor's data directory.
     pub(crate) fn mkfs(&self, member: &Member) -> Result<()> {
         let mut command = self.program(member);
         command.arg("--mkfs").arg("--monmap").arg(self.folder.join("monmap"));
@@ -170,11 +170,11 @@ impl Cluster {
         self.members[index].start(&self.network, command)
     }
 
-    /// What runs a monitor, with further options.
+    /// Builds the command that runs a monitor, with additional options.
     pub(crate) fn run_command(&self, member: &Member, options: &[&str]) -> Command {
         let mut command = self.program(member);
         command.arg("-f").arg(format!("--public-addrv=[v2:{}]", self.address(member))).args(options);
-        // Both ways to run, whatever this machine would choose.
+        // Cover both threading modes, whatever this machine's default is.
         command.arg(format!("--mon-threads={}", 1 + member.slot % 2 * 2));
         if let Some(library) = &self.tools.faketime {
             command
@@ -187,7 +187,7 @@ impl Cluster {
         command
     }
 
-    /// What clients connect with: all voters, one of them first.
+    /// Returns a client target with all voters, trying the one at index `first` first.
     pub(crate) fn target(&self, first: usize) -> Target {
         let monitors: Vec<_> = self.members.iter().map(|member| self.address(member)).collect();
         Target {
@@ -202,7 +202,7 @@ impl Cluster {
         }
     }
 
-    /// Runs a command of the test itself through whoever answers.
+    /// Runs one of the test's own commands on any monitor that responds.
     pub(crate) fn command(&self, command: &Value) -> Result<CommandReply> {
         let target = Target { open_timeout: COMMAND, ..self.target(0) };
         self.tools.runtime.block_on(async {
@@ -217,33 +217,34 @@ impl Cluster {
         })
     }
 
-    /// The same for a command that must succeed.
+    /// Like `command`, for a command that must succeed.
     pub(crate) fn must(&self, command: &Value) -> Result<Bytes> {
         let reply = self.command(command)?;
         ensure!(reply.code == 0, "{command}: {} {}", reply.code, reply.message);
         Ok(reply.output)
     }
 
-    /// Writes the monmap as it is now to where `mkfs` reads it.
+    /// Writes the current monmap to the file that `mkfs` reads.
     pub(crate) fn save_monmap(&self) -> Result<()> {
         let map = self.must(&json!({"prefix": "mon getmap"}))?;
         fs::write(self.folder.join("monmap"), map).context("cannot write the monmap")
     }
 
-    /// The leader, as the first that knows tells.
+    /// Returns the leader's index, as reported by the first monitor that knows it.
     pub(crate) fn leader(&self) -> Option<usize> {
         let statuses = self.members.iter().filter_map(|member| member.status(&self.network).ok());
         let name = statuses.into_iter().find_map(|s| s["quorum"]["leader"].as_str().map(str::to_owned))?;
         self.members.iter().position(|member| member.name == name)
     }
 
-    /// Waits until all run, are in one quorum under one leader, serve, and have the same version. Returns it.
+    /// Waits until all monitors run, are ready in one quorum under one leader, and have the same version. Returns
+    /// that version.
     pub(crate) fn wait_until_settled(&mut self) -> Result<u64> {
         let mut last = String::new();
-        let result = wait::until("the cluster to be whole again", TOGETHER, || {
+        let result = wait::until("the cluster to recover", TOGETHER, || {
             for index in 0..self.members.len() {
                 if let Some(ended) = self.members[index].ended()? {
-                    bail!("mon.{} ended by itself: {ended}", self.members[index].name);
+                    bail!("mon.{} exited unexpectedly: {ended}", self.members[index].name);
                 }
             }
             let statuses: Result<Vec<Value>> =
@@ -285,20 +286,20 @@ impl Cluster {
         first["paxos"]["last_committed"].as_u64().context("no version")
     }
 
-    /// Ends whatever still runs.
+    /// Kills all monitors that are still running.
     pub(crate) fn kill_all(&mut self) {
         for member in &mut self.members {
-            // What does not run need not be killed.
+            // A monitor that is not running cannot be signalled.
             if member.signal(rustix::process::Signal::KILL).is_ok() {
                 let _ = member.reap();
             }
         }
     }
 
-    /// Kills all at once and compares what is in their stores.
+    /// Kills all monitors at once and compares their stores.
     pub(crate) fn compare_stores(&mut self) -> Result<()> {
-        /// Everything that is agreed upon; what is a monitor's own is under other prefixes.
-        const AGREED: [&str; 7] = ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
+        /// The replicated prefixes. Each monitor's local state is under other prefixes.
+        const REPLICATED: [&str; 7] = ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
         const PAGE: usize = 10_000;
         self.members.iter().try_for_each(|member| member.signal(rustix::process::Signal::KILL))?;
         let mut stores = Vec::new();
@@ -306,7 +307,7 @@ impl Cluster {
             member.reap()?;
             let store = mon_rocksdb::peek(&member.data())?;
             let mut content = BTreeMap::new();
-            for prefix in AGREED {
+            for prefix in REPLICATED {
                 let mut start = String::new();
                 loop {
                     let page = store.scan(prefix, &start, PAGE)?;

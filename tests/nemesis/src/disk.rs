@@ -1,4 +1,4 @@
-//! A small disk for every monitor: a file system of its own that can be full, and can stand still.
+//! A small disk for every monitor: its own file system, which can be filled and frozen.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -17,17 +17,17 @@ use rustix::fs::FallocateFlags;
 #[derive(Debug)]
 pub(crate) struct Disk {
     mount: PathBuf,
-    /// Whether it is one that can be frozen.
+    /// Whether it can be frozen.
     freezes: bool,
 }
 
 const SIZE_MB: u64 = 64;
-/// How long a slow disk stands still, and how long it works between that.
+/// How long a slow disk is frozen, and how long it runs between freezes.
 const STILL: Duration = Duration::from_millis(250);
 const WORKS: Duration = Duration::from_millis(50);
 
 impl Disk {
-    /// An ext4 in a file, or where loop devices cannot be had, one in memory.
+    /// Creates an ext4 file system in a file, or a tmpfs if loop devices are unavailable.
     pub(crate) fn make(mount: &Path) -> Result<Self> {
         fs::create_dir_all(mount)?;
         let image = mount.with_extension("img");
@@ -45,7 +45,7 @@ impl Disk {
         Ok(Self { mount: mount.to_owned(), freezes })
     }
 
-    /// Whether it can be made slow.
+    /// Returns whether the disk can be slowed down.
     pub(crate) fn freezes(&self) -> bool {
         self.freezes
     }
@@ -54,7 +54,7 @@ impl Disk {
         self.mount.join("filler")
     }
 
-    /// Fills it to the last byte: true when a write was then refused for lack of space.
+    /// Fills the disk completely. Returns `true` if a write then fails for lack of space.
     pub(crate) fn fill(&self) -> Result<bool> {
         let mut filler = File::options().create(true).append(true).open(self.filler())?;
         let mut chunk = 1 << 20;
@@ -70,7 +70,7 @@ impl Disk {
         Ok(matches!(refused, Err(error) if error.kind() == io::ErrorKind::StorageFull))
     }
 
-    /// Frees what `fill` took.
+    /// Frees the space that `fill` took.
     pub(crate) fn free(&self) -> Result<()> {
         match fs::remove_file(self.filler()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context("cannot free a disk"),
@@ -78,7 +78,7 @@ impl Disk {
         }
     }
 
-    /// Makes every write wait most of the time, until the result is dropped.
+    /// Blocks all writes most of the time, until the result is dropped.
     pub(crate) fn slow(&self) -> Slow {
         let stop = Arc::new(AtomicBool::new(false));
         let (ended, mount) = (Arc::clone(&stop), self.mount.clone());
@@ -96,7 +96,7 @@ impl Disk {
         Slow { mount: self.mount.clone(), stop, thread: Some(thread) }
     }
 
-    /// How long a small synced write takes now.
+    /// Measures the latency of a small synced write.
     pub(crate) fn write_takes(&self) -> Result<Duration> {
         let start = Instant::now();
         let mut file = File::create(self.mount.join("probe"))?;
@@ -108,12 +108,12 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // What still uses it ends with us, and the mount with our mount namespace.
+        // Its remaining users exit with this process, and the mount goes away with the mount namespace.
         let _ = run(Command::new("umount").arg("-l").arg(&self.mount));
     }
 }
 
-/// A disk that is slow.
+/// Guard for a slowed disk.
 #[derive(Debug)]
 pub(crate) struct Slow {
     mount: PathBuf,
@@ -122,7 +122,7 @@ pub(crate) struct Slow {
 }
 
 impl Slow {
-    /// Ends it; how often the disk stood still.
+    /// Ends the slowdown. Returns how often the disk was frozen.
     pub(crate) fn end(mut self) -> Result<u32> {
         self.stop.store(true, Ordering::Relaxed);
         match self.thread.take().map(JoinHandle::join) {

@@ -1,4 +1,4 @@
-//! What is done to a cluster, and how it is seen that it really happened.
+//! The faults, and the checks that each really took effect.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -22,21 +22,21 @@ use crate::network::Link;
 /// A class of faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Class {
-    /// A minority dies by SIGKILL and is started again.
+    /// A minority is killed with SIGKILL and restarted.
     Kill,
-    /// A minority is stopped, and continued after the others have chosen a leader.
+    /// A minority is paused, and resumed after the others have elected a leader.
     Pause,
-    /// A minority and the rest hear nothing of each other. Clients hear both.
+    /// A minority is partitioned from the rest. Clients reach both sides.
     Partition,
-    /// One hears nobody, or nobody hears it.
+    /// One monitor cannot receive from its peers, or cannot send to them.
     OneWay,
-    /// Two do not hear each other; everybody else does.
+    /// The link between two monitors is cut. All other links work.
     OneLink,
     /// Disks of a minority are full.
     DiskFull,
-    /// Disks of a minority stand still most of the time.
+    /// Disks of a minority are frozen most of the time.
     DiskSlow,
-    /// Wall clocks jump; some monitors are killed and started while theirs is off.
+    /// Wall clocks jump. Some monitors are restarted while their clock is wrong.
     Clock,
     /// A member, dead or alive, is replaced by a new one in one step.
     Replace,
@@ -58,7 +58,7 @@ impl Class {
         Self::PowerCut,
     ];
 
-    /// How people call it.
+    /// Returns the name used on the command line and in reports.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
@@ -81,19 +81,19 @@ impl fmt::Display for Class {
     }
 }
 
-/// A fault that is going on.
+/// An active fault.
 #[derive(Debug)]
 pub(crate) struct Fault {
-    /// What it is, with names.
+    /// A description, with the names of the affected monitors.
     pub(crate) what: String,
-    /// How long it should last at least.
+    /// Minimum duration.
     pub(crate) lasts: Duration,
-    /// Whether clients must be served while it goes on. If so it lasts until they are.
+    /// Whether clients must be served during the fault. If so, it lasts until they are.
     pub(crate) served: bool,
     state: State,
 }
 
-/// What has to be undone, and looked at until then.
+/// The state needed to verify the fault and to undo it.
 #[derive(Debug)]
 enum State {
     Dead(Vec<usize>),
@@ -105,19 +105,19 @@ enum State {
     Replaced,
 }
 
-/// A leader that is gone for less is not replaced.
+/// A leader that is paused for less than this is not replaced.
 const SHORT: Duration = Duration::from_secs(1);
-/// By how much a clock may differ from what it was set to.
+/// Tolerance in seconds between a clock and the time that it was set to.
 const CLOCK_BLUR_S: i64 = 4;
-/// A synced write that takes so long was held up.
+/// A synced write that takes this long counts as delayed.
 const SLOW_WRITE: Duration = Duration::from_millis(100);
-/// No longer than this goes without such a write.
+/// On a slow disk, such a write occurs at least once per period.
 const SLOW_PERIOD: Duration = Duration::from_secs(1);
 /// Exit codes of docs/reference/exit-codes.md.
 const NO_SPACE: i32 = 25;
 const REMOVED: i32 = 40;
 
-/// Begins a fault. None when it did not happen: then nothing is going on.
+/// Injects a fault. Returns `None` if it did not take effect; then no fault is active.
 pub(crate) fn begin(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     match class {
         Class::Kill => {
@@ -139,7 +139,7 @@ pub(crate) fn begin(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) 
         Class::OneWay => {
             let one = victim(cluster, rng);
             let deaf = rng.random();
-            let what = format!("{} {}", names(cluster, &[one]), if deaf { "is deaf" } else { "is mute" });
+            let what = format!("{} {}", names(cluster, &[one]), if deaf { "cannot receive" } else { "cannot send" });
             cut(cluster, what, |from, to| if deaf { to == one } else { from == one })
         }
         Class::OneLink => {
@@ -157,7 +157,7 @@ pub(crate) fn begin(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) 
 }
 
 impl Fault {
-    /// Whether it is still going on, seen from outside.
+    /// Returns whether the fault is observably still active.
     pub(crate) fn goes_on(&self, cluster: &mut Cluster) -> Result<bool> {
         Ok(match &self.state {
             State::Dead(victims) => victims.iter().all(|index| cluster.members[*index].pid().is_none()),
@@ -166,7 +166,7 @@ impl Fault {
             }
             State::Cut(links) => dead_links(cluster)? == *links,
             State::Full(victims) => {
-                // What the monitor gave back meanwhile is taken, too.
+                // Also fill the space that the monitor has freed meanwhile.
                 victims
                     .iter()
                     .map(|index| cluster.members[*index].disk.fill())
@@ -188,7 +188,7 @@ impl Fault {
         })
     }
 
-    /// Undoes it. Processes that ended of it are started again.
+    /// Undoes the fault, and restarts the processes that exited because of it.
     pub(crate) fn heal(self, cluster: &mut Cluster) -> Result<()> {
         match self.state {
             State::Dead(victims) => victims.into_iter().try_for_each(|index| cluster.start(index)),
@@ -208,7 +208,7 @@ impl Fault {
                         let name = &cluster.members[index].name;
                         ensure!(
                             ended.code() == Some(NO_SPACE),
-                            "on a full disk mon.{name} ended with {ended}"
+                            "on a full disk mon.{name} exited with {ended}"
                         );
                         cluster.start(index)?;
                     }
@@ -217,7 +217,7 @@ impl Fault {
             }
             State::Slow(victims) => {
                 for (index, slow) in victims {
-                    ensure!(slow.end()? > 0, "the disk of {} never stood still", names(cluster, &[index]));
+                    ensure!(slow.end()? > 0, "the disk of {} was never frozen", names(cluster, &[index]));
                 }
                 Ok(())
             }
@@ -235,13 +235,13 @@ impl Fault {
     }
 }
 
-/// The leader half of the time.
+/// Picks a random member, with an extra 50% chance for the leader.
 fn victim(cluster: &Cluster, rng: &mut ChaCha12Rng) -> usize {
     let any = rng.random_range(0..cluster.members.len());
     if rng.random() { cluster.leader().unwrap_or(any) } else { any }
 }
 
-/// As many as the others can do without, or fewer.
+/// Picks at most as many members as the quorum can lose.
 fn minority(cluster: &Cluster, rng: &mut ChaCha12Rng) -> Vec<usize> {
     let size = cluster.members.len();
     let count = rng.random_range(1..=(size - 1) / 2);
@@ -260,7 +260,7 @@ fn kill(cluster: &mut Cluster, victims: Vec<usize>, lasts_ms: u64) -> Result<Opt
     let ended: Vec<ExitStatus> =
         victims.iter().map(|index| cluster.members[*index].reap()).collect::<Result<_>>()?;
     if !ended.iter().all(|ended| was_killed(*ended)) {
-        bail!("killed, but ended with {ended:?}");
+        bail!("killed, but exited with {ended:?}");
     }
     let served = victims.len() * 2 < cluster.members.len();
     let what = format!("{} died of signal {}", names(cluster, &victims), Signal::KILL.as_raw());
@@ -277,7 +277,7 @@ fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> 
     Ok(Some(fault))
 }
 
-/// The dead links between members, by member.
+/// Returns the blocked links between members.
 fn dead_links(cluster: &mut Cluster) -> Result<BTreeSet<Link>> {
     let slots: Vec<usize> = cluster.members.iter().map(|member| member.slot).collect();
     cluster.network.dead_links(&slots)
@@ -323,7 +323,7 @@ fn slow(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     Ok(None)
 }
 
-/// Whether a monitor's clock is off by this.
+/// Returns whether a monitor's clock is off by `offset` seconds.
 fn shows(cluster: &Cluster, index: usize, offset: i64) -> bool {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let wanted = now.as_secs() as i64 + offset;
@@ -351,7 +351,7 @@ fn set_clocks(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fau
         .iter()
         .map(|(index, offset)| format!("clock of {} off by {offset} s", cluster.members[*index].name))
         .collect();
-    // A process that starts with a wrong clock is another matter than one that sees it jump.
+    // Starting with a wrong clock is a different case from seeing it jump.
     let (restarted, _) = offsets[0];
     if rng.random() {
         cluster.members[restarted].signal(Signal::KILL)?;
@@ -393,13 +393,13 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     new.start(&cluster.network, command)?;
     wait::until("the new member to follow", Duration::from_secs(60), || {
         if let Some(ended) = new.ended()? {
-            bail!("mon.{} ended by itself: {ended}", new.name);
+            bail!("mon.{} exited unexpectedly: {ended}", new.name);
         }
         Ok(new.status(&cluster.network).is_ok_and(|status| status["state"] == "learner").then_some(()))
     })?;
     let swap = json!({"prefix": "mon replace", "voter": old, "learner": new.name});
     let mut last = String::new();
-    wait::until("the new member to be taken", Duration::from_secs(60), || {
+    wait::until("the new member to become a voter", Duration::from_secs(60), || {
         let reply = cluster.command(&swap)?;
         last = reply.message;
         Ok((reply.code == 0).then_some(()))
@@ -409,7 +409,7 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
         let ended = cluster.members[index].reap()?;
         ensure!(
             ended.code() == Some(REMOVED) || ended.signal().is_none() && ended.success(),
-            "replaced mon.{old} ended with {ended}"
+            "replaced mon.{old} exited with {ended}"
         );
     }
     let what = format!("{old} ({}) replaced by {}", if dead { "dead" } else { "alive" }, new.name);

@@ -1,7 +1,7 @@
-//! Clients that read, write and swap a few registers, and record what they were told.
+//! Clients that read, write and compare-and-swap a few registers, and record the replies.
 //!
-//! A register is a config key; every write writes a value of its own. What was sent on a connection that broke is sent
-//! again, as stock clients do; what is not answered in time has an unknown outcome and stays so.
+//! A register is a config key, and every write has a unique value. Requests on a broken connection are resent, as
+//! Ceph's clients do. A request that times out keeps an unknown outcome.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,19 +17,19 @@ use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
-/// Registers of one round.
+/// Number of registers per round.
 pub(crate) const KEYS: u64 = 3;
-/// How long a client waits for an answer.
+/// Timeout for a reply.
 const PATIENCE: Duration = Duration::from_millis(2500);
 const ENOENT: i32 = -2;
 const ECANCELED: i32 = -125;
 
-/// The name of a register in the store.
+/// Returns the config key of a register.
 pub(crate) fn name(key: Key) -> String {
     format!("nemesis/{}", key.0)
 }
 
-/// Clients at work.
+/// The running clients.
 #[derive(Debug)]
 pub(crate) struct Load {
     shared: Arc<Shared>,
@@ -41,7 +41,7 @@ struct Shared {
     begun: Instant,
     stop: AtomicBool,
     acknowledged: AtomicU64,
-    /// The last value that was given to a write.
+    /// The last value that was assigned to a write.
     value: AtomicU64,
     first_key: u64,
 }
@@ -68,12 +68,12 @@ impl Load {
         Self { shared, clients }
     }
 
-    /// How many operations were acknowledged so far.
+    /// Returns the number of acknowledged operations so far.
     pub(crate) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Stops the clients. Returns what they recorded, and the moment from which its times count.
+    /// Stops the clients. Returns their history, and the instant that its times are relative to.
     pub(crate) fn finish(self, runtime: &Handle) -> Result<(Vec<Operation>, Instant)> {
         self.shared.stop.store(true, Ordering::Relaxed);
         let mut all = Vec::new();
@@ -91,11 +91,11 @@ struct Worker {
     operations: Vec<Operation>,
 }
 
-/// What a client does with its connection after an operation.
+/// A client's next action on its connection after an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Next {
     Stay,
-    /// Its monitor does not answer: another.
+    /// The monitor does not respond, so connect to another.
     Leave,
 }
 
@@ -151,7 +151,7 @@ impl Worker {
         }
     }
 
-    /// Reads with the revision, and writes on condition that it is still the one.
+    /// Reads the value and revision, then writes on condition that the revision is unchanged.
     async fn swap(&mut self, client: &Client, key: Key) -> Next {
         let invoked = self.shared.begun.elapsed();
         let stat = json!({"prefix": "config-key stat", "key": name(key), "format": "json"});
@@ -182,7 +182,7 @@ impl Worker {
         let invoked = self.shared.begun.elapsed();
         let (outcome, next) = match ask(client, command).await {
             Ok(reply) if reply.code == 0 => (done, Next::Stay),
-            // The register had moved on: nothing was done.
+            // The revision had changed, so nothing was written.
             Ok(reply) if reply.code == ECANCELED => return Next::Stay,
             Ok(_) => (Outcome::Unknown, Next::Stay),
             Err(next) => (Outcome::Unknown, next),
@@ -203,7 +203,7 @@ impl Worker {
 async fn ask(client: &Client, command: serde_json::Value) -> Result<CommandReply, Next> {
     match tokio::time::timeout(PATIENCE, client.command(command.to_string(), Bytes::new())).await {
         Ok(Ok(reply)) => Ok(reply),
-        // It has another global id, and could not send this again.
+        // The client has a new global ID, and could not resend the request.
         Ok(Err(ClientError::Lost)) => Err(Next::Stay),
         Ok(Err(ClientError::Refused(_) | ClientError::Unreachable { .. } | ClientError::Closed)) | Err(_) => {
             Err(Next::Leave)
@@ -211,7 +211,7 @@ async fn ask(client: &Client, command: serde_json::Value) -> Result<CommandReply
     }
 }
 
-/// What the answer to a read says that the register holds; none when it says nothing of it.
+/// Returns the register value in the reply to a read, or `None` if the read failed.
 pub(crate) fn value_of(reply: &CommandReply) -> Option<Option<Value>> {
     match reply.code {
         0 => std::str::from_utf8(&reply.output).ok()?.trim().parse().ok().map(|value| Some(Value(value))),
@@ -220,7 +220,7 @@ pub(crate) fn value_of(reply: &CommandReply) -> Option<Option<Value>> {
     }
 }
 
-/// One read of each register through one monitor, recorded as by a client of its own.
+/// Reads each register once through one monitor, recorded as a separate client.
 pub(crate) async fn read_all(
     target: Target,
     first_key: u64,
@@ -234,7 +234,7 @@ pub(crate) async fn read_all(
         let command = json!({"prefix": "config-key get", "key": name(key)});
         let reply = tokio::time::timeout(PATIENCE, client.command(command.to_string(), Bytes::new()))
             .await
-            .context("no answer to a read of a whole cluster")??;
+            .context("no answer to a read of a healthy cluster")??;
         let held = value_of(&reply).with_context(|| format!("a read returned {reply:?}"))?;
         operations.push(Operation {
             client: client_number,

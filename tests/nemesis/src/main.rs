@@ -1,5 +1,5 @@
-//! Faults on real monitors. `cargo xtask nemesis` builds what is needed and runs this in namespaces of its own;
-//! docs/internals/testing.md says what a round is and how to read a failure.
+//! Fault injection on real monitors. `cargo xtask nemesis` builds the prerequisites and runs this in its own
+//! namespaces. docs/internals/testing.md describes a round and how to read a failure.
 
 mod campaign;
 mod cluster;
@@ -22,33 +22,33 @@ use crate::fault::Class;
 
 #[derive(Parser)]
 #[command(
-    about = "Faults on real monitors, with the clients' histories checked.",
+    about = "Inject faults into real monitors and check the clients' histories.",
     after_help = "Examples:\n  \
         cargo xtask nemesis                        50 rounds\n  \
         cargo xtask nemesis --class clock          one class only\n  \
-        cargo xtask nemesis --seed 17 --keep       the same faults again; logs are left"
+        cargo xtask nemesis --seed 17 --keep       the same faults again; keep the logs"
 )]
 struct Arguments {
-    /// The monitor's program.
+    /// Path of the monitor binary.
     #[arg(long)]
     mon: PathBuf,
-    /// Where folders of runs are made.
+    /// Directory in which each run's directory is created.
     #[arg(long)]
     out: PathBuf,
-    /// How many rounds must count, over both clusters.
+    /// Number of rounds in which a fault must take effect, summed over all clusters.
     #[arg(long, default_value_t = 50)]
     rounds: u64,
-    /// What chooses faults and victims; a new one when none is given.
+    /// Seed that selects faults and victims. Default: a random one.
     #[arg(long)]
     seed: Option<u64>,
-    /// Leave the folders when nothing failed, too.
+    /// Keep the run's directory even if nothing failed.
     #[arg(long)]
     keep: bool,
-    /// Only faults of this class (kill, pause, partition, one-way, one-link, disk-full, disk-slow, clock, replace,
-    /// power-cut); can be given several times.
+    /// Inject only faults of this class (kill, pause, partition, one-way, one-link, disk-full, disk-slow, clock,
+    /// replace, power-cut). Can be repeated.
     #[arg(long)]
     class: Vec<String>,
-    /// Sizes of the clusters, which run side by side.
+    /// Sizes of the clusters, which run in parallel.
     #[arg(long, value_delimiter = ',', default_values_t = [3, 5])]
     sizes: Vec<usize>,
 }
@@ -150,13 +150,14 @@ fn classes(names: &[String]) -> Result<Vec<Class>> {
     let find = |name: &String| Class::ALL.into_iter().find(|class| class.name() == name);
     names
         .iter()
-        .map(|name| find(name).with_context(|| format!("no class of faults is called {name}")))
+        .map(|name| find(name).with_context(|| format!("unknown fault class {name}")))
         .collect()
 }
 
-/// Mounts that nobody else sees and that end with us: names of network namespaces, shared memory of libfaketime.
+/// Mounts private file systems that vanish with this process, for network namespace names and libfaketime's shared
+/// memory.
 fn private_mounts() -> Result<()> {
-    // A process that may not look at the first process is in a user namespace, which has a network of its own.
+    // A process that cannot inspect PID 1 is in a user namespace, which has its own network.
     if let Ok(first) = std::fs::read_link("/proc/1/ns/net") {
         ensure!(
             first != std::fs::read_link("/proc/self/ns/net")?,
@@ -170,7 +171,7 @@ fn private_mounts() -> Result<()> {
     std::fs::create_dir_all("/run/netns").context("/run/netns")
 }
 
-/// Where Debian's package puts it.
+/// Returns the path of libfaketime from Debian's package, if it is installed.
 fn faketime() -> Option<PathBuf> {
     let folder = format!("/usr/lib/{}-linux-gnu/faketime", std::env::consts::ARCH);
     let library = Path::new(&folder).join("libfaketimeMT.so.1");

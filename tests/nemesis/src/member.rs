@@ -1,4 +1,4 @@
-//! One monitor: its process, its disk, its clock, and what it says of itself.
+//! One monitor: its process, disk, clock and status.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -21,7 +21,7 @@ use crate::network::Network;
 pub(crate) struct Member {
     /// Its name, without `mon.`.
     pub(crate) name: String,
-    /// Where it is in the network.
+    /// Its slot in the network.
     pub(crate) slot: usize,
     pub(crate) disk: Disk,
     folder: PathBuf,
@@ -31,11 +31,11 @@ pub(crate) struct Member {
 /// The monitors' ports, inside their namespaces.
 pub(crate) const PORT: u16 = 3300;
 const HTTP_PORT: u16 = 7000;
-/// How long a process that was killed may take to be gone.
+/// Timeout for a killed process to exit.
 const DEATH: Duration = Duration::from_secs(20);
 
 impl Member {
-    /// Makes its disk; the data directory is made by the program.
+    /// Creates a member and its disk. The monitor's mkfs creates the data directory.
     pub(crate) fn make(folder: &Path, name: String, slot: usize) -> Result<Self> {
         let disk = Disk::make(&folder.join("disk").join(&name))?;
         let member = Self { name, slot, disk, folder: folder.to_owned(), child: None };
@@ -43,19 +43,19 @@ impl Member {
         Ok(member)
     }
 
-    /// Its data directory.
+    /// Returns its data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.folder.join("disk").join(&self.name).join("data")
     }
 
-    /// Where its clock is set.
+    /// Returns the libfaketime file that sets its clock.
     pub(crate) fn clock_file(&self) -> PathBuf {
         self.folder.join(format!("{}.clock", self.name))
     }
 
-    /// Sets its wall clock so many seconds off.
+    /// Offsets its wall clock by `seconds`.
     pub(crate) fn set_clock(&self, seconds: i64) -> Result<()> {
-        // Replaced as a whole: the library may read at any moment.
+        // Replace the file atomically, because libfaketime may read it at any moment.
         let unfinished = self.clock_file().with_extension("new");
         fs::write(&unfinished, format!("{seconds:+}\n"))?;
         fs::rename(unfinished, self.clock_file()).context("cannot set a clock")
@@ -73,7 +73,7 @@ impl Member {
         Ok(())
     }
 
-    /// The process id, while it runs.
+    /// Returns the process ID while it runs.
     pub(crate) fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
@@ -85,15 +85,15 @@ impl Member {
         kill_process(pid, signal).with_context(|| format!("cannot signal mon.{}", self.name))
     }
 
-    /// Waits for its end.
+    /// Waits for its process to exit.
     pub(crate) fn reap(&mut self) -> Result<ExitStatus> {
         let child = self.child.as_mut().with_context(|| format!("mon.{} does not run", self.name))?;
-        let ended = wait::until(&format!("mon.{} to end", self.name), DEATH, || Ok(child.try_wait()?))?;
+        let ended = wait::until(&format!("mon.{} to exit", self.name), DEATH, || Ok(child.try_wait()?))?;
         self.child = None;
         Ok(ended)
     }
 
-    /// How its process ended, if it did by itself.
+    /// Returns the exit status if its process has exited.
     pub(crate) fn ended(&mut self) -> Result<Option<ExitStatus>> {
         let Some(child) = self.child.as_mut() else { return Ok(None) };
         let ended = child.try_wait()?;
@@ -103,19 +103,19 @@ impl Member {
         Ok(ended)
     }
 
-    /// The state letter of its process: `T` while it is stopped.
+    /// Returns the state letter of its process: `T` while it is stopped.
     pub(crate) fn process_state(&self) -> Option<char> {
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.pid()?)).ok()?;
         stat.rsplit_once(") ")?.1.chars().next()
     }
 
-    /// What its HTTP endpoint says of it (`/v1/status`); an error when it does not answer at once.
+    /// Fetches `/v1/status` from its HTTP endpoint. Fails if there is no prompt response.
     pub(crate) fn status(&self, network: &Network) -> Result<Value> {
         network.namespace(self.slot).run(fetch)?
     }
 }
 
-/// Whether a process died of SIGKILL.
+/// Returns whether a process died of SIGKILL.
 pub(crate) fn was_killed(ended: ExitStatus) -> bool {
     ended.signal() == Some(Signal::KILL.as_raw())
 }
@@ -123,23 +123,23 @@ pub(crate) fn was_killed(ended: ExitStatus) -> bool {
 impl Drop for Member {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // A stopped process dies of this, too.
+            // SIGKILL also kills a stopped process.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 }
 
-/// Asks the endpoint of the namespace that the thread is in.
+/// Fetches the status from the endpoint in the calling thread's network namespace.
 fn fetch() -> Result<Value> {
-    const PATIENCE: Duration = Duration::from_millis(1000);
+    const TIMEOUT: Duration = Duration::from_millis(1000);
     let endpoint = SocketAddr::from((Ipv4Addr::LOCALHOST, HTTP_PORT));
-    let mut stream = TcpStream::connect_timeout(&endpoint, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    let mut stream = TcpStream::connect_timeout(&endpoint, TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     stream.write_all(b"GET /v1/status HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
     let mut text = String::new();
     stream.read_to_string(&mut text)?;
     let (head, body) = text.split_once("\r\n\r\n").context("no HTTP answer")?;
     ensure!(head.starts_with("HTTP/1.1 200"), "{head}");
-    serde_json::from_str(body).context("no JSON")
+    serde_json::from_str(body).context("invalid JSON")
 }

@@ -1,12 +1,12 @@
-//! A network of our own: a bridge, and a namespace for every monitor.
+//! A private network: a bridge, and a namespace for every monitor.
 //!
 //! ```text
 //!   clients -- br 10.N.0.1 --+-- 10.N.0.10  namespace of slot 0
 //!                            +-- 10.N.0.11  namespace of slot 1 ...
 //! ```
-//! The runner itself lives in private network and mount namespaces (`cargo xtask nemesis` sees to that): nothing is
-//! left of all this when it ends. Neighbours are known by permanent entries; a link is cut in one direction by
-//! giving its sender a hardware address that nobody has. Packets then vanish without a word, as on a broken wire.
+//! The runner itself has private network and mount namespaces (`cargo xtask nemesis` creates them), so nothing is
+//! left when it exits. Neighbours have permanent ARP entries. A link is cut in one direction by giving its sender
+//! an unused MAC address for the peer. Packets are then dropped silently, as on a broken wire.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-/// From one slot to another.
+/// A directed link from one slot to another.
 pub(crate) type Link = (usize, usize);
 
 /// The network of one cluster.
@@ -34,7 +34,7 @@ pub(crate) struct Network {
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// A namespace, entered by a thread that works in it.
+/// A network namespace, with a thread that runs jobs in it.
 #[derive(Debug)]
 pub(crate) struct Namespace {
     name: String,
@@ -43,13 +43,13 @@ pub(crate) struct Namespace {
     probe: UdpSocket,
 }
 
-/// Where monitors listen for probes of the network, beside their own ports.
+/// UDP port for the link probes in each monitor's namespace.
 const PROBE_PORT: u16 = 9;
-/// How long a packet may take that arrives at all. The machine may be busy.
+/// Timeout for a probe packet. It allows for a busy machine.
 const PROBE_PATIENCE: Duration = Duration::from_millis(500);
 
 impl Network {
-    /// A bridge without any slots. `number` is the second byte of its addresses.
+    /// Creates a bridge without any slots. `number` is the second byte of its addresses.
     pub(crate) fn make(number: u8) -> Result<Self> {
         ip(&format!(
             "link set lo up\n\
@@ -60,7 +60,7 @@ impl Network {
         Ok(Self { number, slots: Vec::new(), blocked: BTreeSet::new(), nonce: 0 })
     }
 
-    /// One more namespace; its slot.
+    /// Adds a namespace and returns its slot.
     pub(crate) fn add(&mut self) -> Result<usize> {
         let (number, slot) = (self.number, self.slots.len());
         let name = format!("n{number}-{slot}");
@@ -86,7 +86,7 @@ impl Network {
         Ipv4Addr::new(10, self.number, 0, 10 + slot as u8)
     }
 
-    /// A slot's namespace.
+    /// Returns a slot's namespace.
     pub(crate) fn namespace(&self, slot: usize) -> &Namespace {
         &self.slots[slot]
     }
@@ -111,18 +111,18 @@ impl Network {
         )
     }
 
-    /// Sends a packet over every link between these slots; the links over which none arrived.
+    /// Sends a packet over every link between these slots, and returns the links over which none arrived.
     pub(crate) fn dead_links(&mut self, slots: &[usize]) -> Result<BTreeSet<Link>> {
         self.nonce += 1;
         let links = || slots.iter().flat_map(|from| slots.iter().map(move |to| (*from, *to)));
         let mut silent: BTreeSet<Link> = links().filter(|(from, to)| from != to).collect();
         for (from, to) in &silent {
             let packet = [self.nonce.to_le_bytes(), (*from as u64).to_le_bytes()].concat();
-            // An error of the socket is a packet that does not arrive.
+            // A socket error counts as a lost packet.
             let _ = self.slots[*from].probe.send_to(&packet, (self.address(*to), PROBE_PORT));
         }
         let start = Instant::now();
-        // Waits for those that should come; one that should not has had as much time.
+        // Wait for the packets that should arrive. Those on blocked links have had the same time.
         while !silent.is_subset(&self.blocked) && start.elapsed() < PROBE_PATIENCE {
             for to in slots {
                 let mut packet = [0; 16];
@@ -150,15 +150,15 @@ impl Namespace {
                 probe.set_read_timeout(Some(Duration::from_millis(5)))?;
                 Ok(probe)
             };
-            // Nobody listens any more once the network is given up.
+            // The receiver is gone if the network has been dropped.
             let _ = ready.send(enter());
             inbox.into_iter().for_each(|job| job());
         })?;
-        let probe = entered.recv().context("the thread of a namespace ended")??;
+        let probe = entered.recv().context("the thread of a namespace exited")??;
         Ok(Self { name, address, jobs, probe })
     }
 
-    /// Does something inside. Processes that it starts live in the namespace.
+    /// Runs `work` in the namespace. Processes that it starts stay in the namespace.
     pub(crate) fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
         let (answer, answered) = mpsc::channel();
         self.jobs
@@ -166,7 +166,7 @@ impl Namespace {
                 let _ = answer.send(work());
             }))
             .ok()
-            .context("the thread of a namespace ended")?;
+            .context("the thread of a namespace exited")?;
         answered.recv().with_context(|| format!("work in namespace {} ({}) failed", self.name, self.address))
     }
 }

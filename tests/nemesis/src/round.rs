@@ -1,4 +1,4 @@
-//! One round: clients at work, a fault, its end, and everything that must hold after it.
+//! One round: client load, a fault, its healing, and the checks afterwards.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,43 +14,43 @@ use crate::cluster::Cluster;
 use crate::fault::{self, Class};
 use crate::load::{self, KEYS, Load};
 
-/// What a round was like.
+/// The result of a round.
 #[derive(Debug, Clone)]
 pub(crate) struct Outline {
     /// The fault's class.
     pub(crate) class: Class,
-    /// What happened; none when the fault did not really happen, so that the round counts for nothing.
+    /// Description of the fault. `None` if it did not take effect, so that the round does not count.
     pub(crate) fault: Option<String>,
-    /// Operations with an answer.
+    /// Number of operations that got a reply.
     pub(crate) answered: usize,
-    /// Writes whose outcome is unknown.
+    /// Number of writes whose outcome is unknown.
     pub(crate) unknown: usize,
     /// The longest time without an acknowledged write.
     pub(crate) gap: Duration,
-    /// How long it took after the end of the fault until all was whole.
+    /// Time from the end of the fault until the cluster had recovered.
     pub(crate) healed: Duration,
 }
 
-/// A round that found something.
+/// A failed round.
 #[derive(Debug)]
 pub(crate) struct Broken {
-    /// What is wrong.
+    /// The violation or error.
     pub(crate) why: anyhow::Error,
-    /// What clients saw, as far as it was collected.
+    /// The clients' history, as far as it was collected.
     pub(crate) history: Vec<Operation>,
 }
 
-/// What registers of earlier rounds hold for good.
+/// The final values of the registers of earlier rounds.
 pub(crate) type Finals = BTreeMap<Key, Option<Value>>;
 
-/// Answers that must come before a fault begins, and after it has ended.
+/// Number of replies required before a fault begins, and after it has ended.
 const SOME: u64 = 20;
-/// How long they may take.
+/// Timeout for `REPLIES_MIN` replies.
 const SERVES: Duration = Duration::from_secs(40);
 /// Clients per round.
 const CLIENTS: usize = 5;
 
-/// Runs a round on a cluster that is whole.
+/// Runs a round on a healthy cluster.
 pub(crate) fn run(
     cluster: &mut Cluster,
     class: Class,
@@ -92,8 +92,8 @@ pub(crate) fn run(
     checked.map_err(|why| Broken { why, history })
 }
 
-/// The fault from its beginning to its end, with clients served before and after. Returns what happened, and when
-/// it had ended.
+/// Injects and heals the fault, and checks that clients are served before and after. Returns the fault's
+/// description and the time when it ended.
 fn disturb(
     cluster: &mut Cluster,
     class: Class,
@@ -122,7 +122,7 @@ fn disturb(
     Ok((what, ended))
 }
 
-/// What clients saw must be explained by one copy of each register.
+/// Checks that the clients' history is linearizable.
 fn check(history: &[Operation]) -> Result<()> {
     let all: History = history.iter().copied().collect();
     let undecided = all.check(|_| false).map_err(|(key, found)| {
@@ -141,7 +141,7 @@ fn check(history: &[Operation]) -> Result<()> {
     Ok(())
 }
 
-/// Nobody writes to registers of earlier rounds: what they held last, they hold.
+/// Checks that the registers of earlier rounds, which are no longer written, still hold their final values.
 fn check_finals(cluster: &Cluster, finals: &Finals) -> Result<()> {
     let dump = cluster.must(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
     let dump: serde_json::Value = serde_json::from_slice(&dump)?;
