@@ -1,4 +1,4 @@
-//! The Helm chart: what is generated in it, and its checks that need no cluster.
+//! The Helm chart: its generated files, and the checks that need no cluster.
 
 mod readme;
 
@@ -13,12 +13,12 @@ use crate::native;
 use crate::report::Report;
 
 const CHART: &str = "charts/moncluster";
-/// The generated resource definitions, which `cargo xtask crds` makes.
+/// The CRDs, which `cargo xtask crds` generates.
 const CRD: &str = "crds/moncluster.yaml";
-/// Files of values, and what the chart makes of them.
+/// Names of the values files that have golden output.
 const GOLDEN: [&str; 2] = ["default", "full"];
 
-/// Checks everything; with `bless`, writes what is generated.
+/// Checks the chart. With `bless`, writes the generated files.
 pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
     let chart = Path::new(CHART);
     let values = fs::read_to_string(chart.join("values.yaml"))?;
@@ -40,7 +40,7 @@ pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
     refuses(&helm, "image.pullPolicy=Sometimes", "image", report)
 }
 
-/// Compares a file with what it should be.
+/// Compares a generated file with its expected content, or writes it with `bless`.
 fn generated(path: &Path, wanted: &str, bless: bool, report: &mut Report) -> Result<()> {
     if bless {
         fs::write(path, wanted).with_context(|| format!("cannot write {}", path.display()))?;
@@ -48,14 +48,14 @@ fn generated(path: &Path, wanted: &str, bless: bool, report: &mut Report) -> Res
         report.pass();
     } else {
         report
-            .fail(format!("{} is not what it is generated from: cargo xtask chart --bless", path.display()));
+            .fail(format!("{} is out of date: run cargo xtask chart --bless", path.display()));
     }
     Ok(())
 }
 
-/// The definitions as a template: Helm never upgrades what lies in a chart's `crds` folder.
+/// Wraps the CRDs as a template, because Helm never upgrades the files in a chart's `crds` directory.
 fn crds(definitions: &str) -> Result<String> {
-    ensure!(!definitions.contains("{{"), "the definitions hold what Helm takes for a template");
+    ensure!(!definitions.contains("{{"), "the CRDs contain Helm template syntax");
     let kept = |definition: &str| {
         let (head, rest) = definition.split_once("metadata:\n").context("a definition has no metadata")?;
         Ok(format!("{head}metadata:\n  annotations:\n    helm.sh/resource-policy: keep\n{rest}"))
@@ -84,25 +84,25 @@ fn template(helm: &Path, name: &str) -> Result<String> {
     if values.exists() {
         command.arg("-f").arg(values);
     }
-    let said = command.output()?;
-    ensure!(said.status.success(), "helm template: {}", String::from_utf8_lossy(&said.stderr));
-    // The definition is generated and compared by itself.
-    let text = String::from_utf8(said.stdout)?;
+    let output = command.output()?;
+    ensure!(output.status.success(), "helm template: {}", String::from_utf8_lossy(&output.stderr));
+    // The CRDs are generated and compared separately.
+    let text = String::from_utf8(output.stdout)?;
     let documents =
         text.split("\n---\n").filter(|document| !document.contains("kind: CustomResourceDefinition"));
     Ok(documents.collect::<Vec<_>>().join("\n---\n"))
 }
 
-/// The schema of values is closed.
+/// Checks that the values schema rejects `value` with `reason`.
 fn refuses(helm: &Path, value: &str, reason: &str, report: &mut Report) -> Result<()> {
     let mut command = Command::new(helm);
     command.args(["template", "release", CHART, "--kube-version", "1.34.0", "--set", value]);
-    let said = command.output()?;
-    let error = String::from_utf8_lossy(&said.stderr);
-    if !said.status.success() && error.contains(reason) {
+    let output = command.output()?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    if !output.status.success() && error.contains(reason) {
         report.pass();
     } else {
-        report.fail(format!("the chart takes --set {value}, or refuses it without a reason: {error}"));
+        report.fail(format!("the chart accepts --set {value}, or rejects it without a reason: {error}"));
     }
     Ok(())
 }
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn definitions_are_kept_when_the_chart_goes() {
+    fn crds_are_kept_on_uninstall() {
         let definition =
             |name: &str| format!("kind: CustomResourceDefinition\nmetadata:\n  name: {name}\nspec: {{}}\n");
         let made = crds(&format!("{}---\n{}", definition("x"), definition("y"))).unwrap();

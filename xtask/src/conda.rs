@@ -1,4 +1,4 @@
-//! Programs from conda-forge, where micromamba, mamba or conda is installed.
+//! Installs programs from conda-forge, if micromamba, mamba or conda is available.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -10,12 +10,12 @@ use crate::native::on_path;
 use crate::place;
 use crate::report::Report;
 
-/// The folder with the programs of these packages, each given as `name=version`.
+/// Returns the directory with the programs of these packages, each given as `name=version`.
 pub(crate) fn folder(packages: &[&str]) -> PathBuf {
     prefix(packages).join("bin")
 }
 
-/// Whether [`provide`] has finished for these packages.
+/// Returns whether [`provide`] has finished for these packages.
 pub(crate) fn is_installed(packages: &[&str]) -> bool {
     prefix(packages).join("complete").exists()
 }

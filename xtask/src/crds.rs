@@ -31,8 +31,8 @@ pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
 }
 
 fn said_by(command: &mut Command) -> Result<String> {
-    let said = command.output()?;
-    let complaint = String::from_utf8_lossy(&said.stderr);
-    ensure!(said.status.success(), "the definitions cannot be made: {complaint}");
-    String::from_utf8(said.stdout).context("the definition is not UTF-8")
+    let output = command.output()?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "cannot generate the CRDs: {stderr}");
+    String::from_utf8(output.stdout).context("the definition is not UTF-8")
 }

@@ -1,4 +1,4 @@
-//! `make demo`: everything from nothing, told step by step by tests/interop/src/demo.rs.
+//! `make demo`: builds everything from scratch and runs the demo in tests/interop/src/demo.rs.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -12,7 +12,7 @@ use crate::{native, place, stock};
 /// The release whose CLI the demo uses: the one of Debian 12.
 const RELEASE: u8 = 16;
 
-/// Installs, builds, shows.
+/// Installs the prerequisites, builds, and runs the demo.
 pub(crate) fn demo(report: &mut Report) -> Result<()> {
     ensure!(native::setup(report), "the monitor cannot be built without the packages above");
     let (mut build, folder) = build();
@@ -34,8 +34,8 @@ pub(crate) fn demo(report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// Builds no more than the demo needs: the operator and what it depends on are most of the workspace. Where that has been
-/// built already, what there is fits.
+/// Returns the build command and its output directory. It builds only what the demo needs, because the operator and
+/// its dependencies are most of the workspace. If the workspace is already built, that build is reused.
 fn build() -> (Command, PathBuf) {
     if place::target().join("moncluster-operator").exists() {
         return (gate::build(&["mon", "mon-interop"]), place::target());

@@ -106,7 +106,7 @@ fn stage(built: &Path, usr: &Path) -> Result<()> {
         install(&usr.join(to), output(Command::new(&mon).args(["completions", shell]))?.as_bytes())?;
     }
     output(Command::new(&mon).arg("man").arg(usr.join("share/man/man1")))?;
-    // Whatever the builder's umask is.
+    // Set the modes regardless of the builder's umask.
     output(Command::new("chmod").args(["-R", "u=rwX,go=rX"]).arg(usr.join(".."))).map(drop)
 }
 
@@ -121,7 +121,7 @@ fn archive(out: &Path, folder: &Path, arguments: &[&str]) -> Result<()> {
     output(tar.arg(out).arg("--directory").arg(folder).args(arguments)).map(drop)
 }
 
-/// The standard output of a command that must succeed.
+/// Runs a command that must succeed, and returns its standard output.
 fn output(command: &mut Command) -> Result<String> {
     let program = command.get_program().to_string_lossy().into_owned();
     let result = command.output().with_context(|| format!("cannot start {program}"))?;

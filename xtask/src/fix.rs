@@ -1,4 +1,4 @@
-//! What machines can mend.
+//! Automatic fixes: lint suggestions and formatting.
 
 use crate::gate::cargo;
 use crate::report::Report;

@@ -1,9 +1,9 @@
-//! The gate: what must hold before a change lands. `make test` and CI run the same.
+//! The gate: the checks that must pass before a change lands. `make test` and CI run the same.
 //!
 //! ```text
 //!  build the programs --+-- interop, nemesis, Kubernetes: daemons, which mostly wait
 //!                       +-- lints, docs, unit tests
-//!  simulator ------------   takes what the others leave
+//!  simulator ------------   uses the spare CPU time
 //! ```
 
 use std::panic::resume_unwind;
@@ -18,19 +18,21 @@ use crate::rotation::Rotation;
 use crate::sim::{self, Effort};
 use crate::{conda, crds, dist, interop, k8s, native, nemesis, room, tidy};
 
-/// The crates that link RocksDB; left out where it cannot be installed.
+/// The crates that link RocksDB. They are left out if it cannot be installed.
 const NATIVE: [&str; 4] = ["mon-rocksdb", "mon-lib-daemon", "mon-daemon", "mon-nemesis"];
-/// What runs beside the lints: built before them, and by one command, as cargo does one thing at a time.
+/// The programs that run in parallel with the lints. They are built first, by one command, because cargo runs only
+/// one build at a time.
 const PROGRAMS: [&str; 6] =
     ["mon", "mon-interop", "mon-nemesis", "moncluster-k8s", "moncluster-operator", "kubectl-moncluster"];
-/// How far work gives way to daemons, which would else miss their heartbeats: compilers and the simulator, and tests.
+/// Niceness of compilers and the simulator, and of tests. They yield to the daemons, which would otherwise miss
+/// heartbeats.
 const COMPUTES: i32 = 19;
 const TESTS: i32 = 5;
 
-/// Sees that programs of the workspace are built.
+/// Ensures that the named programs of the workspace are built.
 pub(crate) type Build<'a> = &'a (dyn Fn(&[&str], &mut Report) -> bool + Sync);
 
-/// Everything, of the large suites what has its turn.
+/// Runs the gate, with this rotation's part of the large suites.
 pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Report) -> Result<()> {
     room::ensure()?;
     let rotation = Rotation::choose(rotation);
@@ -42,7 +44,7 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
         );
     }
     if !with_interop {
-        report.skip("interop with stock Ceph: left out as asked");
+        report.skip("interop with Ceph: left out as requested");
     }
     let programs = OnceLock::new();
     let built = |_: &[&str], _: &mut Report| *programs.wait();
@@ -50,7 +52,7 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
         (
             "code",
             Box::new(|report| {
-                // Set whatever comes of it: others wait for it.
+                // Set it even if the build fails, because the other tracks wait for it.
                 programs.get_or_init(|| native && report.step("build the programs", &mut build(&PROGRAMS)));
                 code(native, rotation, report)
             }),
@@ -71,7 +73,7 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
     Ok(())
 }
 
-/// What can be seen without running anything.
+/// Runs the static checks.
 pub(crate) fn check(report: &mut Report) -> Result<()> {
     let native = native::setup(report);
     lints(native, report)
@@ -88,7 +90,7 @@ fn code(native: bool, rotation: Rotation, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// The tests of all crates. Those against stock Ceph have their own runner.
+/// Runs the tests of all crates. The interop tests have their own runner.
 pub(crate) fn unit_tests(native: bool, settings: &[(&str, &str)], report: &mut Report) {
     let mut tests = scoped(native, "test");
     report.tests("unit tests", &|_| None, tests.arg("--no-fail-fast").envs(settings.iter().copied()));
@@ -118,11 +120,11 @@ fn cargo_deny(report: &Report) -> Result<PathBuf> {
     Ok(conda::provide(&["cargo-deny=0.19.0"], report)?.join("cargo-deny"))
 }
 
-/// Does work in a thread that gives way to others; so do the programs that it starts.
+/// Runs `work` in a thread with this niceness, which the programs that it starts inherit.
 pub(crate) fn gently<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let working = scope.spawn(|| {
-            // On Linux it is that of a thread. Where it cannot be set, things take a little longer.
+            // On Linux, niceness is per thread. If it cannot be set, the gate only takes a little longer.
             let _ = rustix::process::setpriority_process(None, niceness);
             work()
         });
@@ -130,7 +132,7 @@ pub(crate) fn gently<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) ->
     })
 }
 
-/// A cargo command over the workspace, or what of it can be built here.
+/// Builds a cargo command for the workspace, without the crates that cannot be built here.
 fn scoped(native: bool, verb: &str) -> Command {
     let mut command = cargo();
     command.args([verb, "--workspace"]);
@@ -140,13 +142,14 @@ fn scoped(native: bool, verb: &str) -> Command {
     command
 }
 
-/// Builds programs at once.
+/// Builds programs immediately.
 pub(crate) fn build_now(programs: &[&str], report: &mut Report) -> bool {
     report.step(&format!("build {}", programs.join(", ")), &mut build(programs))
 }
 
-/// Builds programs of the workspace from what its tests have compiled, in the profile `dev`. With `-p` their dependencies
-/// would have other features, and all of them be compiled again; the example brings in those of `[dev-dependencies]`.
+/// Returns the command that builds programs in the `dev` profile, reusing what the tests have compiled. With `-p`
+/// the dependencies would have other features and be compiled again. The example brings in the features of
+/// `[dev-dependencies]`.
 pub(crate) fn build(programs: &[&str]) -> Command {
     let mut command = cargo();
     command.args(["build", "--workspace", "--example", "crd"]);
@@ -154,11 +157,11 @@ pub(crate) fn build(programs: &[&str]) -> Command {
     command
 }
 
-/// The cargo that runs us.
+/// Returns a command for the cargo that runs xtask.
 pub(crate) fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // What cargo told us of ourselves. Build scripts look at some of it (ring's does), and a clone in another folder would
-    // compile them, and all that is built on them, anew.
+    // Remove the variables that cargo set for xtask. Build scripts read some of them (ring's does), so a clone in
+    // another directory would recompile those crates and their dependents.
     for (name, _) in std::env::vars_os() {
         if name
             .to_str()
@@ -175,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gentle_work_starts_gentle_programs() {
+    fn child_processes_inherit_the_niceness() {
         let niceness = || Command::new("nice").output().unwrap().stdout;
         let before = niceness();
         assert_eq!(gently(COMPUTES, niceness), b"19\n");

@@ -1,7 +1,8 @@
-//! The container image: the programs and exactly the shared libraries that they need, as one archive that
-//! `docker load`, `ctr images import`, `podman load` and `kind load image-archive` take. No container tool is needed.
+//! The container image: the programs and exactly the shared libraries that they need, as one archive for `docker
+//! load`, `ctr images import`, `podman load` and `kind load image-archive`. No container tool is needed to build
+//! it.
 //!
-//! The same programs give the same bytes: files are sorted, their times are zero, and nothing is compressed.
+//! The archive is reproducible: files are sorted, their times are zero, and nothing is compressed.
 
 mod archive;
 mod base;
@@ -22,11 +23,11 @@ use crate::report::Report;
 use archive::Image;
 use files::Files;
 
-/// What the image is called where no registry is meant.
+/// The image's name when no registry is used.
 pub(crate) const NAME: &str = "localhost/moncluster";
-/// The user in it: Ceph's number in the images that Rook runs, so that data directories can change hands.
+/// The image's user: Ceph's uid in the images that Rook runs, so that data directories can move between them.
 const USER: u32 = 167;
-/// Bytes that the image may have.
+/// Maximum size of the image in bytes.
 const SIZE_MAX: u64 = 80_000_000;
 
 /// The programs, and the packages that they come from.
@@ -36,7 +37,7 @@ const PROGRAMS: [(&str, &str); 3] = [
     ("kubectl-moncluster", "kubectl-moncluster"),
 ];
 
-/// Builds the programs in a profile and packs them. Returns where the archive is.
+/// Builds the programs in a profile and packs them. Returns the archive's path.
 pub(crate) fn image(
     profile: &str,
     out: Option<PathBuf>,
@@ -66,7 +67,7 @@ pub(crate) fn image(
     Ok(Some(out))
 }
 
-/// The image's tag: the version of the workspace.
+/// Returns the image's tag: the version of the workspace.
 pub(crate) fn tag() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
@@ -78,7 +79,7 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
     for name in ["etc", "tmp", "usr", "usr/bin", "usr/lib", "var", "var/lib", "var/lib/ceph", "run"] {
         layer.directory(name)?;
     }
-    // Where Debian has links, the loader and its paths expect them.
+    // The loader and its search paths expect the symlinks that Debian has.
     for name in ["lib", "lib64", "bin"] {
         layer.symlink(name, &format!("usr/{name}"))?;
     }
@@ -91,9 +92,9 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
     let mut programs = Vec::new();
     for (name, _) in PROGRAMS {
         let stripped = scratch.join(name);
-        let said = Command::new("strip").arg("-o").arg(&stripped).arg(folder.join(name)).output();
-        let said = said.context("cannot start strip: install binutils")?;
-        ensure!(said.status.success(), "strip {name}: {}", String::from_utf8_lossy(&said.stderr));
+        let output = Command::new("strip").arg("-o").arg(&stripped).arg(folder.join(name)).output();
+        let output = output.context("cannot start strip: install binutils")?;
+        ensure!(output.status.success(), "strip {name}: {}", String::from_utf8_lossy(&output.stderr));
         layer.file(&format!("usr/bin/{name}"), &fs::read(&stripped)?, 0o755)?;
         programs.push(stripped);
     }
@@ -114,7 +115,7 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
     image.write(out)
 }
 
-/// An image of a program that needs no libraries.
+/// Writes an image of one statically linked program.
 pub(crate) fn of_one_program(name: &str, program: &str, content: &[u8], out: &Path) -> Result<()> {
     let mut layer = Files::new(Vec::new());
     layer.file(program, content, 0o755)?;
@@ -143,7 +144,7 @@ fn labels() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The time of the commit: the same for everybody who builds it.
+/// Returns the time of the commit, which is the same for every build.
 fn created() -> Result<String> {
     let seconds = git(&["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"])?;
     if seconds.is_empty() {
@@ -153,7 +154,7 @@ fn created() -> Result<String> {
 }
 
 pub(crate) fn git(arguments: &[&str]) -> Result<String> {
-    let said = Command::new("git").args(arguments).env("TZ", "UTC").output()?;
-    ensure!(said.status.success(), "git: {}", String::from_utf8_lossy(&said.stderr));
-    Ok(String::from_utf8(said.stdout)?.trim().to_owned())
+    let output = Command::new("git").args(arguments).env("TZ", "UTC").output()?;
+    ensure!(output.status.success(), "git: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }

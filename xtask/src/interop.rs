@@ -1,4 +1,4 @@
-//! Runs the tests against stock Ceph (tests/interop).
+//! Runs the tests against unmodified Ceph (tests/interop).
 
 use std::ffi::OsStr;
 use std::process::Command;
@@ -10,8 +10,8 @@ use crate::report::Report;
 use crate::rotation::Rotation;
 use crate::{kernel, native, place, previous, stock};
 
-/// Provides the stock roots, builds the daemon and the runner, runs the tests whose name contains the filter: beside all
-/// releases, or beside those whose turn it is.
+/// Provides the Ceph roots, builds the daemon and the runner, and runs the tests whose name contains the filter,
+/// against all releases or those of the rotation.
 pub(crate) fn run(
     filter: &str,
     rotation: Option<Rotation>,
@@ -22,7 +22,7 @@ pub(crate) fn run(
     if filter.starts_with("kernel") || "kernel".contains(filter) {
         kernel::provide(report);
     }
-    // Another workspace, so that its many dependencies do not become ours.
+    // A separate workspace, which keeps its many dependencies out of this one.
     let client = place::target().join("rados-client");
     let mut independent = cargo();
     independent

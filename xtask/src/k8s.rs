@@ -1,4 +1,4 @@
-//! The operator on a real Kubernetes (tests/k8s): what it needs, and its commands.
+//! Tests of the operator on real Kubernetes (tests/k8s): their prerequisites and commands.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -13,9 +13,9 @@ use crate::native::{self, on_path};
 use crate::report::Report;
 use crate::{chart, conda, gate, image, place, room, stock};
 
-/// Where the versions of what is built are pinned.
+/// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";
-/// Programs, the folder of their pin, and their package.
+/// Each program's name, the directory of its pin, and its Go package.
 const PROGRAMS: [(&str, &str, &str); 8] = [
     ("kube-apiserver", "kubernetes", "k8s.io/kubernetes/cmd/kube-apiserver"),
     ("kube-controller-manager", "kubernetes", "k8s.io/kubernetes/cmd/kube-controller-manager"),
@@ -29,17 +29,18 @@ const PROGRAMS: [(&str, &str, &str); 8] = [
 /// The same programs on conda-forge. Building them takes 20 minutes.
 const PACKAGES: [&str; 4] =
     ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16", "kubernetes-helm=3.19.0"];
-/// The release of stock Ceph whose command line is used.
+/// The Ceph release whose CLI is used.
 const RELEASE: u8 = 18;
 
-/// The chart, and the scenarios that have found most, on a cluster of our own, whatever `KUBECONFIG` says.
+/// Checks the chart and runs the scenarios that have found the most bugs. Always uses the local lab, ignoring
+/// `KUBECONFIG`.
 pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
     provide(report)?;
     chart::chart(false, report)?;
     run(&["test", "--part", "gate"].map(str::to_owned), false, build, report)
 }
 
-/// The chart and all scenarios, with nothing beside them: most measure times.
+/// Checks the chart and runs all scenarios. Nothing else may run meanwhile, because most measure times.
 pub(crate) fn soak(report: &mut Report) -> Result<()> {
     provide(report)?;
     chart::chart(false, report)?;
@@ -94,22 +95,22 @@ fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Repo
     Ok(())
 }
 
-/// The profile of the programs in the image: that of the other tests unless `IMAGE_PROFILE` says otherwise.
+/// Returns the Cargo profile of the programs in the image: `IMAGE_PROFILE`, or else that of the other tests.
 fn profile() -> String {
     std::env::var("IMAGE_PROFILE").unwrap_or_else(|_| "dev".to_owned())
 }
 
-/// Where one of the programs is, once built.
+/// Returns the path of one of the programs, once built.
 pub(crate) fn program(name: &str) -> Option<PathBuf> {
     folder().ok().map(|folder| folder.join(name))
 }
 
-/// Where the programs are.
+/// Returns the directory of the programs.
 fn folder() -> Result<PathBuf> {
     if conda::is_installed(&PACKAGES) { Ok(conda::folder(&PACKAGES)) } else { built_folder() }
 }
 
-/// Where programs that were built from Go modules are kept, by their versions.
+/// Returns the cache directory for programs built from Go modules, named by their versions.
 fn built_folder() -> Result<PathBuf> {
     let version = |pin: &str, module: &str| -> Result<String> {
         let text = fs::read_to_string(Path::new(PINS).join(pin).join("go.mod"))?;
@@ -126,8 +127,8 @@ fn built_folder() -> Result<PathBuf> {
     )))
 }
 
-/// Sees that the programs of a cluster are there, from conda-forge or else built from Go modules. What cannot be had is
-/// recorded as skipped; the harness then says what it lacks.
+/// Provides the Kubernetes programs, from conda-forge or else built from Go modules. An unavailable program is
+/// recorded as skipped, and the harness then reports it.
 pub(crate) fn provide(report: &mut Report) -> Result<()> {
     native::kubernetes(report);
     let built = built_folder()?;
@@ -163,7 +164,7 @@ pub(crate) fn provide(report: &mut Report) -> Result<()> {
 fn build(folder: &Path, name: &str, pin: &str, package: &str, report: &Report) -> Result<()> {
     let go = go().context("Go is not installed: see https://go.dev/doc/install (1.24 or later)")?;
     report.say(&format!("building {name} from its Go module (once; kube-apiserver takes minutes)"));
-    // kubectl and the API server tell their version, which must be that of a release.
+    // kubectl and the API server report their version, which must be that of a release.
     let version = "-X k8s.io/component-base/version.gitVersion=v1.34.4 -X k8s.io/component-base/version.gitMajor=1 \
          -X k8s.io/component-base/version.gitMinor=34 -X k8s.io/component-base/version.gitTreeState=clean \
          -X k8s.io/client-go/pkg/version.gitVersion=v1.34.4 -X k8s.io/client-go/pkg/version.gitMajor=1 \
@@ -187,7 +188,7 @@ fn go() -> Option<PathBuf> {
     if on_path("go") { Some("go".into()) } else { usual.exists().then_some(usual) }
 }
 
-/// What holds a pod's namespaces: a program that waits.
+/// Builds the pause image, whose program only waits and holds a pod's namespaces.
 fn make_pause(out: &Path) -> Result<()> {
     const SOURCE: &str = "#include <signal.h>\n#include <unistd.h>\n\
         static void end(int signal) { _exit(0); }\n\

@@ -8,7 +8,8 @@ use anyhow::{Context, Result, ensure};
 use crate::report::Report;
 use crate::{native, stock};
 
-/// Builds them beside the stock roots unless they are there. Without them the kernel tests are skipped.
+/// Builds the kernel and initramfs beside the Ceph roots, unless they exist. Without them the kernel tests are
+/// skipped.
 pub(crate) fn provide(report: &mut Report) {
     native::kernel(report);
     if let Err(error) = build() {

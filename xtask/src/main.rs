@@ -1,4 +1,4 @@
-//! The project's own tooling. Read `gate.rs` for what `make test` does.
+//! The project's tooling. See `gate.rs` for what `make test` does.
 
 mod chart;
 mod conda;
@@ -33,11 +33,11 @@ use crate::report::Report;
 #[derive(Parser)]
 #[command(
     name = "cargo xtask",
-    about = "Setup, stock Ceph for tests, the gate, the demo, tidy",
+    about = "Development tasks: setup, Ceph roots for tests, the gate, the demo, tidy",
     after_help = "Examples:\n  \
         cargo xtask check          before a commit\n  \
         cargo xtask test           before a review\n  \
-        cargo xtask k8s up         a Kubernetes on this machine"
+        cargo xtask k8s up         a Kubernetes cluster on this machine"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -50,49 +50,49 @@ enum Command {
     #[command(after_help = "Examples:\n  \
         cargo xtask setup")]
     Setup,
-    /// Build roots with stock Ceph of each release, outside the clone.
+    /// Build a chroot with unmodified Ceph for each release, outside the clone.
     #[command(after_help = "Examples:\n  \
         cargo xtask stock\n  \
         cargo xtask stock 18 20")]
     Stock {
-        /// Releases; all when none is given.
+        /// Ceph releases. Default: all.
         #[arg(value_parser = clap::value_parser!(u8).range(16..=20))]
         releases: Vec<u8>,
     },
-    /// The gate: lints, tests, simulator, nemesis, interop with stock Ceph, Kubernetes.
+    /// Run the gate: lints, tests, simulator, nemesis, interop with Ceph, Kubernetes.
     #[command(after_help = "Examples:\n  \
         cargo xtask test\n  \
         cargo xtask test --rotation 7    the same part of the large suites again\n  \
         cargo xtask test --no-interop")]
     Test {
-        /// Leave out the tests that need stock Ceph.
+        /// Skip the tests that need Ceph.
         #[arg(long)]
         no_interop: bool,
-        /// Which part of the large suites is run; the commit's own when none is given.
+        /// Selects the part of the large suites to run. Default: derived from the commit.
         #[arg(long, value_parser = clap::value_parser!(u64).range(..rotation::TURNS))]
         rotation: Option<u64>,
     },
-    /// Everything that the gate takes in turns, and more of it: hours.
+    /// Run all rotations of the gate, with more seeds and rounds. Takes hours.
     #[command(after_help = "Examples:\n  \
         cargo xtask soak")]
     Soak,
-    /// The part of the gate that needs no tests to run: format, lints, docs, tidy.
+    /// Run the gate's static checks: format, lints, docs, tidy.
     #[command(after_help = "Examples:\n  \
         cargo xtask check")]
     Check,
-    /// Format the code and apply what lints can mend by themselves.
+    /// Format the code and apply automatic lint fixes.
     #[command(after_help = "Examples:\n  \
         cargo xtask fix")]
     Fix,
-    /// Only the tests against stock Ceph.
+    /// Run only the interop tests against Ceph.
     #[command(after_help = "Examples:\n  \
         cargo xtask interop\n  \
-        cargo xtask interop reef    those whose name contains it")]
+        cargo xtask interop reef    tests whose name contains 'reef'")]
     Interop {
         /// Run only tests whose name contains this.
         filter: Option<String>,
     },
-    /// The differential tester: the same seeded steps on ceph-mon and on our monitor.
+    /// Run the differential tester: the same seeded steps on ceph-mon and on moncluster.
     #[command(
         disable_help_flag = true,
         after_help = "Examples:\n  \
@@ -109,35 +109,37 @@ enum Command {
     #[command(after_help = "Examples:\n  \
         cargo xtask capture 20")]
     Capture {
-        /// The release. Debian has 16, 18 and 20; for another one, put a root with Ceph beside theirs.
+        /// The Ceph release. Debian has 16, 18 and 20; for another one, put a root with Ceph beside theirs.
         release: u8,
     },
-    /// The Helm chart: its generated parts, lint, golden files, alert rules.
+    /// Check the Helm chart: generated files, lint, golden files, alert rules.
     #[command(after_help = "Examples:\n  \
         cargo xtask chart\n  \
-        cargo xtask chart --bless    writes what is generated")]
+        cargo xtask chart --bless    writes the generated files")]
     Chart {
-        /// Write what is generated.
+        /// Write the generated files.
         #[arg(long)]
         bless: bool,
     },
-    /// The CustomResourceDefinition, from the types of operator/api.
+    /// Generate the CustomResourceDefinitions from the types of operator/api.
     #[command(after_help = "Examples:\n  \
         cargo xtask crds\n  \
         cargo xtask crds --check")]
     Crds {
-        /// Only say whether the file is what it should be.
+        /// Only check that the files are up to date.
         #[arg(long)]
         check: bool,
     },
-    /// The container image of monitor, operator and kubectl plugin; with --from, a Ceph image for Rook and cephadm.
+    /// Build the container image of the monitor, operator and kubectl plugin; with --from, a Ceph image for Rook
+    /// and cephadm.
     #[command(after_help = "Examples:\n  \
         cargo xtask image -o moncluster.tar\n  \
         cargo xtask image --from ceph.tar -o ceph-moncluster.tar\n  \
         cargo xtask image --profile image    quicker to build")]
     Image {
-        /// Replace ceph-mon in this stock image of Ceph 18, 19 or 20: an OCI or docker archive, or a root directory.
-        #[arg(long, value_name = "STOCK")]
+        /// Replace ceph-mon in this unmodified image of Ceph 18, 19 or 20: an OCI or docker archive, or a root
+        /// directory.
+        #[arg(long, value_name = "IMAGE")]
         from: Option<std::path::PathBuf>,
         /// With --from: use this `mon` binary instead of building one.
         #[arg(long, value_name = "FILE", requires = "from")]
@@ -145,11 +147,11 @@ enum Command {
         /// Cargo profile: dist, release, image (quicker) or dev.
         #[arg(long, default_value = "dist")]
         profile: String,
-        /// Where to put the archive; beside the programs by default.
+        /// Path of the archive. Default: beside the programs.
         #[arg(long, short)]
         out: Option<std::path::PathBuf>,
     },
-    /// Release files: a tarball, a .deb and an .rpm of mon, the chart archive, and checksums.
+    /// Build the release files: a tarball, a .deb and an .rpm of mon, the chart archive, and checksums.
     #[command(after_help = "Examples:\n  \
         cargo xtask dist\n  \
         cargo xtask dist --profile dev --test    quicker to build; also installs the .deb")]
@@ -161,61 +163,63 @@ enum Command {
         #[arg(long)]
         test: bool,
     },
-    /// A real Kubernetes on this machine: `k8s up`, `k8s test`, `k8s node-kill n2`, ...; see `k8s --help`.
+    /// Run a real Kubernetes cluster on this machine: `k8s up`, `k8s test`, `k8s node-kill n2`, ...; see `k8s
+    /// --help`.
     #[command(
         disable_help_flag = true,
         after_help = "Examples:\n  \
-            cargo xtask k8s --help                what it can be asked for\n  \
+            cargo xtask k8s --help                its commands\n  \
             cargo xtask k8s up\n  \
-            cargo xtask k8s test drain            the scenarios whose name contains it"
+            cargo xtask k8s test drain            the scenarios whose name contains 'drain'"
     )]
     K8s {
-        /// What the harness is asked for.
+        /// Arguments for the test harness.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Show three monitors, the stock CLI, a leader's death and a changing membership.
+    /// Run a demo: three monitors, the `ceph` CLI, a leader failure and membership changes.
     #[command(after_help = "Examples:\n  \
         cargo xtask demo")]
     Demo,
-    /// Whole clusters in one thread: `sim --seeds N`, `sim --seed N --minimize`, `sim bugs`, `sim hashes`.
+    /// Simulate whole clusters in one thread: `sim --seeds N`, `sim --seed N --minimize`, `sim bugs`, `sim hashes`.
     #[command(after_help = "Examples:\n  \
-        cargo xtask sim -- --help               what it can be asked for\n  \
+        cargo xtask sim -- --help               its options\n  \
         cargo xtask sim --seeds 2000 --events 50000\n  \
         cargo xtask sim --seed 17 --minimize")]
     Sim {
-        /// What the simulator is asked for.
+        /// Arguments for the simulator.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Faults on real monitors in network namespaces: `nemesis [--rounds N] [--seed S] [--keep] [--class C]`.
+    /// Inject faults into real monitors in network namespaces: `nemesis [--rounds N] [--seed S] [--keep] [--class
+    /// C]`.
     #[command(
         disable_help_flag = true,
         after_help = "Examples:\n  \
-            cargo xtask nemesis --help            what it can be asked for\n  \
+            cargo xtask nemesis --help            its options\n  \
             cargo xtask nemesis --rounds 1000\n  \
             cargo xtask nemesis --class clock --seed 17"
     )]
     Nemesis {
-        /// What the nemesis is asked for.
+        /// Arguments for the nemesis.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// The core driven exhaustively at small size: `model --states N`, `model --bug NAME`.
+    /// Model-check the core exhaustively at small size: `model --states N`, `model --bug NAME`.
     #[command(after_help = "Examples:\n  \
         cargo xtask model --states 5000000\n  \
         cargo xtask model --scenario round --bug AcceptBeforeSync")]
     Model {
-        /// What the model is asked for.
+        /// Arguments for the model checker.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Architecture and style rules that no compiler checks.
+    /// Check the architecture and style rules that the compiler does not.
     #[command(after_help = "Examples:\n  \
         cargo xtask tidy\n  \
-        cargo xtask tidy --bless    notes the sizes of today")]
+        cargo xtask tidy --bless    records the current sizes")]
     Tidy {
-        /// Write the sizes of today's large files to the allow list.
+        /// Write the current sizes of large files to the allow list.
         #[arg(long)]
         bless: bool,
     },
@@ -277,9 +281,9 @@ mod tests {
 
     use super::*;
 
-    /// Every command's help ends with examples, and they are commands that are understood.
+    /// Every command's help ends with examples, and each example parses.
     #[test]
-    fn examples_are_shown_and_understood() {
+    fn every_command_has_examples_that_parse() {
         let root = Arguments::command();
         root.clone().debug_assert();
         let mut commands = vec![root.clone()];
@@ -295,7 +299,7 @@ mod tests {
                 let line = line.trim_start().split("  ").next().unwrap_or_default();
                 assert!(line.starts_with("cargo xtask "), "{name}: {line}");
                 let parsed = Arguments::try_parse_from(line.split(' ').skip(1));
-                assert!(parsed.is_ok(), "`{name}` shows what is not understood: {line}");
+                assert!(parsed.is_ok(), "`{name}` has an invalid example: {line}");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What the build needs from the system, and how it gets there.
+//! System packages that the build and the tests need, and their installation.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::place;
 use crate::report::Report;
 
-/// A Debian package, a way to see whether it is there, and what it is for.
+/// A Debian package, a check for its presence, and its purpose.
 struct Package {
     name: &'static str,
     present: fn() -> bool,
@@ -30,25 +30,25 @@ const BUILD: [Package; 3] = [
     },
 ];
 
-/// What stock Ceph roots are made with.
+/// Packages for building the Ceph roots.
 const STOCK: [Package; 1] = [Package {
     name: "debootstrap",
     present: || on_path("debootstrap"),
-    purpose: "makes the roots that stock Ceph runs in for the interop tests",
+    purpose: "creates the roots that Ceph runs in for the interop tests",
 }];
 
-/// What the nemesis does its work with.
+/// Packages for the nemesis.
 const NEMESIS: [Package; 3] = [
-    Package { name: "iproute2", present: || on_path("ip"), purpose: "makes network namespaces" },
+    Package { name: "iproute2", present: || on_path("ip"), purpose: "creates network namespaces" },
     Package {
         name: "e2fsprogs",
         present: || on_path("mkfs.ext4"),
-        purpose: "makes disks that can be full or slow",
+        purpose: "creates disks that can be full or slow",
     },
     Package { name: "faketime", present: || on_path("faketime"), purpose: "makes wall clocks jump" },
 ];
 
-/// What boots the Linux kernel for the interop tests.
+/// Packages for booting the Linux kernel in the interop tests.
 const KERNEL: [Package; 5] = [
     Package {
         name: "qemu-system-x86",
@@ -65,22 +65,22 @@ const KERNEL: [Package; 5] = [
     Package { name: "xz-utils", present: || on_path("xz"), purpose: "unpacks the kernel's modules" },
 ];
 
-/// Installs what boots the Linux kernel.
+/// Installs the packages for booting the Linux kernel.
 pub(crate) fn kernel(report: &mut Report) {
     install_missing(&KERNEL.iter().collect::<Vec<_>>(), report);
 }
 
-/// Installs what roots of stock Ceph are made with.
+/// Installs the packages for building the Ceph roots.
 pub(crate) fn stock(report: &mut Report) {
     install_missing(&STOCK.iter().collect::<Vec<_>>(), report);
 }
 
-/// Installs what the nemesis needs; it does without what cannot be had, and says so.
+/// Installs the packages for the nemesis, which skips and reports the faults whose tools are missing.
 pub(crate) fn nemesis(report: &mut Report) {
     install_missing(&NEMESIS.iter().collect::<Vec<_>>(), report);
 }
 
-/// What a Kubernetes on this machine consists of, besides what is built from source.
+/// Packages for a Kubernetes cluster on this machine, besides the programs built from source.
 const KUBERNETES: [Package; 7] = [
     Package { name: "containerd", present: || on_path("containerd"), purpose: "runs the pods" },
     Package { name: "runc", present: || on_path("runc"), purpose: "runs their containers" },
@@ -89,17 +89,17 @@ const KUBERNETES: [Package; 7] = [
         present: || Path::new("/usr/lib/cni/bridge").exists(),
         purpose: "gives pods their addresses",
     },
-    Package { name: "iproute2", present: || on_path("ip"), purpose: "makes the nodes' network namespaces" },
-    Package { name: "iptables", present: || on_path("iptables"), purpose: "the addresses of services" },
-    Package { name: "conntrack", present: || on_path("conntrack"), purpose: "the same" },
+    Package { name: "iproute2", present: || on_path("ip"), purpose: "creates the nodes' network namespaces" },
+    Package { name: "iptables", present: || on_path("iptables"), purpose: "routes Service addresses" },
+    Package { name: "conntrack", present: || on_path("conntrack"), purpose: "routes Service addresses" },
     Package { name: "socat", present: || on_path("socat"), purpose: "kubectl port-forward" },
 ];
 
-/// What `cargo xtask dist` builds packages with, besides dpkg-deb.
+/// Packages that `cargo xtask dist` needs, besides dpkg-deb.
 const DIST: [Package; 1] =
     [Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" }];
 
-/// Installs what packages are built with.
+/// Installs the packages for `cargo xtask dist`.
 pub(crate) fn dist(report: &mut Report) {
     install_missing(&DIST.iter().collect::<Vec<_>>(), report);
 }
@@ -121,31 +121,31 @@ pub(crate) fn promtool() -> Option<PathBuf> {
     program.exists().then_some(program)
 }
 
-/// Installs what a Kubernetes on this machine needs.
+/// Installs the packages for a Kubernetes cluster on this machine.
 pub(crate) fn kubernetes(report: &mut Report) {
     install_missing(&KUBERNETES.iter().collect::<Vec<_>>(), report);
 }
 
-/// What adds the monitor to a Ceph image.
+/// Packages for adding the monitor to a Ceph image.
 const IMAGE: [Package; 1] = [Package {
     name: "patchelf",
     present: || on_path("patchelf"),
     purpose: "points the monitor at its own libraries in a Ceph image",
 }];
 
-/// Installs what adds the monitor to a Ceph image.
+/// Installs the packages for adding the monitor to a Ceph image.
 pub(crate) fn image(report: &mut Report) {
     install_missing(&IMAGE.iter().collect::<Vec<_>>(), report);
 }
 
-/// What tests look with.
+/// Packages for the unit tests.
 const TESTS: [Package; 1] = [Package {
     name: "strace",
     present: || on_path("strace"),
     purpose: "records what the store does to its files, for the crash points",
 }];
 
-/// Installs what is missing. Returns whether the crates that link RocksDB can be built.
+/// Installs the missing packages. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn setup(report: &mut Report) -> bool {
     install_missing(&BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&IMAGE).collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
@@ -166,7 +166,7 @@ pub(crate) fn all(report: &mut Report) -> bool {
     BUILD.iter().all(|package| (package.present)())
 }
 
-/// Tracks of the gate that run beside each other install one after the other.
+/// Serializes installations by the gate's parallel tracks.
 static INSTALLING: Mutex<()> = Mutex::new(());
 
 fn install_missing(packages: &[&Package], report: &mut Report) {
@@ -174,7 +174,7 @@ fn install_missing(packages: &[&Package], report: &mut Report) {
     let missing: Vec<_> = packages.iter().filter(|package| !(package.present)()).collect();
     if missing.is_empty() {
         let names: Vec<_> = packages.iter().map(|package| package.name).collect();
-        println!("system packages: all there ({})", names.join(" "));
+        println!("system packages: all installed ({})", names.join(" "));
         return;
     }
     report.say("installing system packages with apt-get");
@@ -193,14 +193,14 @@ fn install_missing(packages: &[&Package], report: &mut Report) {
 }
 
 fn install(names: &[&str], report: &mut Report) {
-    // Lists may be old or absent on a fresh machine; an unreachable mirror shows at the install.
+    // On a fresh machine the package lists may be old or absent. An unreachable mirror shows at the install.
     apt(&["update", "-q"]);
     let install = ["install", "-q", "-y", "--no-install-recommends"];
     if apt(&[install.as_slice(), names].concat()) {
         names.iter().for_each(|_| report.pass());
         return;
     }
-    // One that cannot be had keeps the others away.
+    // One unavailable package fails the whole command, so install them one by one.
     for name in names {
         if apt(&[install.as_slice(), &[name]].concat()) {
             report.pass();
@@ -210,12 +210,12 @@ fn install(names: &[&str], report: &mut Report) {
     }
 }
 
-/// How long to wait for somebody else who installs packages: a fresh machine brings itself up to date first.
+/// Timeout for another process to release apt's lock. A fresh machine first installs its updates.
 const PATIENCE: Duration = Duration::from_secs(900);
-/// What apt-get says when it cannot begin for that reason.
+/// apt-get's messages when the lock is held.
 const IN_USE: [&str; 2] = ["Could not get lock", "Unable to acquire the dpkg frontend lock"];
 
-/// Runs apt-get; whether it did what it was asked for.
+/// Runs apt-get and returns whether it succeeded.
 fn apt(arguments: &[&str]) -> bool {
     let start = Instant::now();
     loop {
@@ -223,7 +223,7 @@ fn apt(arguments: &[&str]) -> bool {
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive").env("LC_ALL", "C");
         let Ok(mut child) = command.stderr(Stdio::piped()).spawn() else { return false };
         let mut in_use = false;
-        for line in child.stderr.take().into_iter().flat_map(|said| BufReader::new(said).lines()).flatten() {
+        for line in child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines()).flatten() {
             eprintln!("{line}");
             in_use |= IN_USE.iter().any(|words| line.contains(words));
         }
@@ -233,12 +233,12 @@ fn apt(arguments: &[&str]) -> bool {
         if !in_use || start.elapsed() > PATIENCE {
             return false;
         }
-        println!("    somebody else installs packages: waiting for them");
+        println!("    another process is installing packages: waiting for it");
         std::thread::sleep(Duration::from_secs(3));
     }
 }
 
-/// Whether a program is on the PATH.
+/// Returns whether a program is on the PATH.
 pub(crate) fn on_path(program: &str) -> bool {
     std::env::var_os("PATH")
         .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(program).is_file()))
@@ -252,8 +252,8 @@ fn libclang() -> bool {
     })
 }
 
-/// Whether a library is libclang itself: `libclang.so.1`, `libclang-14.so.14.0.6`. Its C++ interface, which other
-/// packages bring along, is `libclang-cpp.so.14` and does not help.
+/// Returns whether a library is libclang itself: `libclang.so.1`, `libclang-14.so.14.0.6`. Its C++ interface,
+/// `libclang-cpp.so.14`, which other packages pull in, is no substitute.
 fn is_libclang(name: &str) -> bool {
     let Some(rest) = name.strip_prefix("libclang") else { return false };
     let version = rest.strip_prefix('-').map_or("", |rest| rest.split(".so").next().unwrap_or(""));

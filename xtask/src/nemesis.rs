@@ -1,4 +1,4 @@
-//! Runs the nemesis (tests/nemesis) in network and mount namespaces of its own.
+//! Runs the nemesis (tests/nemesis) in its own network and mount namespaces.
 
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,16 +9,16 @@ use crate::gate::Build;
 use crate::report::Report;
 use crate::{native, place};
 
-/// What makes such namespaces: as root, and where the system allows it to everybody.
+/// Options of `unshare` that create these namespaces: as root, and unprivileged where the system allows that.
 const WAYS: [&[&str]; 2] = [
     &["--net", "--mount", "--propagation", "private"],
     &["--user", "--map-root-user", "--net", "--mount", "--propagation", "private"],
 ];
 
-/// Each class of faults once on each of the two clusters.
+/// Enough rounds for each fault class once on each of the two clusters.
 const GATE_ROUNDS: &str = "20";
 
-/// The nemesis' part of the gate.
+/// Runs the nemesis's part of the gate.
 pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
     run(&["--rounds", GATE_ROUNDS].map(str::to_owned), build, report)
 }
@@ -27,14 +27,14 @@ pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
 pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -> Result<()> {
     native::nemesis(report);
     let Some(way) = WAYS.iter().find(|way| works(way)) else {
-        report.skip("nemesis: network namespaces cannot be made here (be root, or allow user namespaces)");
+        report.skip("nemesis: cannot create network namespaces here (be root, or allow user namespaces)");
         return Ok(());
     };
     if !build(&["mon", "mon-nemesis"], report) {
         return Ok(());
     }
     let mut arguments = arguments.to_vec();
-    // Chosen here, so that the end of the output can tell it.
+    // Choose the seed here, so that the summary can print it.
     if !arguments.iter().any(|argument| argument.starts_with("--seed") || argument == "--help") {
         let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() % u64::from(u32::MAX);
         arguments.extend(["--seed".to_owned(), seed.to_string()]);
@@ -48,9 +48,9 @@ pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -
     Ok(())
 }
 
-/// Whether such a namespace, with a link in it, can be had.
+/// Returns whether these options of `unshare` work, and network namespaces can be added inside.
 fn works(way: &[&str]) -> bool {
     let mut probe = Command::new("unshare");
     probe.args(way).args(["sh", "-c", "mount -t tmpfs tmpfs /run && mkdir /run/netns && ip netns add probe"]);
-    probe.output().is_ok_and(|said| said.status.success())
+    probe.output().is_ok_and(|output| output.status.success())
 }

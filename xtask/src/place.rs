@@ -1,16 +1,17 @@
-//! Where things are.
+//! Paths of the workspace, the cache and the build output.
 
 use std::path::{Path, PathBuf};
 
-/// The workspace's top folder.
+/// Returns the workspace's root directory.
 pub(crate) fn workspace() -> PathBuf {
-    // Cargo tells it to what it runs. What it told the compiler can be another clone that shares the target folder.
-    let told = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let here = told.unwrap_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")));
+    // Prefer cargo's run-time variable. The compile-time one may name another clone that shares the target
+    // directory.
+    let at_run_time = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    let here = at_run_time.unwrap_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")));
     here.parent().map_or_else(|| here.clone(), Path::to_owned)
 }
 
-/// What is kept between runs and clones: `$XDG_CACHE_HOME/moncluster`, by default under `~/.cache`.
+/// Returns the cache that runs and clones share: `$XDG_CACHE_HOME/moncluster`, by default under `~/.cache`.
 pub(crate) fn cache() -> PathBuf {
     let base = match (std::env::var_os("XDG_CACHE_HOME"), std::env::var_os("HOME")) {
         (Some(cache), _) if !cache.is_empty() => PathBuf::from(cache),
@@ -20,12 +21,12 @@ pub(crate) fn cache() -> PathBuf {
     base.join("moncluster")
 }
 
-/// Where cargo puts what it builds in the dev profile.
+/// Returns cargo's output directory for the dev profile.
 pub(crate) fn target() -> PathBuf {
     target_of("dev")
 }
 
-/// Where cargo puts what it builds in a profile.
+/// Returns cargo's output directory for a profile.
 pub(crate) fn target_of(profile: &str) -> PathBuf {
     let target =
         std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace().join("target"), PathBuf::from);

@@ -13,7 +13,8 @@ use crate::report::Report;
 /// The last released version.
 const COMMIT: &str = "d7fac2a";
 
-/// The program that `PREVIOUS_MON` names, else one built from [`COMMIT`]. Without one the test is skipped.
+/// Returns the program that `PREVIOUS_MON` names, or else one built from [`COMMIT`]. Without one the test is
+/// skipped.
 pub(crate) fn provide(report: &mut Report) -> Option<PathBuf> {
     if let Some(given) = std::env::var_os("PREVIOUS_MON") {
         return Some(given.into());

@@ -1,4 +1,4 @@
-//! What was done, what failed and how to repeat it, what was skipped and why, and what each part took.
+//! The report of a run: passed steps, failures and how to repeat them, skips and their reasons, and timings.
 
 mod commands;
 mod times;
@@ -12,7 +12,7 @@ use anyhow::Result;
 use commands::{each_line, failed_target, typed};
 use times::Times;
 
-/// Lines that the summary has of one failure, and characters of one line.
+/// Maximum lines per failure in the summary, and maximum characters per line.
 const REASON: usize = 12;
 const WIDTH: usize = 300;
 
@@ -21,27 +21,27 @@ const WIDTH: usize = 300;
 pub(crate) struct Report {
     passed: usize,
     failures: Vec<String>,
-    /// The first lines of what tests said of their failures, for those who have the end of the output alone.
+    /// The first lines of each test failure, for readers who see only the end of the output.
     reasons: Vec<String>,
     /// Commands that repeat what failed.
     again: Vec<String>,
-    /// How many lines the reason being read may still have; none between reasons.
+    /// Lines that the current failure may still add to `reasons`; zero between failures.
     reading: usize,
     skips: Vec<String>,
     notes: Vec<String>,
     times: Times,
-    /// The track's name, in front of each line while several run beside each other.
+    /// The track's name, which prefixes each line while several tracks run in parallel.
     track: Option<&'static str>,
 }
 
-/// What runs beside other work: a name of one word, and the work.
+/// Work that runs in parallel with other work: a one-word name, and the function.
 pub(crate) type Track<'a> = (&'static str, Box<dyn FnOnce(&mut Report) -> Result<()> + Send + 'a>);
 
-/// The command that repeats a test; none where cargo tells it.
+/// Returns the command that repeats a test, or `None` if cargo prints it.
 pub(crate) type Again<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Report {
-    /// Tells what comes next and why.
+    /// Prints the heading of the next step.
     pub(crate) fn say(&self, text: &str) {
         if self.track.is_none() {
             println!();
@@ -51,7 +51,7 @@ impl Report {
         let _ = io::stdout().flush();
     }
 
-    /// Records something that worked.
+    /// Records a success.
     pub(crate) fn pass(&mut self) {
         self.passed += 1;
     }
@@ -63,31 +63,31 @@ impl Report {
         self.failures.push(text);
     }
 
-    /// Whether anything has failed so far.
+    /// Returns whether anything has failed so far.
     pub(crate) fn failed(&self) -> bool {
         !self.failures.is_empty()
     }
 
-    /// Records what could not run here.
+    /// Records something that could not run here.
     pub(crate) fn skip(&mut self, text: impl Into<String>) {
         let text = text.into();
         self.line(&format!("SKIPPED: {text}"));
         self.skips.push(text);
     }
 
-    /// Records what somebody who reads the end alone should know.
+    /// Records a note for the summary.
     pub(crate) fn note(&mut self, text: impl Into<String>) {
         let text = text.into();
         self.line(&format!("NOTE: {text}"));
         self.notes.push(text);
     }
 
-    /// Runs a step; its success counts one.
+    /// Runs a step, which counts as one pass if it succeeds.
     pub(crate) fn step(&mut self, name: &str, command: &mut Command) -> bool {
         self.say(name);
         let start = Instant::now();
         let outcome = match self.track {
-            // Alone, it may draw progress on a terminal.
+            // Without parallel tracks, the command may draw its progress on the terminal.
             None => command.spawn().and_then(|mut child| times::wait(&mut child)),
             Some(_) => self.run(command, |_, _| ()),
         };
@@ -99,19 +99,19 @@ impl Report {
         passed
     }
 
-    /// Runs tests, passing their output on, and counts them by the lines of the standard test harness. `again` makes the
-    /// command that repeats a test of its name.
+    /// Runs tests, forwards their output, and counts them by the lines of the standard test harness. `again` builds
+    /// the command that repeats a test from its name.
     pub(crate) fn tests(&mut self, name: &str, again: Again<'_>, command: &mut Command) {
         self.say(name);
         let start = Instant::now();
         let before = self.failures.len();
         let outcome = self.run(command, |report, line| report.count(name, again, line));
         match outcome {
-            // A test line has told of it already.
+            // A test line has already reported the failure.
             Ok((status, processor)) if !status.success() && self.failures.len() > before => {
                 self.times.add(name, start.elapsed(), processor);
             }
-            // Without one it is a crash, or code that does not compile.
+            // A failure without a test line is a crash or a compile error.
             outcome => {
                 if !self.end(name, start, outcome, command) {
                     self.again.push(typed(command));
@@ -143,8 +143,8 @@ impl Report {
         }
     }
 
-    /// Does several things beside each other; each line of output says whose it is. What mostly waits (daemons,
-    /// a cluster) and what mostly computes (the simulator) then share the time.
+    /// Runs tracks in parallel, and prefixes each output line with its track. Work that mostly waits (daemons, a
+    /// cluster) then overlaps with work that mostly computes (the simulator).
     pub(crate) fn beside(&mut self, tracks: Vec<Track<'_>>) {
         let reports: Vec<Self> = std::thread::scope(|scope| {
             let running: Vec<_> = tracks
@@ -176,7 +176,7 @@ impl Report {
         Self { failures: vec!["a track of the gate panicked, see above".to_owned()], ..Self::default() }
     }
 
-    /// Runs a command to its end, its lines of output given to `see` and passed on.
+    /// Runs a command to completion. Its output lines are forwarded and passed to `see`.
     fn run(
         &mut self,
         command: &mut Command,
@@ -239,7 +239,7 @@ impl Report {
         }
     }
 
-    /// Prints the summary; the closing line is for machines, too.
+    /// Prints the summary. The last line is also parsed by programs.
     pub(crate) fn close(mut self) -> ExitCode {
         if self.passed + self.failures.len() + self.skips.len() == 0 {
             return ExitCode::SUCCESS;
@@ -255,11 +255,11 @@ impl Report {
                 lines.iter().for_each(|text| println!("  - {text}"));
             }
         };
-        list("To know", &self.notes);
+        list("Notes", &self.notes);
         list("Skipped here", &self.skips);
         list("Failed", &self.failures);
         self.reasons.iter().for_each(|text| println!("    {text}"));
-        list("Again, one by one", &self.again);
+        list("To repeat the failures", &self.again);
         println!("{} passed, {} failed, {} skipped", self.passed, self.failures.len(), self.skips.len());
         if self.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
@@ -308,17 +308,17 @@ mod tests {
     }
 
     #[test]
-    fn tracks_run_beside_each_other_and_are_added_up() {
+    fn tracks_run_in_parallel_and_their_results_are_merged() {
         let mut report = Report::default();
         let (first, second) = std::sync::mpsc::channel();
         report.beside(vec![
-            // Waits for the other one: would hang if they ran in turn.
+            // Waits for the other track, so this would hang if they ran sequentially.
             (
                 "waits",
                 Box::new(move |report| {
                     second.recv()?;
-                    let said = "test a ... ok\ntest b ... FAILED\n";
-                    report.tests("harness", &|_| None, Command::new("printf").arg(said));
+                    let output = "test a ... ok\ntest b ... FAILED\n";
+                    report.tests("harness", &|_| None, Command::new("printf").arg(output));
                     Ok(())
                 }),
             ),

@@ -1,7 +1,8 @@
-//! Whether the disks have the room that monitors ask for.
+//! Checks that the disks have the free space that monitors require.
 //!
-//! At 5 % of free space (`mon_data_avail_crit`) a monitor takes no writes, however many gigabytes that is. On Kubernetes
-//! ours run with the defaults, as users have them, and every scenario would wait minutes for a quorum that cannot come.
+//! At 5 % of free space (`mon_data_avail_crit`) a monitor accepts no writes, however many gigabytes that is. On
+//! Kubernetes the monitors run with the defaults, as users have them, and every scenario would wait minutes for a
+//! quorum that cannot form.
 
 use std::path::{Path, PathBuf};
 
@@ -9,12 +10,12 @@ use anyhow::{Context, Result, ensure};
 
 use crate::place;
 
-/// Monitors round down, and stop at 5.
+/// Minimum free space in percent. Monitors round down, and stop at 5.
 const PERCENT_MIN: u64 = 6;
-/// What the Kubernetes of the tests fills with its nodes' images and disks.
+/// Bytes that the test Kubernetes cluster uses for its nodes' images and disks.
 const KUBERNETES_BYTES: u64 = 3_000_000_000;
 
-/// Fails unless every folder in which tests run monitors has room.
+/// Fails unless every directory in which tests run monitors has enough free space.
 pub(crate) fn ensure() -> Result<()> {
     let folders =
         [(std::env::temp_dir(), 0), (place::cache(), 0), (PathBuf::from("/var/tmp"), KUBERNETES_BYTES)];
@@ -31,7 +32,7 @@ fn judge(folder: &Path, total_bytes: u64, free_bytes: u64, used_bytes: u64) -> R
     let gigabytes = |bytes: u64| bytes as f64 / 1e9;
     ensure!(
         free_bytes >= needed_bytes,
-        "the disk of {} has {:.1} GB free and the tests need {:.1}, as monitors take no writes at 5 % of free space; free some",
+        "the disk of {} has {:.1} GB free and the tests need {:.1}, as monitors accept no writes at 5 % of free space; free some",
         folder.display(),
         gigabytes(free_bytes),
         gigabytes(needed_bytes),
@@ -48,7 +49,7 @@ mod tests {
         const GB: u64 = 1_000_000_000;
         judge(Path::new("/x"), 50 * GB, 7 * GB, 3 * GB).unwrap();
         judge(Path::new("/small"), GB, GB / 2, 0).unwrap();
-        let said = judge(Path::new("/x"), 250 * GB, 7 * GB, 3 * GB).unwrap_err().to_string();
-        assert!(said.starts_with("the disk of /x has 7.0 GB free and the tests need 18.0"), "{said}");
+        let error = judge(Path::new("/x"), 250 * GB, 7 * GB, 3 * GB).unwrap_err().to_string();
+        assert!(error.starts_with("the disk of /x has 7.0 GB free and the tests need 18.0"), "{error}");
     }
 }

@@ -1,22 +1,22 @@
-//! Which part of the large suites a run of the gate takes. The commit chooses, so that everybody who runs the gate on it
-//! runs the same; over the commits everything has its turn. `cargo xtask soak` takes all of it at once.
+//! Selects the part of the large suites that a gate run covers. The commit determines it, so every run on a commit
+//! is the same, and successive commits cover everything. `cargo xtask soak` runs all parts at once.
 
 use crate::image::git;
 
-/// One of these turns. Three releases and four quarters go into it evenly, each by itself.
+/// Number of rotations. It is divisible by both the three releases and the four quarters.
 pub(crate) const TURNS: u64 = 12;
 
-/// The turn of a run.
+/// The rotation of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rotation(pub(crate) u64);
 
 impl Rotation {
-    /// The one that was asked for, or that of the commit.
+    /// Returns the requested rotation, or else that of the commit.
     pub(crate) fn choose(asked: Option<u64>) -> Self {
         Self(asked.unwrap_or_else(|| of_commit(&git(&["rev-parse", "HEAD"]).unwrap_or_default())))
     }
 
-    /// Whether it is the turn of a quarter's member.
+    /// Returns whether the item with this index is in the rotation's quarter.
     pub(crate) fn has(self, member: usize) -> bool {
         member as u64 % 4 == self.0 % 4
     }
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_member_has_its_turn_and_a_commit_always_the_same() {
+    fn rotations_cover_every_item_and_a_commit_determines_one() {
         for member in 0..9 {
             assert_eq!((0..TURNS).filter(|turn| Rotation(*turn).has(member)).count(), 3, "{member}");
         }

@@ -1,4 +1,4 @@
-//! The simulator, built for speed and run with what it was asked for. The daemon cannot ask for its feature.
+//! Builds the simulator with optimizations and runs it. The daemon cannot enable its planted-bugs feature.
 
 mod planted;
 
@@ -12,14 +12,15 @@ use crate::rotation::Rotation;
 use crate::{gate, place};
 use planted::Planted;
 
-/// What the gate runs in each mode: so many seeds, with so many events before each comes to rest. Over frames a `MutedLeader`
-/// seldom finds a quorum at rest: in fewer runs it does not strike at all, and a fault that never struck fails the gate.
+/// The gate's runs: mode, number of seeds, and events per seed before the run settles. Over frames, a `MutedLeader`
+/// seldom finds an idle quorum: in fewer runs it is never injected, and a fault that was never injected fails the
+/// gate.
 const MODES: [(&str, u32, &str); 4] =
     [("consensus", 500, EVENTS), ("monitor", 300, "2500"), ("wire", 800, "3000"), ("daemons", 150, "8000")];
 const EVENTS: &str = "20000";
-/// How many states of the model per scenario: about a minute in all.
+/// Number of model states per scenario: about a minute in total.
 const MODEL_STATES: u32 = 1_500_000;
-/// Planted bugs that the model must find, each in the scenario that is about what it breaks.
+/// Planted bugs that the model must find, each in the scenario that covers what it breaks.
 const MODEL_BUGS: [(&str, &str); 16] = [
     ("start", "EpochNotStored"),
     ("start", "VoteBeforeSync"),
@@ -38,21 +39,21 @@ const MODEL_BUGS: [(&str, &str); 16] = [
     ("swap", "ReplaceByOldMajority"),
     ("learner", "LearnerCounts"),
 ];
-/// Tells the simulator which commit it runs.
+/// Environment variable that passes the commit to the simulator.
 const COMMIT: &str = "MON_SIM_COMMIT";
-/// How many seeds must give the same trace in two processes.
+/// Number of seeds that must produce the same trace in two processes.
 const SAME: &str = "50";
 
 /// Runs the simulator; its arguments are documented by `cargo xtask sim -- --help`.
 pub(crate) fn sim(arguments: &[String]) -> Result<()> {
     let status = command("run").env(COMMIT, commit()).arg("--").args(arguments).status()?;
     if !status.success() {
-        bail!("the simulator found something, or could not tell: {status}");
+        bail!("the simulator found a violation, or was inconclusive: {status}");
     }
     Ok(())
 }
 
-/// Drives the core exhaustively at small size (monitor/sim/src/model.rs).
+/// Model-checks the core exhaustively at small size (monitor/sim/src/model.rs).
 pub(crate) fn model(arguments: &[String]) -> Result<()> {
     let status = command("run").args(["--bin", "mon-model", "--"]).args(arguments).status()?;
     if !status.success() {
@@ -61,22 +62,22 @@ pub(crate) fn model(arguments: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// How much of the simulator's work is done.
+/// The amount of simulation to run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Effort {
-    /// All seeds; planted bugs whose turn it is, or all of them where the simulator has changed.
+    /// All seeds, and the rotation's planted bugs, or all of them if the simulator has changed.
     Gate(Rotation),
     /// Ten times as many seeds, and all planted bugs.
     Soak,
 }
 
-/// Every invariant over many seeds, that planted bugs are found, and that a seed is a run.
+/// Checks every invariant over many seeds, that planted bugs are found, and that runs are deterministic.
 pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
     if !report.step("build with planted bugs", &mut command("build")) {
         return Ok(());
     }
     let commit = commit();
-    // Cargo would look for changes a hundred times.
+    // Run the binaries directly: cargo would check for changes a hundred times.
     let program = |name: &str, arguments: &[&str]| {
         let mut program = Command::new(place::target_of("sim").join(name));
         program.env(COMMIT, &commit).args(arguments);
@@ -111,7 +112,7 @@ pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
     same(report, [hashes()?, hashes()?])
 }
 
-/// Both processes must say the same, and something.
+/// Checks that both processes print the same, non-empty output.
 fn same(report: &mut Report, children: [Child; 2]) -> Result<()> {
     report.say(&format!("determinism, {SAME} seeds in two processes"));
     let [one, other] = children.map(Child::wait_with_output);
@@ -126,7 +127,7 @@ fn same(report: &mut Report, children: [Child; 2]) -> Result<()> {
 
 const NO_HASHES: &str = "a run gave no hashes";
 
-/// Which commit this is, as far as anybody knows: a seed says nothing without it.
+/// Returns the current commit, as far as it is known. A seed is meaningless without it.
 fn commit() -> String {
     let Ok(commit) = git(&["rev-parse", "HEAD"]) else { return "unknown".into() };
     match git(&["status", "--porcelain", "--untracked-files=no"]) {

@@ -1,5 +1,5 @@
-//! Everything that the gate takes in turns, and more of it: before a release, and each night. A failure here becomes a
-//! case of the gate.
+//! The soak test: all rotations of the gate, with more seeds and rounds. It runs before a release and each night. A
+//! failure here becomes a case of the gate.
 
 use anyhow::{Result, ensure};
 
@@ -8,12 +8,12 @@ use crate::report::Report;
 use crate::sim::{self, Effort};
 use crate::{dist, interop, k8s, native, nemesis, room, stock};
 
-/// How often faults strike real monitors.
+/// Number of nemesis rounds.
 const ROUNDS: &str = "200";
-/// More crash points and damages of the store (docs/internals/testing.md).
+/// Settings for more crash points and corruptions of the store (docs/internals/testing.md).
 const MORE: [(&str, &str); 2] = [("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFORT", "20")];
 
-/// Runs all of it, one thing after the other: some of it measures times.
+/// Runs all suites sequentially, because some of them measure times.
 pub(crate) fn soak(report: &mut Report) -> Result<()> {
     room::ensure()?;
     ensure!(native::all(report), "the monitor cannot be built without the packages above");

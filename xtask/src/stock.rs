@@ -1,7 +1,7 @@
-//! Debian roots with stock Ceph, the other side of the interop tests.
+//! Debian chroots with unmodified Ceph, the other side of the interop tests.
 //!
-//! Debian's suites carry the three releases; a root takes a minute or two and 1.5 GB. They lie outside the clone and are
-//! shared by all clones of a machine: built beside their place under a lock, then renamed.
+//! Debian's suites carry the three releases. A root takes a minute or two and 1.5 GB. The roots are outside the
+//! clone and shared by all clones on a machine, so each is built under a lock and a temporary name, then renamed.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -17,8 +17,8 @@ use crate::report::Report;
 /// The releases that are tested against: pacific, reef, tentacle.
 pub(crate) const RELEASES: [u8; 3] = [16, 18, 20];
 
-/// Debian's suites that carry a release; the first one that has it and can be installed is taken. What is not released
-/// yet moves on, and may be broken for days: what is in it is looked at after the build.
+/// Returns the Debian suites that carry a release. The first one that has it and can be installed is used.
+/// Unreleased suites move on and may be broken for days, so the version is checked after the build.
 fn suites(release: u8) -> &'static [&'static str] {
     match release {
         16 => &["bookworm"],
@@ -28,49 +28,49 @@ fn suites(release: u8) -> &'static [&'static str] {
     }
 }
 
-/// Where a release's root is, once built.
+/// Returns the path of a release's root.
 pub(crate) fn root(release: u8) -> PathBuf {
     folder().join(release.to_string())
 }
 
-/// The folder of all roots.
+/// Returns the directory of all roots.
 pub(crate) fn folder() -> PathBuf {
     place::cache().join("stock")
 }
 
-/// Sees that the roots are there, building what is missing. What cannot be had is recorded as skipped; a newer release
-/// that takes its place is told of at the end.
+/// Builds the missing roots. An unavailable release is recorded as skipped. If a newer release is used instead, the
+/// summary notes that.
 pub(crate) fn provide(releases: &[u8], report: &mut Report) -> Result<()> {
     for release in releases {
         let suites = suites(*release);
-        ensure!(!suites.is_empty(), "no stock release {release}: choose 16, 18 or 20");
+        ensure!(!suites.is_empty(), "unknown Ceph release {release}: choose 16, 18 or 20");
         match provide_one(*release, suites, report) {
             Ok(version) => {
-                println!("stock {release}: {version}");
+                println!("Ceph {release}: {version}");
                 report.pass();
                 if major(&version) != Some(*release) {
                     report.note(format!(
-                        "stock Ceph {release} is not to be had: its place is taken by {version}. To look again, remove {}",
+                        "Ceph {release} is unavailable, so {version} is used instead. To try again, remove {}",
                         root(*release).display()
                     ));
                 }
             }
-            Err(error) => report.skip(format!("stock Ceph {release}: {error:#}")),
+            Err(error) => report.skip(format!("Ceph {release}: {error:#}")),
         }
     }
     Ok(())
 }
 
-/// Returns the version that is there in the end.
+/// Provides one root, and returns the version that it has.
 fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<String> {
     fs::create_dir_all(folder())?;
     let lock = File::create(folder().join(format!("{release}.lock")))?;
-    lock.lock().context("cannot lock the folder of stock roots")?;
+    lock.lock().context("cannot lock the directory of Ceph roots")?;
     ensure!(rustix::process::geteuid().is_root(), "needs root for debootstrap and chroot");
     let root = root(release);
     if root.join("usr/bin/ceph-mon").exists() {
         if let Err(error) = add_lacking(&root) {
-            report.note(format!("stock Ceph {release}: {error:#}"));
+            report.note(format!("Ceph {release}: {error:#}"));
         }
         let_modules_load(&root)?;
         return version(&root);
@@ -79,11 +79,11 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     ensure!(on_path("debootstrap"), "needs debootstrap (apt-get install debootstrap)");
     let mut built = Vec::new();
     for suite in suites {
-        report.say(&format!("building a Debian {suite} root with stock Ceph {release} (a minute or two)"));
+        report.say(&format!("building a Debian {suite} root with Ceph {release} (a minute or two)"));
         let place = folder().join(format!("{release}.{suite}"));
         match clear(&place).and_then(|()| build(suite, &place)).and_then(|()| version(&place)) {
             Ok(version) => built.push((place, version)),
-            Err(error) => report.note(format!("stock Ceph {release} from Debian {suite}: {error:#}")),
+            Err(error) => report.note(format!("Ceph {release} from Debian {suite}: {error:#}")),
         }
         if built.iter().any(|(_, version)| major(version) == Some(release)) {
             break;
@@ -91,7 +91,7 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     }
     let versions: Vec<&str> = built.iter().map(|(_, version)| version.as_str()).collect();
     let chosen = choose(release, &versions).with_context(|| {
-        format!("not to be had from Debian {}; found: {}", suites.join(", "), versions.join(", "))
+        format!("not available from Debian {}; found: {}", suites.join(", "), versions.join(", "))
     })?;
     clear(&root)?;
     rustix::fs::syncfs(&lock)?;
@@ -103,28 +103,28 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     Ok(built[chosen].1.clone())
 }
 
-/// Which of these versions is taken for a release: itself, or else the newest of those that came after it. An older one
-/// has a place of its own.
+/// Chooses the version to use for a release: the release itself, or else the newest later one. An older one has its
+/// own root.
 fn choose(release: u8, versions: &[&str]) -> Option<usize> {
     let majors = versions.iter().map(|version| major(version)).enumerate();
     let fit = majors.filter(|(_, major)| major.is_some_and(|major| major >= release));
     fit.max_by_key(|(_, major)| (*major == Some(release), *major)).map(|(index, _)| index)
 }
 
-/// The release in what `ceph-mon --version` says: `ceph version 18.2.7 (...) reef (stable)`.
+/// Parses the release from the output of `ceph-mon --version`: `ceph version 18.2.7 (...) reef (stable)`.
 fn major(version: &str) -> Option<u8> {
     version.strip_prefix("ceph version ")?.split('.').next()?.parse().ok()
 }
 
 fn version(root: &Path) -> Result<String> {
-    let said = Command::new("chroot").arg(root).args(["ceph-mon", "--version"]).output()?;
-    let version = String::from_utf8_lossy(&said.stdout).trim().to_owned();
-    let complaint = String::from_utf8_lossy(&said.stderr);
-    ensure!(major(&version).is_some(), "ceph-mon in {} does not run: {}", root.display(), complaint.trim());
+    let output = Command::new("chroot").arg(root).args(["ceph-mon", "--version"]).output()?;
+    let version = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(major(&version).is_some(), "ceph-mon in {} does not run: {}", root.display(), stderr.trim());
     Ok(version)
 }
 
-/// Roots that were built before a test needed metadata servers get them, of the same version as the rest.
+/// Adds ceph-mds, in the same version as the rest, to roots that were built before a test needed it.
 fn add_lacking(root: &Path) -> Result<()> {
     if root.join("usr/bin/ceph-mds").exists() {
         return Ok(());
@@ -138,8 +138,8 @@ fn add_lacking(root: &Path) -> Result<()> {
     inside(root, &["apt-get", "install", "-y", "--no-install-recommends", &package])
 }
 
-/// Debian 13's manager loads no module at all: each imports bcrypt, which refuses Python's subinterpreters. Only passwords of
-/// the dashboard need it, so the import goes.
+/// Removes the import of bcrypt from the manager. In Debian 13 no module loads otherwise: each imports bcrypt,
+/// which rejects Python's subinterpreters. Only the dashboard's passwords need it.
 fn let_modules_load(root: &Path) -> Result<()> {
     const IMPORT: &str = "\nimport bcrypt\n";
     let path = root.join("usr/share/ceph/mgr/mgr_util.py");
@@ -151,14 +151,14 @@ fn let_modules_load(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Runs a program that builds a root. What it says goes into the log beside the root.
+/// Runs a program that builds a root. Its output goes to the log beside the root.
 fn run(root: &Path, program: &str, arguments: &[&OsStr]) -> Result<()> {
     let log = root.with_added_extension("log");
     let output = File::options().create(true).append(true).open(&log)?;
     let status = Command::new(program)
         .args(arguments)
         .env("DEBIAN_FRONTEND", "noninteractive")
-        // No package shall look for a running systemd.
+        // Keep packages from looking for a running systemd.
         .env("SYSTEMD_OFFLINE", "1")
         .stdout(output.try_clone()?)
         .stderr(output)
@@ -167,7 +167,7 @@ fn run(root: &Path, program: &str, arguments: &[&OsStr]) -> Result<()> {
     Ok(())
 }
 
-/// Runs a program of a root.
+/// Runs a program inside a root.
 fn inside(root: &Path, command: &[&str]) -> Result<()> {
     let path = root.as_os_str();
     let command: Vec<&OsStr> = command.iter().map(OsStr::new).collect();
@@ -185,14 +185,14 @@ fn build(suite: &str, root: &Path) -> Result<()> {
     let path = root.as_os_str();
     let text = OsStr::new::<str>;
     File::create(root.with_added_extension("log"))?;
-    // An older debootstrap does not know the names of newer suites; all of Debian's are made alike.
+    // An older debootstrap does not know the names of newer suites, and all of Debian's use the same script.
     let script = text("/usr/share/debootstrap/scripts/sid");
     let include = text("--include=ca-certificates");
     let arguments = [text("--variant=minbase"), include, text(suite), path, text(&mirror), script];
     run(root, "debootstrap", &arguments)?;
     // A mirror's snapshot of a suite that is not released may be older than its Valid-Until.
     fs::write(root.join("etc/apt/apt.conf.d/99snapshot"), "Acquire::Check-Valid-Until \"false\";\n")?;
-    // A sync for each file takes long, and a root that is half built is built again anyway.
+    // Syncing each file is slow, and a half-built root is rebuilt anyway.
     fs::write(root.join("etc/dpkg/dpkg.cfg.d/unsafe-io"), "force-unsafe-io\n")?;
     inside(root, &["apt-get", "update"])?;
     let packages =
@@ -202,16 +202,17 @@ fn build(suite: &str, root: &Path) -> Result<()> {
     inside(root, &["apt-get", "clean"])
 }
 
-/// Runs a command in a root that has a /proc, which ends with the command's own mount namespace: what systemd brings to
-/// sid is not installed without one.
+/// Script that runs a command in a root with /proc mounted in the command's own mount namespace. sid's systemd
+/// packages do not install without /proc.
 const WITH_PROC: &str = r#"mount -t proc proc "$0/proc"; exec chroot "$0" "$@""#;
 
-/// Containers often may not. What can be installed without /proc is.
+/// Returns whether mount namespaces are allowed. In containers they often are not; then only what needs no /proc is
+/// installed.
 fn can_unshare() -> bool {
     Command::new("unshare").args(["--mount", "true"]).output().is_ok_and(|tried| tried.status.success())
 }
 
-/// The mirror that this machine uses itself.
+/// Returns the Debian mirror that this machine uses.
 fn mirror() -> Option<String> {
     let mut files = vec![PathBuf::from("/etc/apt/sources.list")];
     files.extend(
@@ -225,7 +226,7 @@ fn mirror() -> Option<String> {
         .map(str::to_owned)
 }
 
-/// Removes a root that is half built. Something mounted in it would be emptied too, so that is undone first.
+/// Removes a half-built root. Anything mounted in it would be emptied too, so it is unmounted first.
 fn clear(root: &Path) -> Result<()> {
     if !root.exists() {
         return Ok(());
@@ -246,12 +247,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newer_release_takes_the_place_of_one_that_is_gone() {
+    fn newer_release_replaces_an_unavailable_one() {
         let [reef, tentacle, next] =
             ["18.2.7", "20.2.4", "21.1.0"].map(|number| format!("ceph version {number} (1f) x"));
         assert_eq!(choose(20, &[&next, &tentacle]), Some(1));
         assert_eq!(choose(20, &[&reef, &next]), Some(1));
-        // It is there already, as itself.
+        // The older release has its own root.
         assert_eq!(choose(20, &[&reef]), None);
         assert_eq!(choose(20, &["chroot: failed to run command"]), None);
     }

@@ -1,4 +1,4 @@
-//! Rules of the architecture and the style that no compiler checks.
+//! Architecture and style rules that the compiler does not check.
 
 mod arrows;
 mod links;
@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::report::Report;
 
-/// Checks all rules; each complaint says what to do.
+/// Checks all rules. Each violation's message includes the fix.
 pub(crate) fn tidy(bless: bool, report: &mut Report) -> Result<()> {
     let files = tracked()?;
     if bless {
@@ -29,14 +29,14 @@ pub(crate) fn tidy(bless: bool, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// The files of the repository, new ones included.
+/// Returns the files of the repository, including new ones.
 pub(crate) fn tracked() -> Result<Vec<PathBuf>> {
-    let said = Command::new("git")
+    let output = Command::new("git")
         .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
         .output()
         .context("git ls-files")?;
-    ensure!(said.status.success(), "git ls-files: {}", String::from_utf8_lossy(&said.stderr));
-    let names = String::from_utf8(said.stdout)?;
+    ensure!(output.status.success(), "git ls-files: {}", String::from_utf8_lossy(&output.stderr));
+    let names = String::from_utf8(output.stdout)?;
     Ok(names
         .split('\0')
         .filter(|name| !name.is_empty())

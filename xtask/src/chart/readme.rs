@@ -1,4 +1,4 @@
-//! The chart's README: the table of values comes from the comments of values.yaml.
+//! The chart's README. Its table of values is generated from the comments in values.yaml.
 
 use anyhow::{Result, ensure};
 
@@ -9,7 +9,7 @@ struct Value {
     meaning: String,
 }
 
-/// The whole file.
+/// Renders the README.
 pub(super) fn readme(values: &str) -> Result<String> {
     let mut text = String::from(include_str!("readme.md"));
     text.push_str("\n## Values\n| value | default | meaning |\n|---|---|---|\n");
@@ -19,13 +19,13 @@ pub(super) fn readme(values: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Every line with a comment above it is a value; a mapping without one is a group. Lines further in below a value
-/// are its default.
+/// Parses values.yaml. Every line with a comment above it is a value, and a mapping without one is a group. More
+/// deeply indented lines below a value are its default.
 fn parse(text: &str) -> Result<Vec<Value>> {
     let mut found: Vec<Value> = Vec::new();
     let mut groups: Vec<(usize, String)> = Vec::new();
     let mut comment = Vec::new();
-    // The indentation of the value whose default goes on over lines.
+    // The indentation of the value whose default continues on the next lines.
     let mut open: Option<usize> = None;
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
         let indent = line.len() - line.trim_start().len();
@@ -45,7 +45,7 @@ fn parse(text: &str) -> Result<Vec<Value>> {
         let (name, default) = line.split_once(':').unwrap_or((line, ""));
         let path = groups.iter().map(|(_, name)| name.as_str()).chain([name]).collect::<Vec<_>>().join(".");
         if comment.is_empty() {
-            ensure!(default.is_empty(), "values.yaml: {path} has no comment that says what it is for");
+            ensure!(default.is_empty(), "values.yaml: {path} has no comment that describes it");
             groups.push((indent, name.to_owned()));
         } else {
             found.push(Value { path, default: default.trim().to_owned(), meaning: comment.join(" ") });

@@ -11,7 +11,7 @@ const HEAD: &str = "# Custom resources\n\
 const KUBERNETES_TYPES: [&str; 5] =
     ["affinity", "resources", "securityContext", "tolerations", "topologySpreadConstraints"];
 
-/// One table of spec fields for each definition in a YAML stream.
+/// Renders one table of spec fields for each CRD in a YAML stream.
 pub(super) fn page(definitions: &str) -> Result<String> {
     let mut page = HEAD.to_owned();
     for document in definitions.split("\n---\n") {

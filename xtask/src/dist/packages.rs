@@ -20,7 +20,7 @@ fn post_install(ceph_id: u32) -> Result<String> {
     Ok(format!("CEPH_ID={ceph_id}\n{}", fs::read_to_string(Path::new(PACKAGING).join("postinst"))?))
 }
 
-/// Adds the folder `DEBIAN` to `root`.
+/// Builds the `.deb`. Adds the directory `DEBIAN` to `root`.
 pub(super) fn deb(root: &Path, glibc_minor: u32, out: &Path) -> Result<PathBuf> {
     let architecture = output(Command::new("dpkg").arg("--print-architecture"))?;
     let architecture = architecture.trim();

@@ -10,7 +10,7 @@ pub(super) const GLIBC_MAX: u32 = 34;
 /// glibc, and libgcc_s, which glibc itself depends on.
 const ALLOWED: [&str; 4] = ["libc.so.", "libm.so.", "ld-linux", "libgcc_s.so."];
 
-/// The minor version of the oldest glibc that runs the binary. Fails if the binary needs another library.
+/// Returns the minor version of the oldest glibc that runs the binary. Fails if the binary needs another library.
 pub(super) fn glibc_needed(binary: &Path) -> Result<u32> {
     parse(&super::output(Command::new("objdump").arg("--private-headers").arg(binary))?)
 }

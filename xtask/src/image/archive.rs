@@ -16,21 +16,21 @@ const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 /// An image of one layer.
 #[derive(Debug)]
 pub(crate) struct Image {
-    /// Its name with a tag.
+    /// The image's name and tag.
     pub(crate) name: String,
-    /// Its files, as a tar archive.
+    /// The files, as a tar archive.
     pub(crate) layer: Vec<u8>,
-    /// What runs when nothing is named.
+    /// The default entrypoint.
     pub(crate) entrypoint: Vec<String>,
     pub(crate) user: String,
     /// Labels, sorted.
     pub(crate) labels: Vec<(&'static str, String)>,
-    /// When, as RFC 3339.
+    /// Creation time, in RFC 3339 format.
     pub(crate) created: String,
 }
 
 impl Image {
-    /// Writes the archive; its size in bytes.
+    /// Writes the archive and returns its size in bytes.
     pub(crate) fn write(self, out: &Path) -> Result<u64> {
         let scratch = scratch_beside(out)?;
         let path = scratch.path().join("layer.tar");
@@ -56,7 +56,7 @@ impl Image {
     }
 }
 
-/// This machine's architecture, by its OCI name.
+/// Returns the OCI name of this machine's architecture.
 pub(super) fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",
@@ -65,7 +65,7 @@ pub(super) fn architecture() -> &'static str {
     }
 }
 
-/// A temporary directory on the file system of the output, since /tmp may be too small for an image.
+/// Creates a temporary directory on the file system of the output, since /tmp may be too small for an image.
 pub(super) fn scratch_beside(out: &Path) -> Result<tempfile::TempDir> {
     let directory = std::path::absolute(out)?.with_file_name("");
     tempfile::tempdir_in(&directory).with_context(|| format!("cannot write to {}", directory.display()))

@@ -14,7 +14,7 @@ use super::layer::Layer;
 
 /// Directories of a root whose contents belong to a running system.
 const VOLATILE: [&str; 5] = ["dev", "proc", "run", "sys", "tmp"];
-/// How many indexes may lead to a manifest.
+/// Maximum number of nested indexes before a manifest.
 const INDEX_DEPTH_MAX: usize = 4;
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(super) struct Base {
 }
 
 impl Base {
-    /// The layers are files in `scratch`.
+    /// Reads a base image. Its layers are stored as files in `scratch`.
     pub(super) fn read(path: &Path, scratch: &Path) -> Result<Self> {
         let base = match path.is_dir() {
             true => Self::of_root(path, scratch),
@@ -83,7 +83,7 @@ impl Base {
         Ok(Self { config, layers })
     }
 
-    /// The contents of those of these files that a container of the image would see. A link is empty.
+    /// Returns the contents of those `paths` that a container of the image would see. A link has empty content.
     pub(super) fn files<'a>(&self, paths: &[&'a str]) -> Result<BTreeMap<&'a str, Vec<u8>>> {
         let mut found = BTreeMap::new();
         for layer in &self.layers {
@@ -120,7 +120,7 @@ fn append_directory(archive: &mut tar::Builder<impl Write>, root: &Path, directo
     Ok(())
 }
 
-/// The paths of the config and of the layers in a docker archive.
+/// Returns the paths of the config and of the layers in a docker archive.
 fn docker_paths(layout: &Path) -> Result<(String, Vec<String>)> {
     let manifest = read_json(layout, "manifest.json")?;
     let [image] = list(&manifest) else { bail!("it holds {} images: save only one", list(&manifest).len()) };
@@ -128,7 +128,7 @@ fn docker_paths(layout: &Path) -> Result<(String, Vec<String>)> {
     Ok((text(&image["Config"]), list(&image["Layers"]).iter().map(text).collect()))
 }
 
-/// The paths of the config and of the layers in an OCI layout, for this machine's architecture.
+/// Returns the paths of the config and of the layers in an OCI layout, for this machine's architecture.
 fn oci_paths(layout: &Path) -> Result<(String, Vec<String>)> {
     let blob = |descriptor: &Value| {
         format!("blobs/{}", descriptor["digest"].as_str().unwrap_or_default().replace(':', "/"))
@@ -153,7 +153,7 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// A file of the unpacked archive. Names and links must not lead out of it.
+/// Resolves a file of the unpacked archive. Names and links must not lead outside it.
 fn member(layout: &Path, name: &str) -> Result<PathBuf> {
     let path =
         layout.join(name).canonicalize().ok().filter(|path| path.starts_with(layout) && path.is_file());

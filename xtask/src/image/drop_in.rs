@@ -1,4 +1,5 @@
-//! A stock Ceph image with one more layer, in which `ceph-mon` is moncluster. Dockerfile.ceph builds the same layer.
+//! An unmodified Ceph image with one more layer, in which `ceph-mon` is moncluster. Dockerfile.ceph builds the same
+//! layer.
 //!
 //! ```text
 //! /usr/bin/mon              moncluster
@@ -40,8 +41,8 @@ pub(crate) fn image(
     fs::create_dir_all(&target)?;
     let out = out.unwrap_or_else(|| target.join("ceph-moncluster-image.tar"));
     let scratch = archive::scratch_beside(&out)?;
-    // Before the build, which takes minutes.
-    let stock =
+    // Check the base image before the build, which takes minutes.
+    let base =
         StockImage::read(from, scratch.path()).with_context(|| format!("cannot use {}", from.display()))?;
     native::image(report);
     if mon.is_none() {
@@ -52,8 +53,8 @@ pub(crate) fn image(
             return Ok(());
         }
     }
-    let name = format!("localhost/ceph-moncluster:v{}-{}", stock.version, tag());
-    let size = stock.write_with(&mon.unwrap_or_else(|| target.join("mon")), &name, scratch.path(), &out)?;
+    let name = format!("localhost/ceph-moncluster:v{}-{}", base.version, tag());
+    let size = base.write_with(&mon.unwrap_or_else(|| target.join("mon")), &name, scratch.path(), &out)?;
     report.line(&format!("    {}: {:.1} MB as {name}", out.display(), size as f64 / 1e6));
     report.pass();
     Ok(())
@@ -71,7 +72,7 @@ impl StockImage {
     fn read(path: &Path, scratch: &Path) -> Result<Self> {
         let base = Base::read(path, scratch)?;
         let mut files = base.files(&[CEPH, CEPH_MON, STOCK_MON])?;
-        ensure!(!files.contains_key(STOCK_MON), "it already has moncluster: start from the stock image");
+        ensure!(!files.contains_key(STOCK_MON), "it already has moncluster: start from an unmodified Ceph image");
         let mut take = |path: &str| {
             let content = files.remove(path).filter(|content| !content.is_empty());
             content.with_context(|| format!("it is not a Ceph image: /{path} is missing, or a link"))
@@ -122,8 +123,8 @@ impl StockImage {
     }
 }
 
-/// The version in the source of the `ceph` command, so that nothing of the image has to be run. The monitor checks the same
-/// at its start (`startup/replaced.rs`).
+/// Returns the version in the source of the `ceph` command, if it is supported, so that nothing in the image has to
+/// run. The monitor does the same check at startup (`startup/replaced.rs`).
 fn supported_version(ceph: &str) -> Result<String> {
     let line = ceph.lines().find_map(|line| line.strip_prefix("CEPH_GIT_NICE_VER"));
     let version = line.context("/usr/bin/ceph names no version")?.trim_matches([' ', '=', '"']);

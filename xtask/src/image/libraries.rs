@@ -1,4 +1,4 @@
-//! The shared libraries that programs need, with those that these need in turn.
+//! The shared libraries that programs need, transitively.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -6,28 +6,29 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
-/// Where they are on this machine, the loader included.
+/// Returns the paths of the programs' libraries on this machine, including the loader.
 pub(super) fn needed(programs: &[PathBuf]) -> Result<BTreeSet<PathBuf>> {
     let mut found = BTreeSet::new();
     for program in programs {
-        let said = Command::new("ldd")
+        let output = Command::new("ldd")
             .arg(program)
             .output()
             .context("cannot start ldd: it comes with the C library")?;
         ensure!(
-            said.status.success(),
+            output.status.success(),
             "ldd {}: {}",
             program.display(),
-            String::from_utf8_lossy(&said.stderr)
+            String::from_utf8_lossy(&output.stderr)
         );
-        for line in String::from_utf8_lossy(&said.stdout).lines() {
+        for line in String::from_utf8_lossy(&output.stdout).lines() {
             found.extend(library(line)?);
         }
     }
     Ok(found)
 }
 
-/// `NAME => PATH (ADDRESS)`, or `PATH (ADDRESS)` for the loader, or the kernel's own, which is no file.
+/// Parses a line of `ldd`: `NAME => PATH (ADDRESS)`, `PATH (ADDRESS)` for the loader, or the vDSO, which has no
+/// file.
 fn library(line: &str) -> Result<Option<PathBuf>> {
     let line = line.trim();
     let place = line.split_once(" => ").map_or(line, |(_, place)| place);
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_of_line() {
+    fn ldd_lines_are_parsed() {
         let path = |line| library(line).unwrap().map(|path| path.display().to_string());
         assert_eq!(path("\tlinux-vdso.so.1 (0x00007ffd)"), None);
         assert_eq!(

@@ -1,34 +1,34 @@
-//! Commands: how somebody would type them, and what they print.
+//! Formatting of commands, and parsing of their output.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::Command;
 
-/// How cargo names a target whose tests failed, at its end: the command that runs them again.
+/// Parses a line in which cargo names a target whose tests failed. Returns the command that reruns them.
 pub(super) fn failed_target(line: &str) -> Option<String> {
     let target = line.strip_prefix("    `")?.strip_suffix('`')?;
     target.starts_with("-p ").then(|| format!("cargo test {target}"))
 }
 
-/// Programs that have a command of ours.
+/// Programs that have an xtask command.
 const COMMANDS: [(&str, &str); 2] = [("mon-sim", "cargo xtask sim"), ("mon-model", "cargo xtask model")];
 
-/// A command as somebody would type it.
+/// Formats a command as it would be typed in a shell.
 pub(super) fn typed(command: &Command) -> String {
     let program = Path::new(command.get_program());
     let settings = command.get_envs().filter_map(|(name, value)| {
-        // These are found or chosen again by themselves.
-        let ours = name != "MON_SIM_COMMIT";
-        Some(format!("{}='{}'", name.to_string_lossy(), value.filter(|_| ours)?.to_string_lossy()))
+        // The xtask command sets this variable again by itself.
+        let is_shown = name != "MON_SIM_COMMIT";
+        Some(format!("{}='{}'", name.to_string_lossy(), value.filter(|_| is_shown)?.to_string_lossy()))
     });
     let name = program.file_name().unwrap_or_default().to_string_lossy();
-    let ours = COMMANDS.iter().find(|(program, _)| *program == name);
-    let name = ours.map_or_else(|| name.to_string(), |(_, command)| (*command).to_owned());
+    let alias = COMMANDS.iter().find(|(program, _)| *program == name);
+    let name = alias.map_or_else(|| name.to_string(), |(_, command)| (*command).to_owned());
     let arguments = command.get_args().map(|argument| argument.to_string_lossy().into_owned());
     settings.chain([name]).chain(arguments).collect::<Vec<_>>().join(" ")
 }
 
-/// Reads to the end; bytes that are not text are shown as such.
+/// Calls `act` for each line of the output. Invalid UTF-8 is replaced.
 pub(super) fn each_line(output: Option<impl Read>, mut act: impl FnMut(&str)) {
     for line in
         output.into_iter().flat_map(|output| BufReader::new(output).split(b'\n').map_while(io::Result::ok))

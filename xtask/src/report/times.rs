@@ -1,4 +1,4 @@
-//! What each part of a run took: time on the wall, and on processors. On a busy machine only the second one tells much.
+//! Wall-clock and CPU time of each part of a run. On a busy machine only the CPU time is meaningful.
 
 use std::fs;
 use std::io;
@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
-/// Ticks of a second in /proc/PID/stat, on every Linux that we know.
+/// Ticks per second in /proc/PID/stat, on all known Linux systems.
 const TICKS: u64 = 100;
 
-/// The parts of a run, and since when it runs.
+/// The parts of a run, and its start time.
 #[derive(Debug)]
 pub(super) struct Times {
     begun: Instant,
@@ -31,7 +31,7 @@ impl Default for Times {
 }
 
 impl Times {
-    /// Notes a part; what has the same name is one part.
+    /// Records a part. Parts with the same name are summed.
     pub(super) fn add(&mut self, name: &str, wall: Duration, processor: Duration) {
         match self.parts.iter_mut().find(|part| part.name == name) {
             Some(part) => {
@@ -42,14 +42,14 @@ impl Times {
         }
     }
 
-    /// Takes over the parts of a track, under its name.
+    /// Adds the parts of a track, prefixed with its name.
     pub(super) fn merge(&mut self, track: &str, times: Self) {
         for part in times.parts {
             self.add(&format!("{track}: {}", part.name), part.wall, part.processor);
         }
     }
 
-    /// The table, the longest part first; empty for a run of one part.
+    /// Formats the table, longest part first. It is empty for a run of one part.
     pub(super) fn table(&mut self) -> String {
         if self.parts.len() < 2 {
             return String::new();
@@ -57,7 +57,7 @@ impl Times {
         self.parts.sort_by_key(|part| std::cmp::Reverse(part.wall));
         let processor = self.parts.iter().map(|part| part.processor).sum();
         let all = Part { name: "all".to_owned(), wall: self.begun.elapsed(), processor };
-        let mut table = format!("{:<60} {:>9} {:>9}\n", "What took how long (minutes)", "wall", "CPU");
+        let mut table = format!("{:<60} {:>9} {:>9}\n", "Time per step (minutes)", "wall", "CPU");
         for part in self.parts.iter().chain([&all]) {
             let (wall, processor) = (minutes(part.wall), minutes(part.processor));
             table.push_str(&format!("{:<60} {wall:>9} {processor:>9}\n", part.name));
@@ -71,15 +71,15 @@ fn minutes(time: Duration) -> String {
     format!("{}:{:02}.{}", tenths / 600, tenths / 10 % 60, tenths % 10)
 }
 
-/// Waits for a process. Returns how it ended, and the processor time of it and of all that it waited for.
+/// Waits for a process. Returns its exit status, and the CPU time of it and of all the children that it waited for.
 pub(super) fn wait(child: &mut Child) -> io::Result<(ExitStatus, Duration)> {
-    // It is not collected yet, so that the system still knows what it took.
+    // Do not reap it yet, so that /proc still has its times.
     waitid(WaitId::Pid(Pid::from_child(child)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     let stat = fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
     Ok((child.wait()?, processor_time(&stat)))
 }
 
-/// The sum of the fields utime, stime, cutime and cstime. The name before them may hold anything.
+/// Sums the fields utime, stime, cutime and cstime. The process name before them may hold anything.
 fn processor_time(stat: &str) -> Duration {
     let fields = stat.rsplit_once(") ").map_or("", |(_, fields)| fields).split(' ');
     let ticks: u64 = fields.skip(11).take(4).filter_map(|field| field.parse::<u64>().ok()).sum();
@@ -103,7 +103,7 @@ mod tests {
         times.merge("track", track);
         let table = times.table();
         let names: Vec<&str> = table.lines().map(|line| line.split("  ").next().unwrap()).collect();
-        assert_eq!(names, ["What took how long (minutes)", "track: long", "short", "all"]);
+        assert_eq!(names, ["Time per step (minutes)", "track: long", "short", "all"]);
         assert!(table.contains("1:05.0    0:30.0") && table.ends_with("0:31.0\n"), "{table}");
     }
 

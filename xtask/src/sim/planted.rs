@@ -1,5 +1,5 @@
-//! Which planted bugs a run looks for. They test the tests: as long as the simulator stays as it is, a quarter by turns
-//! is enough.
+//! Selects the planted bugs that a run looks for. They test the tests, so a rotating quarter is enough while the
+//! simulator is unchanged.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,18 +11,18 @@ use super::Effort;
 use crate::rotation::Rotation;
 use crate::{place, tidy};
 
-/// The list of planted bugs, and what looks for them.
+/// The list of planted bugs, and the simulator that must find them.
 const LIST: &str = "monitor/core/src/bug.rs";
 const SIMULATOR: &str = "monitor/sim";
 
 /// The planted bugs of a run.
 #[derive(Debug)]
 pub(super) struct Planted {
-    /// Their names.
+    /// Names of the selected bugs.
     pub(super) bugs: Vec<String>,
-    /// The quarter whose turn it is; none for all of them.
+    /// The rotation that selects a quarter of the bugs, or `None` for all.
     rotation: Option<Rotation>,
-    /// Of the simulator's source, as it is now.
+    /// Digest of the simulator's current source.
     digest: String,
 }
 
@@ -42,12 +42,12 @@ impl Planted {
         Ok(planted)
     }
 
-    /// Whether it is the turn of one with this number.
+    /// Returns whether the bug with this index is selected.
     pub(super) fn has(&self, number: usize) -> bool {
         self.rotation.is_none_or(|rotation| rotation.has(number))
     }
 
-    /// Notes that all were found by the simulator as it is.
+    /// Records that the current simulator found all bugs.
     pub(super) fn remember(&self) -> Result<()> {
         if self.rotation.is_none() {
             let record = record();
@@ -63,13 +63,13 @@ impl std::fmt::Display for Planted {
         match self.rotation {
             Some(Rotation(turn)) => write!(f, "planted bugs: the quarter of rotation {turn}"),
             None => {
-                write!(f, "planted bugs: all, as {SIMULATOR} was not seen to find them before as it is now")
+                write!(f, "planted bugs: all, because this version of {SIMULATOR} has not found them yet")
             }
         }
     }
 }
 
-/// One bug per line, between those that say what it breaks.
+/// Parses the bug names. Each is on its own line, between the comments that describe what it breaks.
 fn names(source: &str) -> Vec<String> {
     let list =
         source.split("\nbugs! {\n").nth(1).and_then(|rest| rest.split("\n}").next()).unwrap_or_default();

@@ -1,21 +1,21 @@
-//! Which crate may use which. The table is that of ARCHITECTURE.md.
+//! The allowed dependencies between crates. The table is that of ARCHITECTURE.md.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::gate::cargo;
 
-/// A crate, the crates of ours that it may use, and the outside crates that it must not use.
+/// A crate, the workspace crates that it may use, and the external crates that it must not use.
 struct Rule {
     name: &'static str,
     may_use: &'static [&'static str],
     must_not_use: &'static [&'static str],
 }
 
-/// Sockets, threads, files, clocks: not for the crates that are pure.
+/// Crates for sockets, threads, files and clocks, which pure crates must not use.
 const OUTSIDE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile"];
 
-/// For what only decides: not even a client of Kubernetes.
+/// Crates that pure decision logic must not use, including the Kubernetes client.
 const PURE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
 
 const RULES: &[Rule] = &[
@@ -105,11 +105,11 @@ const RULES: &[Rule] = &[
     Rule { name: "xtask", may_use: &[], must_not_use: &[] },
 ];
 
-/// Compares the workspace with the rules; test dependencies are free.
+/// Checks the workspace against the rules. Dev-dependencies are exempt.
 pub(super) fn check() -> Result<Vec<String>> {
-    let said = cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
-    ensure!(said.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&said.stderr));
-    let metadata: Value = serde_json::from_slice(&said.stdout)?;
+    let output = cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
+    ensure!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout)?;
     let packages = metadata["packages"].as_array().context("cargo metadata names no packages")?;
     Ok(packages.iter().flat_map(complaints).collect())
 }
@@ -118,15 +118,15 @@ fn complaints(package: &Value) -> Vec<String> {
     let name = package["name"].as_str().unwrap_or_default();
     let Some(rule) = RULES.iter().find(|rule| rule.name == name) else {
         return vec![format!(
-            "{name}: no arrows known; add it to ARCHITECTURE.md and xtask/src/tidy/arrows.rs"
+            "{name}: no dependency rule; add it to ARCHITECTURE.md and xtask/src/tidy/arrows.rs"
         )];
     };
     let all = package["dependencies"].as_array().into_iter().flatten();
     let used =
         all.filter(|used| used["kind"].as_str() != Some("dev")).filter_map(|used| used["name"].as_str());
     used.filter_map(|used| {
-        let ours = RULES.iter().any(|rule| rule.name == used);
-        if ours && !rule.may_use.contains(&used) {
+        let is_workspace_crate = RULES.iter().any(|rule| rule.name == used);
+        if is_workspace_crate && !rule.may_use.contains(&used) {
             Some(format!("{name} must not use {used}: see the arrows in ARCHITECTURE.md"))
         } else if rule.must_not_use.contains(&used) {
             Some(format!("{name} must not use {used}: that belongs to the daemon or the store"))
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_arrow_and_an_outside_crate_are_seen() {
+    fn forbidden_workspace_and_external_dependencies_are_reported() {
         let package = serde_json::json!({
             "name": "mon-core",
             "dependencies": [

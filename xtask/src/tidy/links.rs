@@ -1,11 +1,11 @@
-//! Links in the docs lead somewhere: to a file that exists, and, where a link names a function, to a file that has it.
+//! Checks the links in the docs: the file must exist and, if the link names a function, contain it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// Every broken link of the markdown files.
+/// Returns every broken link in the markdown files.
 pub(super) fn check(files: &[PathBuf]) -> Result<Vec<String>> {
     let mut complaints = Vec::new();
     for path in files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "md")) {
@@ -17,7 +17,7 @@ pub(super) fn check(files: &[PathBuf]) -> Result<Vec<String>> {
     Ok(complaints)
 }
 
-/// The name and target of each link to a file.
+/// Returns the name and target of each link to a file.
 fn links(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.match_indices("](").filter_map(|(at, _)| {
         let name = text[..at].rsplit_once('[')?.1;
@@ -29,7 +29,7 @@ fn links(text: &str) -> impl Iterator<Item = (&str, &str)> {
 fn broken(folder: &Path, name: &str, target: &str) -> Option<String> {
     let path = folder.join(target);
     if !path.exists() {
-        return Some(format!("the link to {target} leads nowhere"));
+        return Some(format!("the link to {target} is broken"));
     }
     let function = name.strip_prefix('`')?.strip_suffix('`')?;
     let is_source = path.extension().is_some_and(|extension| extension == "rs");
@@ -53,7 +53,7 @@ mod tests {
             links(text).filter_map(|(name, target)| broken(&folder, name, target)).collect();
         assert_eq!(
             found,
-            ["tidy/links.rs has no function gone", "the link to gone.md leads nowhere"].map(str::to_owned)
+            ["tidy/links.rs has no function gone", "the link to gone.md is broken"].map(str::to_owned)
         );
     }
 }

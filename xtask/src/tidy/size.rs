@@ -1,4 +1,4 @@
-//! Files stay small: a file over the limit needs an entry in the allow list, which may only go down.
+//! The file size limit. A file over the limit needs an entry in the allow list, which may only decrease.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -7,21 +7,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// Lines in a Rust file from which it is worth looking again.
+/// Maximum number of lines in a Rust file.
 const LINES_MAX: usize = 500;
 
 const ALLOW: &str = "xtask/large-files.txt";
 
-/// Large files that are not allowed or have grown, and entries that are no longer needed.
+/// Reports large files that are not allowed or have grown, and entries that are no longer needed.
 pub(super) fn check(files: &[PathBuf]) -> Result<Vec<String>> {
     let allowed = fs::read_to_string(ALLOW).with_context(|| format!("cannot read {ALLOW}"))?;
     Ok(compare(&large(files)?, &parse(&allowed)))
 }
 
-/// Rewrites the allow list from today's sizes.
+/// Rewrites the allow list from the current sizes.
 pub(super) fn bless(files: &[PathBuf]) -> Result<()> {
     let mut text = format!(
-        "# Rust files over {LINES_MAX} lines and the most they may have. Split one, then lower or remove its line.\n"
+        "# Rust files over {LINES_MAX} lines and their limits. Split one, then lower or remove its line.\n"
     );
     for (path, lines) in large(files)? {
         writeln!(text, "{path} {lines}")?;
@@ -54,7 +54,7 @@ fn parse(text: &str) -> BTreeMap<String, usize> {
 
 fn compare(large: &BTreeMap<String, usize>, allowed: &BTreeMap<String, usize>) -> Vec<String> {
     let grown = large.iter().filter_map(|(path, lines)| match allowed.get(path) {
-        None => Some(format!("{path}: {lines} lines, over {LINES_MAX}: split it by its nouns")),
+        None => Some(format!("{path}: {lines} lines, over {LINES_MAX}: split it by topic")),
         Some(most) if lines > most => {
             Some(format!("{path}: {lines} lines, {most} allowed: split it, do not grow it"))
         }

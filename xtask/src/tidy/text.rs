@@ -1,23 +1,23 @@
-//! What must not be written where: the absences of ARCHITECTURE.md, unfinished code, paths of one machine.
+//! Forbidden text: what ARCHITECTURE.md excludes from each crate, unfinished code, and machine-specific paths.
 
 use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
-/// Lines of: folder or `*`, what must not appear in its files, why.
+/// The rules file. Each line has a directory or `*`, the forbidden text, and the reason.
 const RULES: &str = "xtask/forbidden.txt";
-/// What a line says, with the reason behind it, that may do what is forbidden elsewhere.
+/// Marker, followed by a reason, that exempts a line from the rules.
 const ALLOWED: &str = "// allowed: ";
 
-/// Every place where something forbidden is written.
+/// Returns every occurrence of forbidden text.
 pub(super) fn check(files: &[PathBuf]) -> Result<Vec<String>> {
     let rules = fs::read_to_string(RULES).with_context(|| format!("cannot read {RULES}"))?;
     let rules: Vec<Rule<'_>> = rules.lines().filter_map(Rule::parse).collect();
     let mut complaints = Vec::new();
     for path in files {
         let name = path.display().to_string();
-        // Binary files have no text rules.
+        // The rules file itself is exempt, and so are binary files.
         if name == RULES {
             continue;
         }
@@ -56,7 +56,7 @@ fn search(name: &str, text: &str, rules: &[Rule<'_>]) -> Vec<String> {
         .flat_map(|(number, line)| {
             let comment = line.trim_start().starts_with("//");
             let broken = rules.iter().filter(move |rule| {
-                // What a comment speaks of is not done; a path of one machine is out of place even there.
+                // Comments are exempt, except for machine-specific paths.
                 line.contains(rule.forbidden)
                     && !line.contains(ALLOWED)
                     && (!comment || rule.forbidden.starts_with('/'))

@@ -19,7 +19,7 @@ fn rejection(path: &Path) -> String {
     format!("{:#}", StockImage::read(path, scratch.path()).err().unwrap())
 }
 
-/// An OCI archive without docker's manifest, whose layer is compressed, as skopeo writes it.
+/// Builds an OCI archive as skopeo writes it: without docker's manifest, and with a compressed layer.
 fn oci_archive(root: &Path, scratch: &Path) -> PathBuf {
     let Base { config, layers } = Base::read(root, scratch).unwrap();
     run(Command::new("gzip").arg(&layers[0].path)).unwrap();
@@ -34,14 +34,14 @@ fn oci_archive(root: &Path, scratch: &Path) -> PathBuf {
 fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
     let (root, scratch) = (root("20.2.4"), [(); 3].map(|()| tempfile::tempdir().unwrap()));
     let [first, second, third] = scratch.each_ref().map(TempDir::path);
-    let stock = StockImage::read(&oci_archive(root.path(), first), second).unwrap();
-    let stock_digest = stock.base.layers[0].digest.clone();
+    let ceph = StockImage::read(&oci_archive(root.path(), first), second).unwrap();
+    let ceph_digest = ceph.base.layers[0].digest.clone();
     let out = first.join("out.tar");
-    stock.write_with(Path::new("/bin/ls"), "ceph:ours", second, &out).unwrap();
+    ceph.write_with(Path::new("/bin/ls"), "ceph:ours", second, &out).unwrap();
 
     let image = Base::read(&out, third).unwrap();
     let [kept, added] = &image.layers[..] else { panic!("{image:?}") };
-    assert!(kept.digest == stock_digest && kept.media_type().ends_with("+gzip"));
+    assert!(kept.digest == ceph_digest && kept.media_type().ends_with("+gzip"));
     assert_eq!(image.config["rootfs"]["diff_ids"][1], format!("sha256:{}", added.digest));
     let files = image.files(&[STOCK_MON, "tmp/left-over"]).unwrap();
     assert_eq!(files, [(STOCK_MON, b"the original".to_vec())].into());
