@@ -1,4 +1,4 @@
-# The same image as `cargo xtask image` makes without Docker: the programs and the libraries that they need, nothing else.
+# The same image as `cargo xtask image` builds without Docker: only the programs and the libraries that they need.
 #   docker build -t moncluster .
 FROM rust:1-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends librocksdb-dev libclang-dev g++

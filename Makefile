@@ -3,25 +3,25 @@ CARGO ?= cargo
 
 .PHONY: demo demo-k8s test soak check fix interop setup
 
-demo: rust ## three monitors, the stock ceph command, a leader's death: from nothing, step by step
+demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
 	$(CARGO) xtask demo
 
-demo-k8s: rust ## a Kubernetes on this machine (or that of KUBECONFIG): chart, three monitors, scaling, a dead node
+demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, three monitors, scaling, a dead node
 	$(CARGO) xtask k8s demo
 
-test: rust ## the gate: lints, tests, simulator, nemesis, interop with stock Ceph, Kubernetes
+test: rust ## the gate: lints, tests, simulator, nemesis, interop with Ceph, Kubernetes
 	$(CARGO) xtask test
 
-soak: rust ## everything that the gate takes in turns, and more of it: hours
+soak: rust ## all rotations of the gate, with more seeds and rounds; takes hours
 	$(CARGO) xtask soak
 
 check: rust ## the part of the gate that runs no tests
 	$(CARGO) xtask check
 
-fix: rust ## format, and apply what lints can mend
+fix: rust ## format, and apply automatic lint fixes
 	$(CARGO) xtask fix
 
-interop: rust ## only the tests against stock Ceph
+interop: rust ## only the interop tests against Ceph
 	$(CARGO) xtask interop
 
 setup: rust ## install the packages that the build needs
