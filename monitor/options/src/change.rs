@@ -1,12 +1,12 @@
-//! What a change of the database writes, and what its history tells.
+//! Changes to the config database, and its history.
 //!
 //! ```text
-//! config/<key>               the text                              key: SECTION/MASK/OPTION
-//! config-history/<V>/        utime, string description             V: the config version that the change makes
-//! config-history/<V>/-<key>  the text before                       absent when there was none
-//! config-history/<V>/+<key>  the text since                        absent when it was removed
+//! config/<key>               the value                             key: SECTION/MASK/OPTION
+//! config-history/<V>/        utime, string description             V: the config version that the change creates
+//! config-history/<V>/-<key>  the old value                         absent when there was none
+//! config-history/<V>/+<key>  the new value                         absent when it was removed
 //! ```
-//! All of these are config keys: the key/value service writes them and tells its subscribers.
+//! All of these are config keys: the key/value service writes them and notifies its subscribers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -19,7 +19,7 @@ use mon_types::time::UTime;
 
 use crate::database::{Database, PREFIX};
 
-/// What the next config version changes. Operations that come together see each other's changes.
+/// The pending changes of the next config version. Operations in one batch see each other's changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pending {
     changes: BTreeMap<String, Option<String>>,
@@ -29,12 +29,12 @@ pub struct Pending {
 /// One version of the database's history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ChangeSet {
-    /// The version that it made.
+    /// The version that this change created.
     pub version: Version,
     pub stamp: UTime,
-    /// Why; empty for ordinary changes.
+    /// The reason for the change; empty for ordinary changes.
     pub description: String,
-    /// The text before and since, by key.
+    /// The old and the new value, by key.
     pub changes: BTreeMap<String, (Option<String>, Option<String>)>,
 }
 
@@ -45,14 +45,14 @@ impl Pending {
         self.changes.is_empty()
     }
 
-    /// What changes among the keys that begin with a text: the new values, none for what is removed.
+    /// Returns the changed keys that start with `prefix`, each with its new value; `None` for a removal.
     pub fn changes<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, Option<&'a str>)> {
         let from = self.changes.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         from.take_while(move |(key, _)| key.starts_with(prefix))
             .map(|(key, value)| (key.as_str(), value.as_deref()))
     }
 
-    /// The text of a key as it will be.
+    /// Returns a key's value, including pending changes.
     #[must_use]
     pub fn value<'a>(&'a self, database: &'a Database, key: &str) -> Option<&'a str> {
         match self.changes.get(key) {
@@ -61,7 +61,7 @@ impl Pending {
         }
     }
 
-    /// Sets or removes a key. Tells whether that makes a difference; what makes none is not written.
+    /// Sets or removes a key. Returns whether that changes anything; a no-op is not written.
     pub fn put(&mut self, database: &Database, key: &str, value: Option<String>) -> bool {
         if self.value(database, key) == value.as_deref() {
             return false;
@@ -74,8 +74,8 @@ impl Pending {
         true
     }
 
-    /// Undoes change sets, given from the newest to the one after the version to return to. Tells whether that makes a
-    /// difference. (Where it makes none, stock monitors give the next change this one's description.)
+    /// Undoes change sets, passed from the newest to the one after version `to`. Returns whether that changes
+    /// anything. (If it does not, ceph-mon attaches this reset's description to the next change.)
     pub fn reset(&mut self, database: &Database, undone: &[ChangeSet], to: Version) -> bool {
         let mut changed = false;
         for (key, (before, _)) in undone.iter().flat_map(|set| &set.changes) {
@@ -87,13 +87,13 @@ impl Pending {
         changed
     }
 
-    /// Mends what is stored and of no use. Tells whether there was something.
+    /// Applies [`Database::repairs`]. Returns whether anything changed.
     pub fn repair(&mut self, database: &Database) -> bool {
         let repairs = database.repairs().iter();
         repairs.fold(false, |changed, (key, value)| self.put(database, key, value.clone()) || changed)
     }
 
-    /// The config keys to write for this version, in the order of keys; none for those to erase.
+    /// Returns the config keys to write for this version, sorted by key; `None` means erase.
     #[must_use]
     pub fn operations(
         &self,
@@ -119,15 +119,15 @@ impl Pending {
     }
 }
 
-/// Where the history of a version lies among the config keys.
+/// Returns the config-key prefix of a version's history.
 #[must_use]
 pub fn history_prefix(version: Version) -> String {
     format!("config-history/{version}/")
 }
 
 impl ChangeSet {
-    /// Reads a change set from the config keys that start with [`history_prefix`], given whole. Anybody may write such
-    /// keys: a time and description that cannot be read count as none.
+    /// Reads a change set from the config keys that start with [`history_prefix`], passed with their full names.
+    /// Clients can write such keys, so an undecodable timestamp and description are treated as empty.
     #[must_use]
     pub fn read<'a>(version: Version, keys: impl IntoIterator<Item = (&'a str, &'a [u8])>) -> Self {
         let prefix = history_prefix(version);
@@ -148,7 +148,7 @@ impl ChangeSet {
         set
     }
 
-    /// As `config log` shows it to people.
+    /// Formats the change set as `config log` prints it.
     #[must_use]
     pub fn text(&self, time: &str) -> String {
         let mut out = format!("--- {} --- {time} ---", self.version);

@@ -1,4 +1,4 @@
-//! What `config set`, `config rm` and `config assimilate-conf` do to the database, and when they refuse.
+//! Validation and effects of `config set`, `config rm` and `config assimilate-conf`.
 
 use mon_types::entity::EntityName;
 use mon_types::release::Release;
@@ -14,7 +14,7 @@ use crate::spec::OptionFlags;
 use crate::target::{GLOBAL, Target, UnknownTarget, option_name, split_key};
 use crate::value::{BadValue, normalize};
 
-/// Which error a refusal is.
+/// The error code of a rejected command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Code {
     /// EINVAL.
@@ -25,13 +25,13 @@ pub enum Code {
     NotFound,
 }
 
-/// Why a command is refused.
+/// Why a command was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Refused {
     /// The kind of error.
     pub code: Code,
-    /// What the client is told; may be empty.
+    /// The message for the client; may be empty.
     pub message: String,
 }
 
@@ -54,10 +54,10 @@ impl From<UnknownTarget> for Refused {
     }
 }
 
-/// The key and the text that `config set WHO NAME VALUE` stores. By force, anything is stored for anybody who exists.
+/// Returns the key and value that `config set WHO NAME VALUE` stores. With `force`, only the target is validated.
 ///
 /// # Errors
-/// When the option, the value or the target is none.
+/// If the option, the value or the target is invalid.
 pub fn set(
     options: &Schema,
     who: &str,
@@ -92,7 +92,7 @@ fn is_own_and_local(name: &str) -> bool {
     own_row(name).is_some_and(|row| row.update == Update::Local)
 }
 
-/// What the reply to `config set` says about a key that is meant for monitors and does not take effect there now.
+/// Returns the notice for the reply to `config set` if a key that targets monitors does not take effect there now.
 #[must_use]
 pub fn set_notice(key: &str, value: &str, release: Release) -> Option<String> {
     let (who, name) = split_key(key);
@@ -114,24 +114,24 @@ pub fn set_notice(key: &str, value: &str, release: Release) -> Option<String> {
     }
 }
 
-/// The key that `config rm WHO NAME` removes, whether or not it is there.
+/// Returns the key that `config rm WHO NAME` removes, whether or not it exists.
 ///
 /// # Errors
-/// When the target is none.
+/// If the target is invalid.
 pub fn rm(options: &Schema, who: &str, name: &str) -> Result<String, Refused> {
     Ok(Target::parse(who, options.release())?.key(&option_name(name)))
 }
 
-/// The subject of `config get WHO`: an entity, or a type for one without an id.
+/// Parses the `WHO` of `config get`: an entity name, or an entity type without an ID.
 ///
 /// # Errors
-/// When the text is neither.
+/// If the text is neither.
 pub fn entity(who: &str) -> Result<EntityName, Refused> {
     let named = who.parse().or_else(|_| format!("{who}.").parse());
     named.map_err(|_| Refused::invalid(format!("unrecognized entity '{who}'")))
 }
 
-/// What `config reset` says to a version that is not in the past.
+/// Returns the error of `config reset` for a version that does not exist.
 #[must_use]
 pub fn no_such_version() -> Refused {
     // The misspelling is Ceph's.
@@ -141,18 +141,18 @@ pub fn no_such_version() -> Refused {
     )
 }
 
-/// What `config assimilate-conf` did.
+/// The result of `config assimilate-conf`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Assimilated {
     /// Whether the database changes.
     pub changed: bool,
-    /// What was not taken, as the text of a `ceph.conf`.
+    /// The settings that were not imported, as `ceph.conf` text.
     pub leftover: String,
-    /// The error to answer with, besides the text: nothing was taken, and the last value was none.
+    /// The error code to return with the text: set if nothing was imported and the last value was invalid.
     pub refused: Option<Code>,
 }
 
-/// Takes settings from a `ceph.conf` into the database: those that it may hold and that do not contradict it.
+/// Imports the settings of a `ceph.conf` that the database may hold and that do not conflict with it.
 pub fn assimilate(pending: &mut Pending, database: &Database, options: &Schema, conf: &Conf) -> Assimilated {
     let (mut taken, mut changed, mut refused) = (false, false, None);
     let mut leftover = String::new();
@@ -163,9 +163,9 @@ pub fn assimilate(pending: &mut Pending, database: &Database, options: &Schema, 
             let option =
                 options.find(name).filter(|option| !option.flags.has_any(local) && !is_own_and_local(name));
             let value = option.and_then(|option| {
-                let judged = normalize(&option, text, options.release());
-                refused = judged.as_ref().err().map(|bad| Refused::from(bad.clone()).code);
-                judged.ok().filter(|value| lock_out::reason(&option, value).is_none())
+                let normalized = normalize(&option, text, options.release());
+                refused = normalized.as_ref().err().map(|bad| Refused::from(bad.clone()).code);
+                normalized.ok().filter(|value| lock_out::reason(&option, value).is_none())
             });
             let key = format!("{section}/{name}");
             // Any setting of the option in that section counts, whatever its mask; a section with a mask has none.

@@ -49,7 +49,7 @@ impl CommandLine {
         Ok(())
     }
 
-    /// The long form of a short flag. `-iNAME` and `-i NAME` are the same.
+    /// Returns the long form of a short flag. `-iNAME` and `-i NAME` are the same.
     fn lengthen(&mut self, short: &str, source: &Source) -> Result<String, String> {
         let mut letters = short.chars();
         let long = match letters.next() {

@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! [section]          at the start of its line
-//!     key = value    # comment; a value may stand in quotes, `\` continues a line and guards a character
+//!     key = value    # comment; a value may be quoted, `\` continues a line or escapes a character
 //! ```
-//! Stock's reader is strict where others are not, and says where it stopped. Both matter to those who feed it files from
-//! scripts: every line ends, nothing but one lone setting stands before the first section, and `#` and `;` start comments
-//! inside quotes too.
+//! Ceph's parser is stricter than most, and reports where it stopped. Scripts that generate files depend on both:
+//! every line must end with a newline, only a single lone setting may come without a section, and `#` and `;` start
+//! comments even inside quotes.
 
 mod file;
 
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub use self::file::{Problem, parse_file};
 use crate::target::option_name;
 
-/// Sections, and in them values by option.
+/// Values by section and option.
 pub type Conf = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Sections, each with its entries in the order of the file.
@@ -38,31 +38,31 @@ pub fn normal_name(raw: &str) -> String {
     option_name(raw).replace('-', "_")
 }
 
-/// Why a text is no `ceph.conf`.
+/// Why a `ceph.conf` is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadConf {
-    /// Something else was expected.
+    /// A syntax error.
     #[error("parse error: expected '{expected}' in line {line} at position {column}\n")]
     Syntax {
-        /// What, in the words of stock's reader.
+        /// The expected token, as Ceph's parser names it.
         expected: &'static str,
-        /// The line, from 1 on.
+        /// The line number, from 1.
         line: usize,
-        /// The column, from 1 on; tabs go to every fourth.
+        /// The column, from 1; tab stops are four columns apart.
         column: usize,
     },
-    /// Bytes that are no text.
+    /// Invalid UTF-8.
     #[error("parse error: invalid UTF-8 found at line {line}")]
     NotUtf8 {
-        /// The line, from 1 on.
+        /// The line number, from 1.
         line: usize,
     },
 }
 
-/// Reads a whole file.
+/// Parses a whole file.
 ///
 /// # Errors
-/// At the first place that cannot be read.
+/// At the first syntax error or invalid UTF-8.
 pub fn parse(bytes: &[u8]) -> Result<Conf, BadConf> {
     let text = std::str::from_utf8(bytes).map_err(|error| BadConf::NotUtf8 {
         line: 1 + bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count(),
@@ -74,7 +74,7 @@ pub fn parse(bytes: &[u8]) -> Result<Conf, BadConf> {
     })
 }
 
-/// What was expected where the input stands.
+/// The token that was expected at the current position.
 type Expected = &'static str;
 
 const LINE_END: Expected = "<empty_line>";
@@ -124,7 +124,7 @@ impl<'a> Input<'a> {
         &self.text[self.at..]
     }
 
-    /// Passes what counts as nothing: comments with the blanks before them, and continued line ends.
+    /// Skips comments, the blanks before them, and line continuations.
     fn skip(&mut self) {
         loop {
             let rest = self.rest();
@@ -147,7 +147,7 @@ impl<'a> Input<'a> {
         self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t']).len();
     }
 
-    /// Passes a line end that comes next.
+    /// Consumes a newline if one comes next.
     fn line_end(&mut self) -> bool {
         let before = self.at;
         self.skip();
@@ -156,7 +156,7 @@ impl<'a> Input<'a> {
         length > 0
     }
 
-    /// Passes the rest of a line that is finished, and all empty lines after it.
+    /// Consumes the end of the current line and all empty lines after it.
     fn finished_lines(&mut self) -> Result<(), Expected> {
         let mut any = false;
         loop {
@@ -172,13 +172,13 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Passes a character of a name or value, which `\` may guard.
+    /// Consumes one character of a name or value, which `\` may escape.
     fn character(&mut self) -> Option<char> {
         let mut rest = self.rest().chars();
         let first = rest.next().filter(|c| !matches!(c, '#' | ';' | '\r' | '\n'))?;
-        let guarded = rest.next().filter(|next| first == '\\' && !matches!(next, '\r' | '\n'));
-        self.at += first.len_utf8() + guarded.map_or(0, char::len_utf8);
-        Some(guarded.unwrap_or(first))
+        let escaped = rest.next().filter(|next| first == '\\' && !matches!(next, '\r' | '\n'));
+        self.at += first.len_utf8() + escaped.map_or(0, char::len_utf8);
+        Some(escaped.unwrap_or(first))
     }
 
     fn starts_heading(&self) -> bool {
@@ -215,7 +215,7 @@ impl<'a> Input<'a> {
         Ok(Some(name))
     }
 
-    /// A line `key = value`; none, and the input as it was, when the next one is something else.
+    /// Parses a `key = value` line. Returns `None`, and consumes nothing, if the next line is something else.
     fn setting(&mut self) -> Result<Option<Entry>, Expected> {
         let before = self.at;
         self.blanks();
@@ -242,7 +242,7 @@ impl<'a> Input<'a> {
         Ok(Some(Entry { key: option_name(key), value, line }))
     }
 
-    /// The text between quotes; none if the closing quote is missing.
+    /// Parses a quoted value. Returns `None` if the closing quote is missing.
     fn quoted(&mut self, quote: char) -> Option<String> {
         let mut value = String::new();
         self.at += 1;
@@ -285,12 +285,12 @@ impl<'a> Input<'a> {
     }
 }
 
-/// How long the line end is that a text starts with; 0 for none.
+/// Returns the length of the newline at the start of `text`; 0 if there is none.
 fn eol(text: &str) -> usize {
     if text.starts_with("\r\n") { 2 } else { usize::from(text.starts_with(['\r', '\n'])) }
 }
 
-/// The line and column behind a text.
+/// Returns the line and column at the end of `before`.
 fn place(before: &str) -> (usize, usize) {
     let (mut line, mut column, mut last) = (1, 1, ' ');
     for c in before.chars() {

@@ -1,4 +1,4 @@
-//! The configuration database as it is stored, and who gets what of it.
+//! The stored configuration database, and which settings apply to an entity.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use crate::spec::{OptionFlags, OptionSpec};
 use crate::target::{GLOBAL, Mask, TYPES, Target, split_key};
 use crate::value;
 
-/// Where the database lies among the config keys: `config/SECTION/MASK/OPTION`.
+/// The config-key prefix of the database: `config/SECTION/MASK/OPTION`.
 pub const PREFIX: &str = "config/";
 
-/// Options that had another name before 16, with the one of today.
+/// Options that were renamed in Ceph 16: old name and current name.
 const RENAMED: [(&str, &str); 7] = [
     ("mon_osd_blacklist_default_expire", "mon_osd_blocklist_default_expire"),
     ("mon_mds_blacklist_interval", "mon_mds_blocklist_interval"),
@@ -26,9 +26,9 @@ const RENAMED: [(&str, &str); 7] = [
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
-    /// The option.
+    /// The option name.
     pub name: String,
-    /// Which members of the section it is for.
+    /// The members of the section that the setting applies to.
     pub mask: Mask,
     pub value: String,
 }
@@ -36,43 +36,43 @@ pub struct Setting {
 /// All settings of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Database {
-    /// What is stored, by key without [`PREFIX`].
+    /// The stored values, by key without [`PREFIX`].
     stored: Arc<BTreeMap<String, String>>,
-    /// What holds, by section; inside one by option, then in the order of keys.
+    /// The valid settings by section, each sorted by option and then by key.
     sections: BTreeMap<String, Vec<Setting>>,
-    /// What is stored and should not be: keys, and what belongs there.
+    /// Stored keys that need repair, with the correct value; `None` to remove the key.
     repairs: BTreeMap<String, Option<String>>,
 }
 
-/// Somebody who asks for settings.
+/// A daemon or client whose settings are looked up.
 #[derive(Debug, Clone, Copy)]
 pub struct Entity<'a> {
-    /// `osd.3`.
+    /// The entity name, such as `osd.3`.
     pub name: &'a str,
-    /// The CRUSH buckets that it lies in: type and name.
+    /// The CRUSH buckets that contain the entity: name by type.
     pub location: &'a BTreeMap<String, String>,
-    /// The class of its device, or nothing.
+    /// The device class; empty if there is none.
     pub device_class: &'a str,
-    /// The types of the CRUSH map by number, `osd` being 0.
+    /// The CRUSH bucket types by ID; `osd` is 0.
     pub crush_types: &'a BTreeMap<i32, String>,
 }
 
-/// A setting that holds for somebody, and the section that it comes from.
+/// A setting that applies to an entity, and the section that it comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Effective<'a> {
-    /// `global`, `osd`, `osd.3`.
+    /// The section, such as `global`, `osd` or `osd.3`.
     pub section: &'a str,
     pub setting: &'a Setting,
 }
 
 impl Database {
-    /// Reads the stored keys, given without [`PREFIX`].
+    /// Parses the stored keys, passed without [`PREFIX`].
     #[must_use]
     pub fn load(stored: BTreeMap<String, String>, options: &Schema) -> Self {
         Self::share(stored.into(), options)
     }
 
-    /// The same, of keys that others have as well.
+    /// Like [`Database::load`], but shares the stored keys with the caller.
     #[must_use]
     pub fn share(stored: Arc<BTreeMap<String, String>>, options: &Schema) -> Self {
         let mut database = Self { stored: stored.clone(), ..Self::default() };
@@ -89,13 +89,13 @@ impl Database {
                 database.repairs.insert(key.clone(), None);
                 continue;
             };
-            // 20 leaves a key without a section where it is.
+            // Ceph 20 does not move a key without a section.
             let moved = who.is_empty() && options.release() < Release::Tentacle;
             if name != given_name || moved {
                 let section = if who.is_empty() { GLOBAL } else { who };
                 let place = format!("{section}/{name}");
                 database.repairs.insert(key.clone(), None);
-                // What people set under the new name since is newer.
+                // A value that is already set under the new name is newer.
                 if !database.stored.contains_key(&place) {
                     database.repairs.insert(place, Some(text.clone()));
                 }
@@ -110,30 +110,30 @@ impl Database {
         database
     }
 
-    /// The stored text of a key.
+    /// Returns the stored value of a key.
     #[must_use]
     pub fn stored(&self, key: &str) -> Option<&str> {
         self.stored.get(key).map(String::as_str)
     }
 
-    /// What a leader should change because it is of no use as it is stored.
+    /// Returns the changes with which a leader repairs invalid or outdated keys.
     #[must_use]
     pub fn repairs(&self) -> &BTreeMap<String, Option<String>> {
         &self.repairs
     }
 
-    /// The settings of a section.
+    /// Returns the settings of a section.
     #[must_use]
     pub fn section(&self, name: &str) -> &[Setting] {
         self.sections.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// The names of all sections that have settings.
+    /// Returns the names of all sections that have settings.
     pub(crate) fn sections(&self) -> impl Iterator<Item = &str> {
         self.sections.keys().map(String::as_str)
     }
 
-    /// Sections with their settings in the order in which people are shown them. Those of `auth` never are.
+    /// Returns all settings in the order of `config dump`. The `auth` sections are omitted.
     pub fn shown(&self) -> impl Iterator<Item = Effective<'_>> {
         let of_type = |kind: &'static str| {
             let one_of_it = move |(section, _): &(&String, _)| {
@@ -148,12 +148,12 @@ impl Database {
         })
     }
 
-    /// What holds for somebody, by option.
+    /// Returns the settings that apply to an entity, by option.
     ///
-    /// Sections follow each other from `global` to the whole name, and later ones replace what earlier ones said, with
-    /// one exception that is stock's: a setting that comes right after a more precise one of the same option is
-    /// skipped, in the next section as well. Each monitor computes this for its own clients, so that all have to do it
-    /// the same way.
+    /// Sections apply in order from `global` to the full name, and later ones override earlier ones. There is one
+    /// exception, as in ceph-mon: a setting that directly follows a more specific one of the same option is
+    /// skipped, even in the next section. Each monitor computes this for its own clients, so all must do it the
+    /// same way.
     #[must_use]
     pub fn effective(&self, entity: &Entity<'_>) -> BTreeMap<&str, Effective<'_>> {
         let dots = entity.name.match_indices('.').map(|(place, _)| place).chain([entity.name.len()]);
@@ -174,7 +174,7 @@ impl Database {
         found
     }
 
-    /// What somebody is sent: values by option.
+    /// Returns the values that are sent to an entity, by option.
     #[must_use]
     pub fn values(&self, entity: &Entity<'_>) -> BTreeMap<String, String> {
         let effective = self.effective(entity).into_iter();
@@ -188,7 +188,8 @@ impl Entity<'_> {
         here && mask.device_class.as_ref().is_none_or(|class| class == self.device_class)
     }
 
-    /// How precise a mask is: the less, the more. Nearer buckets come first, then classes, then everybody.
+    /// Returns how specific a mask is; lower is more specific. Nearer buckets come first, then device classes, then
+    /// no mask.
     fn rank(&self, mask: &Mask) -> i32 {
         let number =
             |kind: &str| self.crush_types.iter().find(|(_, name)| *name == kind).map(|(number, _)| *number);

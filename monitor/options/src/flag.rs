@@ -55,7 +55,7 @@ pub(crate) fn split(long: &str) -> (String, Option<String>) {
     }
 }
 
-/// None for an unknown option.
+/// Whether an option is a boolean; `None` if the option is unknown.
 fn is_bool(name: &str) -> Option<bool> {
     let cephs = || Some(Table::find_in_any(Release::Tentacle, name)?.kind == OptionType::Bool);
     opt::row(name).map(|row| row.kind == Kind::Bool).or_else(cephs)

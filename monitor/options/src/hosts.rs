@@ -17,7 +17,7 @@ pub type Resolver<'a> = &'a dyn Fn(&str) -> Vec<IpAddr>;
 #[error("'{0}' is not an address: use IP, IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]")]
 pub struct BadAddress(String);
 
-/// The addresses of a monitor of which only the IP is known: msgr2 and optionally msgr1, at their default ports.
+/// Returns the addresses of a monitor known only by its IP: msgr2 and optionally msgr1, at their default ports.
 #[must_use]
 pub fn default_addrs(ip: IpAddr, with_msgr1: bool) -> AddrVec {
     if with_msgr1 { AddrVec::at_default_ports(ip) } else { AddrVec::msgr2((ip, PORT_MSGR2).into()) }
@@ -45,7 +45,7 @@ pub fn parse_list(text: &str, with_msgr1: bool, resolve: Resolver<'_>) -> Result
     Ok(monitors.collect::<Result<Vec<_>, _>>()?.concat())
 }
 
-/// All valid numeric addresses in a list. Host names and invalid entries are skipped.
+/// Returns all valid numeric addresses in a list. Host names and invalid entries are skipped.
 #[must_use]
 pub fn numeric_addrs(text: &str) -> Vec<EntityAddr> {
     let members = entries(text).into_iter().flat_map(|entry| group(entry).unwrap_or_else(|| vec![entry]));
@@ -75,7 +75,7 @@ fn entries(text: &str) -> Vec<&str> {
     entries
 }
 
-/// The members of `[v2:...,v1:...]`; none for another entry, such as an IPv6 address.
+/// Returns the members of `[v2:...,v1:...]`; `None` for any other entry, such as an IPv6 address.
 fn group(entry: &str) -> Option<Vec<&str>> {
     let inner = entry.strip_prefix('[')?.strip_suffix(']')?;
     AddrText::split_type(inner).0.map(|_| entries(inner))
@@ -96,7 +96,7 @@ fn parse_entry(entry: &str, with_msgr1: bool, resolve: Resolver<'_>) -> Result<V
     Ok(scan(entry, resolve)?.into_iter().map(monitor).collect())
 }
 
-/// One numeric address, or all addresses of a host name.
+/// Parses one numeric address, or resolves a host name to all its addresses.
 fn scan(text: &str, resolve: Resolver<'_>) -> Result<Vec<AddrText>, BadAddress> {
     if let Some((addr, "")) = AddrText::scan(text) {
         return Ok(vec![addr]);

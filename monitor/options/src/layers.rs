@@ -113,7 +113,7 @@ impl Options {
         &self.who
     }
 
-    /// The release whose defaults and value syntax apply: `mon_release`, or the newest.
+    /// Returns the release whose defaults and value syntax apply: `mon_release`, or the newest.
     #[must_use]
     pub fn release(&self) -> Release {
         let mut layers =
@@ -178,17 +178,17 @@ impl Options {
         }
     }
 
-    /// Monitor IDs and addresses from the `[mon.ID]` sections of ceph.conf.
+    /// Returns the monitor IDs and addresses from the `[mon.ID]` sections of ceph.conf.
     pub fn mon_addrs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.mon_addrs.iter().map(|(name, addr)| (name.as_str(), addr.as_str()))
     }
 
-    /// The names that were set and are no options.
+    /// Returns the names that were set but are not known options.
     pub fn unknown(&self) -> impl Iterator<Item = &str> {
         self.unknown.iter().map(String::as_str)
     }
 
-    /// A notice for each option that is set and has no effect.
+    /// Returns a notice for each option that is set and has no effect.
     pub fn without_effect(&self) -> impl Iterator<Item = String> + '_ {
         self.values.keys().filter_map(|name| match opt::support(name) {
             Support::NoEffect(reason) => Some(opt::no_effect_notice(name, reason)),
@@ -226,7 +226,7 @@ impl Options {
         ignore
     }
 
-    /// The value in effect.
+    /// Returns the effective value.
     #[must_use]
     pub fn get<T: Value>(&self, key: Key<T>) -> T {
         self.value(key.name()).and_then(|text| T::from_normal(&text)).unwrap_or_default()
@@ -244,7 +244,7 @@ impl Options {
         canonical_name(name).is_none_or(|name| self.value(name) == other.value(name))
     }
 
-    /// The value in effect; none if it is empty.
+    /// Returns the effective value; `None` if it is empty.
     #[must_use]
     pub fn text(&self, key: Key<String>) -> Option<String> {
         Some(self.get(key)).filter(|text| !text.is_empty())
@@ -255,7 +255,7 @@ impl Options {
         self.text(key).map(PathBuf::from)
     }
 
-    /// An integer as a narrower or unsigned type.
+    /// Returns an integer option as a narrower or unsigned type.
     ///
     /// # Errors
     /// When the value does not fit.
@@ -266,7 +266,7 @@ impl Options {
     /// Parses a text option.
     ///
     /// # Errors
-    /// That of `parse`, with the option's name and source.
+    /// The error of `parse`, with the option's name and source.
     pub fn parse<T, E: fmt::Display>(
         &self,
         key: Key<String>,
@@ -287,7 +287,7 @@ impl Options {
         self.text(key).map(|text| parse(&text).map_err(|why| self.invalid(key, why))).transpose()
     }
 
-    /// The error for the value in effect.
+    /// Builds the error for an invalid effective value.
     pub fn invalid<T: Value>(&self, key: Key<T>, why: impl fmt::Display) -> InvalidOption {
         self.invalid_row(key.row(), why)
     }
@@ -319,7 +319,7 @@ impl Options {
         }
     }
 
-    /// Type, limits and default of any known option.
+    /// Returns the type, limits and default of any known option.
     #[must_use]
     pub fn spec(&self, name: &str) -> Option<OptionSpec<'static>> {
         let release = self.release();
@@ -330,7 +330,7 @@ impl Options {
         self.values.get(name)?.last_key_value().map(|(source, text)| (source, text.as_str()))
     }
 
-    /// The valid values of an option by rising precedence, normalized but not expanded.
+    /// Returns an option's valid values by rising precedence, normalized but not expanded.
     fn layers<'a>(&'a self, name: &'a str) -> impl DoubleEndedIterator<Item = (&'a Source, String)> {
         self.values.get(name).into_iter().flatten().filter_map(move |(source, text)| {
             let normal = self.normalize(name, text).or_else(|_| self.normalize(name, &self.expand(text)));
@@ -338,7 +338,7 @@ impl Options {
         })
     }
 
-    /// The value in effect of any known option.
+    /// Returns the effective value of any known option.
     fn value(&self, name: &str) -> Option<String> {
         let text = match self.layers(name).next_back() {
             Some((_, text)) => text,
@@ -348,7 +348,7 @@ impl Options {
     }
 }
 
-/// The name under which an option's values are kept; none for an unknown option.
+/// Returns the name under which an option's values are kept; `None` for an unknown option.
 fn canonical_name(name: &str) -> Option<&'static str> {
     opt::row(name).map(|row| row.name).or_else(|| Some(Table::find_in_any(Release::Tentacle, name)?.name))
 }

@@ -1,9 +1,10 @@
-//! Everything about options that needs no monitor and no IO.
+//! Option definitions, parsing and validation. Needs no monitor and does no IO.
 //!
 //! * The monitor's own options: the table with typed keys ([`opt`]), and their values from all sources ([`Options`]).
 //! * The parsers: [`conf`] for ceph.conf, [`CommandLine`], [`YamlConf`], [`hosts`] for addresses, [`value`] for the rest.
-//! * The config database: Ceph's options by release ([`Schema`]), who gets which setting ([`Database`]), what a change
-//!   writes, and what the `config` commands print ([`show`]). It follows ceph-mon of the release byte for byte.
+//! * The config database: Ceph's options by release ([`Schema`]), the settings of each entity ([`Database`]), the
+//!   keys that a change writes, and the output of the `config` commands ([`show`]). It matches that release's
+//!   ceph-mon byte for byte.
 //!
 //! ```
 //! use std::collections::BTreeMap;

@@ -1,22 +1,23 @@
-//! Values that would keep everybody out.
+//! Option values that would lock out all clients.
 //!
-//! Clients read their options from the database before they log in. A value with which nobody can connect could not even
-//! be taken back. Stock monitors take all of these. Found by setting every option of the messenger, of authentication and
-//! of the clients' libraries to its extremes, and asking for the status.
+//! Clients read their options from the database before they log in, so a value that prevents connecting could not
+//! be reverted. ceph-mon accepts all of these. They were found by setting every messenger, authentication and
+//! client library option to its extremes, and then requesting the status.
 
 use crate::database::PREFIX;
 use crate::module::Schema;
 use crate::spec::OptionSpec;
 use crate::target::option_name;
 
-/// Why `config-key set KEY VALUE` must not write this into the database, if it is one of its keys.
+/// Returns why `config-key set KEY VALUE` must be rejected, if it would write such a value into the config
+/// database.
 #[must_use]
 pub fn locks_out(options: &Schema, key: &str, value: &str) -> Option<String> {
     let name = option_name(key.strip_prefix(PREFIX)?.rsplit('/').next()?);
     reason(&options.find(&name)?, value)
 }
 
-/// What is wrong with a value, and what to use instead.
+/// Returns why a value would lock out clients, and what to use instead.
 pub(crate) fn reason(option: &OptionSpec<'_>, value: &str) -> Option<String> {
     let (word, instead) = bad_word(option.name, value)?;
     Some(format!("'{word}' in {} would keep everybody from connecting: use {instead}", option.name))
@@ -32,7 +33,7 @@ fn bad_word<'a>(option: &str, value: &'a str) -> Option<(&'a str, &'static str)>
         | "ms_mon_client_mode"
         | "ms_mon_cluster_mode"
         | "ms_mon_service_mode" => (&["crc", "secure"], "crc, secure or both"),
-        // Empty, it leaves the choice to the other three.
+        // An empty value defers to the other three auth options.
         "auth_supported" if words().next().is_none() => return None,
         "auth_supported" | "auth_client_required" if !words().any(|word| word == "cephx") => {
             return Some((value, "cephx"));
@@ -40,7 +41,7 @@ fn bad_word<'a>(option: &str, value: &'a str) -> Option<(&'a str, &'static str)>
         "auth_supported" | "auth_client_required" | "auth_service_required" | "auth_cluster_required" => {
             (&["cephx", "none", "gss"], "cephx")
         }
-        // Monitors are reached by TCP. `ms_cluster_type` is for what OSDs say to each other.
+        // Monitors are reached by TCP. `ms_cluster_type` only affects traffic between OSDs.
         "ms_public_type" if value.is_empty() => return None,
         "ms_type" | "ms_public_type" => {
             return unless(matches!(value, "async" | "async+posix"), "async+posix");
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_no_client_could_take_back_is_found_in_every_section() {
+    fn lockout_values_are_detected_in_every_section() {
         let options = Schema::new(Release::Reef);
         for (name, value, is_bad) in [
             ("auth_client_required", "none", true),
@@ -85,7 +86,7 @@ mod tests {
                 let reason = locks_out(&options, &format!("config/{section}/{name}"), value);
                 assert_eq!(reason.is_some(), is_bad, "{section} {name} = {value}: {reason:?}");
             }
-            assert_eq!(locks_out(&options, name, value), None, "no key of the database");
+            assert_eq!(locks_out(&options, name, value), None, "not a config database key");
         }
     }
 }

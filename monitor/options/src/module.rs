@@ -7,33 +7,33 @@ use mon_types::release::Release;
 use crate::spec::{Level, OptionFlags, OptionSpec, OptionType};
 use crate::table::Table;
 
-/// An option of a manager module, as a manager map has it.
+/// An option of a manager module, as described in the manager map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ModuleOption {
-    /// What values it takes.
+    /// The value type.
     pub kind: OptionType,
     pub level: Level,
-    /// What may be done with it.
+    /// The option's flags.
     pub flags: OptionFlags,
-    /// The default; empty where the module names none.
+    /// The default; empty if the module declares none.
     pub default: String,
-    /// The least value, or nothing.
+    /// The minimum; empty if there is none.
     pub min: String,
-    /// The greatest value, or nothing.
+    /// The maximum; empty if there is none.
     pub max: String,
-    /// The only words that are allowed, if there are any.
+    /// The allowed values; empty if unrestricted.
     pub allowed: Vec<String>,
-    /// What it does, in a few words.
+    /// The short description.
     pub desc: String,
-    /// What it does, at length.
+    /// The long description.
     pub long_desc: String,
-    /// Words to find it by.
+    /// Search tags.
     pub tags: Vec<String>,
     /// Related options.
     pub see_also: Vec<String>,
 }
 
-/// The options of a release and of the manager modules that are known now.
+/// The options of a release and of the currently known manager modules.
 #[derive(Debug, Clone)]
 pub struct Schema {
     release: Release,
@@ -42,19 +42,20 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Those of a release alone.
+    /// Creates the schema of a release, without module options.
     #[must_use]
     pub fn new(release: Release) -> Self {
         Self { release, table: Table::of(release), modules: BTreeMap::new() }
     }
 
-    /// The release whose rules hold.
+    /// Returns the release whose rules apply.
     #[must_use]
     pub fn release(&self) -> Release {
         self.release
     }
 
-    /// Takes the options of modules from a manager map, in place of those known before: module, option, what it is.
+    /// Replaces the module options with those of a manager map. Each item is the module, the option name and its
+    /// definition.
     pub fn set_modules(&mut self, options: impl IntoIterator<Item = (String, String, ModuleOption)>) {
         self.modules = options
             .into_iter()
@@ -62,7 +63,7 @@ impl Schema {
             .collect();
     }
 
-    /// An option by its exact name. That of a module may be meant for one manager: `mgr/MODULE/MANAGER/OPTION`.
+    /// Finds an option by its exact name. A module option may target one manager: `mgr/MODULE/MANAGER/OPTION`.
     #[must_use]
     pub fn find<'a>(&'a self, name: &str) -> Option<OptionSpec<'a>> {
         if let Some(option) = self.table.find(name) {
@@ -80,7 +81,7 @@ impl Schema {
         Some(option.spec(name))
     }
 
-    /// The names that `config ls` shows, in its order.
+    /// Returns the names that `config ls` prints, in its order.
     pub fn listed(&self) -> impl Iterator<Item = &str> {
         self.table.listed().chain(self.modules.keys().map(String::as_str))
     }

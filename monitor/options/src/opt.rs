@@ -31,7 +31,7 @@ pub use self::osd::*;
 pub use self::quorum::*;
 pub use self::services::*;
 
-/// What setting an option does to a monitor.
+/// The effect of an option on a monitor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Support {
     /// The monitor acts on it.
@@ -44,12 +44,12 @@ pub enum Support {
     Unknown,
 }
 
-/// All options that have an effect.
+/// Returns all options that have an effect.
 pub fn rows() -> impl Iterator<Item = &'static Row> {
     [DAEMON_ROWS, QUORUM_ROWS, SERVICES_ROWS, OSD_ROWS].into_iter().flatten().copied()
 }
 
-/// The row with this name or alias.
+/// Returns the row with this name or alias.
 #[must_use]
 pub fn row(name: &str) -> Option<&'static Row> {
     static BY_NAME: LazyLock<BTreeMap<&str, &Row>> =
@@ -67,13 +67,13 @@ pub fn support(name: &str) -> Support {
     }
 }
 
-/// The options that ceph-mon of a release acts on and this monitor does not, each with the reason.
+/// Returns the options that a release's ceph-mon acts on and moncluster does not, each with the reason.
 pub fn without_effect(release: Release) -> impl Iterator<Item = (&'static str, &'static str)> {
     let without_row = Table::of(release).all().map(|spec| spec.name).filter(|name| row(name).is_none());
     without_row.filter_map(|name| Some((name, no_effect::reason(name)?)))
 }
 
-/// The sentence that replies and the log use for an option without effect.
+/// Returns the notice that replies and the log use for an option without effect.
 #[must_use]
 pub fn no_effect_notice(name: &str, reason: &str) -> String {
     format!("{name} has no effect on moncluster monitors: {reason}")

@@ -25,7 +25,7 @@ pub struct Row {
     pub is_cephs: bool,
     /// Why the default differs from Ceph's.
     pub default_reason: Option<&'static str>,
-    /// None: Ceph's default in the release.
+    /// The default; `None` uses Ceph's default for the release.
     default: Option<&'static str>,
     /// Replaces Ceph's limits.
     min: Option<&'static str>,
@@ -97,7 +97,7 @@ pub struct Key<T> {
     value: PhantomData<fn() -> T>,
 }
 
-/// The row of one of Ceph's options.
+/// Defines the row of one of Ceph's options.
 pub(crate) const fn ceph(name: &'static str, help: &'static str) -> Row {
     Row {
         name,
@@ -113,7 +113,7 @@ pub(crate) const fn ceph(name: &'static str, help: &'static str) -> Row {
     }
 }
 
-/// The row of an option that only moncluster has. A numeric default is written without a unit.
+/// Defines the row of an option that only moncluster has. A numeric default is written without a unit.
 pub(crate) const fn own(name: &'static str, default: &'static str, help: &'static str) -> Row {
     Row { is_cephs: false, default: Some(default), ..ceph(name, help) }
 }
@@ -155,12 +155,13 @@ impl Row {
         Self { default: Some(default), default_reason: Some(reason), ..self }
     }
 
-    /// The name, then the alias.
+    /// Returns the name, then the alias.
     pub fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
         [self.name].into_iter().chain(self.alias)
     }
 
-    /// Type, limits and default in a release. An option that the release lacks is described by another release.
+    /// Returns the type, limits and default in a release. An option that the release lacks is described by another
+    /// release.
     #[must_use]
     pub fn spec(&self, release: Release) -> OptionSpec<'static> {
         let cephs = self.is_cephs.then(|| Table::find_in_any(release, self.name)).flatten();
@@ -192,7 +193,7 @@ impl Row {
         OptionSpec { flags, services: vec!["mon"], ..OptionSpec::plain(self.name, kind, Level::Advanced) }
     }
 
-    /// The default in a release, in normal form.
+    /// Returns the normalized default in a release.
     #[must_use]
     pub fn default(&self, release: Release) -> String {
         self.spec(release).default_for(false)
@@ -229,13 +230,13 @@ impl Row {
     }
 }
 
-/// The environment variable of an option: `MON_` and the name without its prefix `mon_`.
+/// Returns an option's environment variable: `MON_` and the name without its prefix `mon_`.
 #[must_use]
 pub fn variable_name(option: &str) -> String {
     format!("MON_{}", option.strip_prefix("mon_").unwrap_or(option).to_uppercase())
 }
 
-/// The flag of an option on the command line of `mon`, without the leading dashes.
+/// Returns an option's flag on the command line of `mon`, without the leading dashes.
 #[must_use]
 pub fn flag_name(option: &str) -> String {
     option.strip_prefix("mon_").unwrap_or(option).replace('_', "-")
@@ -289,13 +290,13 @@ impl<T: Value> Key<T> {
         self.row.name
     }
 
-    /// The value in a map of normalized values by name, if it is set there.
+    /// Returns the option's value from a map of normalized values by name, if it is set there.
     #[must_use]
     pub fn find(self, values: &BTreeMap<String, String>) -> Option<T> {
         T::from_normal(values.get(self.row.name)?)
     }
 
-    /// The default in a release.
+    /// Returns the default in a release.
     #[must_use]
     pub fn default(self, release: Release) -> T {
         // A test parses the defaults of all rows.

@@ -1,4 +1,4 @@
-//! What the `config` commands print: text for people, JSON with stock's keys in stock's order.
+//! Output of the `config` commands: plain text, and JSON with ceph-mon's keys in ceph-mon's order.
 
 mod help;
 mod table;
@@ -42,7 +42,7 @@ fn mask_json(mask: &Mask, into: &mut Map<String, Value>) {
     }
 }
 
-/// `config dump`: all settings. 16 moves types and ids to the right.
+/// `config dump`: all settings. Ceph 16 indents the sections of types and IDs.
 #[must_use]
 pub fn dump_text(database: &Database, options: &Schema) -> String {
     let mut table = Table::new(COLUMNS);
@@ -75,7 +75,7 @@ pub fn dump_json(database: &Database, options: &Schema) -> Value {
     database.shown().map(entry).collect()
 }
 
-/// `config get WHO`: what is set and holds for somebody.
+/// `config get WHO`: the settings that apply to an entity.
 #[must_use]
 pub fn get_text(database: &Database, options: &Schema, entity: &Entity<'_>) -> String {
     let mut table = Table::new(COLUMNS);
@@ -103,11 +103,11 @@ pub fn get_json(database: &Database, options: &Schema, entity: &Entity<'_>) -> V
     Value::Object(database.effective(entity).into_iter().map(entry).collect())
 }
 
-/// `config get WHO KEY`: the value that holds, set or not, with a line end. JSON is never made of it.
+/// `config get WHO KEY`: the effective value or the default, with a trailing newline. Never printed as JSON.
 ///
 /// # Errors
-/// When there is no such option, or when its value is everybody's own affair. (`fsid` is such an option too: the caller
-/// knows the cluster's and answers it without asking here.)
+/// If the option does not exist, or cannot be stored in the database. (`fsid` is such an option too: the caller
+/// answers it with the cluster's FSID and does not call this.)
 pub fn get_one(
     database: &Database,
     options: &Schema,
@@ -125,7 +125,7 @@ pub fn get_one(
     Ok(set.unwrap_or_else(|| option.default_for(is_client)) + "\n")
 }
 
-/// `config log`: change sets as they are given, the newest first. `stamp` writes a time as Ceph does.
+/// `config log`: the change sets in the order passed, newest first. `stamp` formats a timestamp as Ceph does.
 #[must_use]
 pub fn log_text(sets: &[ChangeSet], stamp: impl Fn(UTime) -> String) -> String {
     sets.iter().map(|set| set.text(&stamp(set.stamp))).collect()
@@ -154,7 +154,7 @@ pub fn log_json(sets: &[ChangeSet], stamp: impl Fn(UTime) -> String) -> Value {
     sets.iter().map(set).collect()
 }
 
-/// `config ls`: a name a line.
+/// `config ls`: one name per line.
 #[must_use]
 pub fn ls_text(options: &Schema) -> String {
     options.listed().flat_map(|name| [name, "\n"]).collect()
@@ -178,7 +178,7 @@ pub fn minimal_conf<'a>(
     let hosts: Vec<_> = monitors.into_iter().map(host).collect();
     let mut out = format!("# minimal ceph.conf for {fsid}\n[global]\n\tfsid = {fsid}\n\tmon_host = ");
     out += &(hosts.join(" ") + "\n");
-    // Later releases hand this out to clients once they are connected.
+    // Later releases send these settings to clients after they connect.
     if options.release() < Release::Quincy {
         // Types first, then single entities.
         let mut sections: Vec<_> = database.sections().filter(|name| *name != GLOBAL).collect();
@@ -194,7 +194,8 @@ pub fn minimal_conf<'a>(
     out
 }
 
-/// A lone legacy address at the default port is written as clients before 14 read it.
+/// Formats a monitor's addresses. A lone msgr1 address at the default port uses the format of clients before Ceph
+/// 14.
 fn host(addrs: &AddrVec) -> String {
     match &*addrs.0 {
         [only] if only.kind == AddrType::Legacy && only.socket.is_some_and(|at| at.port() == PORT_LEGACY) => {
@@ -205,7 +206,7 @@ fn host(addrs: &AddrVec) -> String {
     }
 }
 
-/// Settings without which a client cannot log in.
+/// Formats the settings that a client needs to log in.
 fn bootstrap(settings: &[Setting]) -> String {
     let mut out = String::new();
     for setting in settings.iter().filter(|setting| setting.name == "auth_client_required") {

@@ -29,7 +29,7 @@ pub enum Source {
     Override,
 }
 
-/// What the monitor's store contributes to its options.
+/// The store's contribution to a monitor's options.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stored {
     /// The values that the config database has for this monitor.
@@ -39,7 +39,7 @@ pub struct Stored {
 }
 
 impl Source {
-    /// Ceph's number for the source in reports to the manager, and its name in `config diff`.
+    /// Returns Ceph's number for the source in reports to the manager, and its name in `config diff`.
     #[must_use]
     pub fn level(&self) -> (i32, &'static str) {
         match self {

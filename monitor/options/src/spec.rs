@@ -4,15 +4,15 @@ use serde_json::{Number, Value};
 
 use crate::value::float;
 
-/// What kind of value an option takes.
+/// The value type of an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum OptionType {
-    /// A number from 0 on.
+    /// An unsigned integer.
     Uint = 0,
-    /// A number.
+    /// A signed integer.
     Int = 1,
-    /// Text, perhaps one of a few words.
+    /// A string, optionally restricted to a set of values.
     Str = 2,
     /// A floating-point number.
     Float = 3,
@@ -32,21 +32,21 @@ pub enum OptionType {
     Millisecs = 10,
 }
 
-/// For whom an option is.
+/// The intended audience of an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Level {
-    /// For everybody.
+    /// For all administrators.
     Basic = 0,
-    /// For those who know why.
+    /// For experienced administrators.
     Advanced = 1,
     /// For Ceph's developers.
     Dev = 2,
-    /// Of an option that is in no table, but was stored by force.
+    /// An option that is in no table but was stored with `--force`.
     Unknown = 3,
 }
 
-/// What may be done with an option: a set of Ceph's `Option::FLAG_*` bits.
+/// A set of Ceph's `Option::FLAG_*` bits.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OptionFlags(pub u32);
 
@@ -55,30 +55,30 @@ pub struct OptionFlags(pub u32);
 pub struct OptionSpec<'a> {
     /// The name, with underscores; `mgr/MODULE/OPTION` for those of modules.
     pub name: &'a str,
-    /// What values it takes.
+    /// The value type.
     pub kind: OptionType,
     pub level: Level,
-    /// The default, as a number or a word without decoration.
+    /// The default, as a plain number or word.
     pub default: &'a str,
-    /// The default of all entities but clients, where it is another.
+    /// The default for daemons, if it differs from that for clients.
     pub daemon_default: Option<&'a str>,
-    /// The least value.
+    /// The minimum.
     pub min: Option<&'a str>,
-    /// The greatest value.
+    /// The maximum.
     pub max: Option<&'a str>,
-    /// The only words that are allowed, if there are any.
+    /// The allowed values; empty if unrestricted.
     pub allowed: Vec<&'a str>,
-    /// What may be done with it.
+    /// The option's flags.
     pub flags: OptionFlags,
-    /// The daemons that read it.
+    /// The daemons that read the option.
     pub services: Vec<&'a str>,
     /// Related options.
     pub see_also: Vec<&'a str>,
-    /// Words to find it by.
+    /// Search tags.
     pub tags: Vec<&'a str>,
-    /// What it does, in a few words; may be empty.
+    /// The short description; may be empty.
     pub desc: &'a str,
-    /// What it does, at length; may be empty.
+    /// The long description; may be empty.
     pub long_desc: &'a str,
 }
 
@@ -97,13 +97,13 @@ impl OptionType {
         (Self::Millisecs, "millisecs"),
     ];
 
-    /// The type with this number in a manager map.
+    /// Returns the type with this number in a manager map.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.get(usize::from(number)).map(|(kind, _)| *kind)
     }
 
-    /// The type with this name.
+    /// Returns the type with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, known)| *known == name).map(|(kind, _)| *kind)
@@ -123,13 +123,13 @@ impl Level {
         (Self::Unknown, "unknown"),
     ];
 
-    /// The level with this number in a manager map.
+    /// Returns the level with this number in a manager map.
     #[must_use]
     pub fn from_number(number: u8) -> Self {
         Self::ALL.get(usize::from(number)).map_or(Self::Unknown, |(level, _)| *level)
     }
 
-    /// The level with this name.
+    /// Returns the level with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, known)| *known == name).map(|(level, _)| *level)
@@ -142,15 +142,15 @@ impl Level {
 }
 
 impl OptionFlags {
-    /// Whoever reads it notices a change.
+    /// Can be changed at runtime.
     pub const RUNTIME: Self = Self(1);
-    /// The monitors' database must not hold it.
+    /// Cannot be stored in the config database.
     pub const NO_MON_UPDATE: Self = Self(1 << 1);
     /// Read when a daemon starts.
     pub const STARTUP: Self = Self(1 << 2);
-    /// Read when a cluster is made.
+    /// Read when a cluster is created.
     pub const CLUSTER_CREATE: Self = Self(1 << 3);
-    /// Read when a daemon is made.
+    /// Read when a daemon is created.
     pub const CREATE: Self = Self(1 << 4);
     /// Belongs to a manager module.
     pub const MGR: Self = Self(1 << 5);
@@ -174,7 +174,7 @@ impl OptionFlags {
         Self(self.0 | others.0)
     }
 
-    /// The names of those that people are shown.
+    /// Returns the flag names that `config help` prints.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         Self::NAMES.into_iter().filter(move |(flag, _)| self.has_any(*flag)).map(|(_, name)| name)
     }
@@ -185,7 +185,7 @@ impl OptionFlags {
 }
 
 impl<'a> OptionSpec<'a> {
-    /// What stands for an option that no table knows and that was stored by force.
+    /// Returns a placeholder for an unknown option that was stored with `--force`.
     #[must_use]
     pub fn unknown(name: &'a str) -> Self {
         Self::plain(name, OptionType::Str, Level::Unknown)
@@ -210,7 +210,7 @@ impl<'a> OptionSpec<'a> {
         }
     }
 
-    /// Whether a running daemon takes a change.
+    /// Whether a running daemon applies a change.
     #[must_use]
     pub fn can_update_at_runtime(&self) -> bool {
         let numeric = match self.kind {
@@ -228,8 +228,8 @@ impl<'a> OptionSpec<'a> {
         (self.flags.has_any(OptionFlags::RUNTIME) || read_at_once) && !self.flags.has_any(fixed)
     }
 
-    /// Whether a monitor takes it from its own database. It ignores the others, after a restart too: by the time that
-    /// it can read its store they are fixed.
+    /// Whether a monitor applies the option from its own database. It ignores the others even after a restart: they
+    /// are fixed by the time it can read its store.
     #[must_use]
     pub fn is_taken_by_monitors(&self) -> bool {
         const WATCHED: [&str; 14] = [
@@ -251,20 +251,20 @@ impl<'a> OptionSpec<'a> {
         self.can_update_at_runtime() || WATCHED.contains(&self.name)
     }
 
-    /// Whether its values are the levels of a subsystem's log, `N/M`. (Some options are called `debug_` and are
-    /// ordinary ones: they are of other types.)
+    /// Whether the option is a subsystem's log level, `N/M`. (Some ordinary options also start with `debug_`, but
+    /// have other types.)
     #[must_use]
     pub fn is_log_level(&self) -> bool {
         self.name.starts_with("debug_") && self.kind == OptionType::Str
     }
 
-    /// The default that holds for daemons, or for clients, as text.
+    /// Returns the default for daemons or for clients, as text.
     #[must_use]
     pub fn default_for(&self, is_client: bool) -> String {
         self.shown(self.daemon_default.filter(|_| !is_client).unwrap_or(self.default))
     }
 
-    /// A default or a limit as text.
+    /// Formats a default or a limit as text.
     pub(crate) fn shown(&self, raw: &str) -> String {
         match self.kind {
             OptionType::Float => float::fixed(raw.parse().unwrap_or(0.0)),
@@ -282,7 +282,8 @@ impl<'a> OptionSpec<'a> {
         }
     }
 
-    /// A default or a limit as JSON. Only plain numbers and truth values are such there; sizes and durations are text.
+    /// Converts a default or a limit to JSON. Only plain numbers and booleans keep their type; sizes and durations
+    /// are strings.
     pub(crate) fn json(&self, raw: &str) -> Value {
         let text = self.shown(raw);
         match self.kind {

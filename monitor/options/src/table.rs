@@ -1,8 +1,8 @@
 //! The options of a release, as data.
 //!
-//! `data/options.txt` has one line for each option and each form that it has or had, sorted by name;
-//! `data/order.txt` the order in which `config ls` shows them. Both are part of the program's read-only data. In memory
-//! there is an index of where the lines start, 9 kB for a release; a line is read when somebody asks for its option.
+//! `data/options.txt` has one line for each option and each variant across releases, sorted by name.
+//! `data/order.txt` has the order of `config ls`. Both are part of the program's read-only data. Only an index of
+//! line offsets is kept in memory, 9 kB per release; a line is parsed when its option is looked up.
 
 use std::sync::OnceLock;
 
@@ -13,16 +13,16 @@ use crate::spec::{Level, OptionFlags, OptionSpec, OptionType};
 const OPTIONS: &str = include_str!("../data/options.txt");
 const ORDER: &str = include_str!("../data/order.txt");
 
-/// The options that monitors of a release know by themselves.
+/// The built-in options of a Ceph release.
 #[derive(Debug)]
 pub struct Table {
-    /// Where in [`OPTIONS`] the lines of this release start; in the order of names.
+    /// Offsets in [`OPTIONS`] of this release's lines, sorted by option name.
     lines: Vec<u32>,
     mark: &'static str,
 }
 
 impl Table {
-    /// The table of a release.
+    /// Returns the table of a release.
     #[must_use]
     pub fn of(release: Release) -> &'static Self {
         static TABLES: [OnceLock<Table>; 5] = [const { OnceLock::new() }; 5];
@@ -51,14 +51,14 @@ impl Table {
         Self { lines, mark }
     }
 
-    /// An option by its exact name.
+    /// Finds an option by its exact name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<OptionSpec<'static>> {
         let found = self.lines.binary_search_by(|start| name_at(*start).cmp(name)).ok()?;
         parse(line_at(self.lines[found]))
     }
 
-    /// An option as a release has it, or else as the newest release that has it.
+    /// Finds an option in `release`, or else in the newest release that has it.
     #[must_use]
     pub fn find_in_any(release: Release, name: &str) -> Option<OptionSpec<'static>> {
         [release]
@@ -67,12 +67,12 @@ impl Table {
             .find_map(|release| Self::of(release).find(name))
     }
 
-    /// All options by name, the levels of subsystems' logs included.
+    /// Returns all options sorted by name, including the log levels of subsystems.
     pub fn all(&self) -> impl Iterator<Item = OptionSpec<'static>> + '_ {
         self.lines.iter().filter_map(|start| parse(line_at(*start)))
     }
 
-    /// The names that `config ls` shows, in its order.
+    /// Returns the names that `config ls` prints, in its order.
     pub fn listed(&self) -> impl Iterator<Item = &str> {
         ORDER.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
             let (name, here) = match line.split_once('\t') {
@@ -88,7 +88,7 @@ impl Table {
     }
 }
 
-/// Whether a list of releases names one; an empty list means all.
+/// Whether a list of releases includes `mark`; an empty list means all.
 fn holds(releases: &str, mark: &str) -> bool {
     releases.is_empty() || releases.split(',').any(|release| release == mark)
 }
@@ -102,7 +102,7 @@ fn name_at(start: u32) -> &'static str {
     line_at(start).split('\t').next().unwrap_or_default()
 }
 
-/// Reads a line. The tests read all of them, so that none is left out for being misspelt.
+/// Parses a line. The tests parse every line, so that a typo cannot drop an option.
 fn parse(line: &'static str) -> Option<OptionSpec<'static>> {
     let mut cells = line.split('\t');
     let (name, _releases) = (cells.next()?, cells.next()?);

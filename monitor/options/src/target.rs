@@ -4,7 +4,7 @@ use std::fmt;
 
 use mon_types::release::Release;
 
-/// The section that everybody reads.
+/// The section that applies to all entities.
 pub const GLOBAL: &str = "global";
 
 /// The types of entities that may have a section, in the order in which `config dump` shows them; `auth` is never
@@ -19,22 +19,22 @@ pub struct Target {
     pub mask: Mask,
 }
 
-/// Which members of a section a setting is for.
+/// Restricts a setting to some members of its section.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Mask {
-    /// A type of CRUSH bucket and the name of one: only what lies in it.
+    /// A CRUSH bucket type and name: matches only entities below that bucket.
     pub location: Option<(String, String)>,
-    /// A device class: only OSDs of it.
+    /// A device class: matches only OSDs of that class.
     pub device_class: Option<String>,
 }
 
-/// Text that names no section.
+/// An invalid target.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unrecognized config target '{0}'")]
 pub struct UnknownTarget(pub String);
 
 impl Target {
-    /// Reads `WHO` of `config set`: parts with slashes between them, of which the last of each sort counts.
+    /// Parses the `WHO` of `config set`: parts separated by slashes. The last part of each kind wins.
     ///
     /// # Errors
     /// When a part is neither a mask nor a section.
@@ -57,7 +57,7 @@ impl Target {
         Ok(target)
     }
 
-    /// The key of an option of it in the store, behind `config/`.
+    /// Returns the key of an option for this target, without `config/`.
     #[must_use]
     pub fn key(&self, name: &str) -> String {
         let mask = self.mask.to_string();
@@ -67,7 +67,7 @@ impl Target {
 }
 
 impl Mask {
-    /// Whether everybody is meant.
+    /// Whether the mask matches every entity.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.location.is_none() && self.device_class.is_none()
@@ -75,7 +75,7 @@ impl Mask {
 }
 
 impl fmt::Display for Mask {
-    /// The location, then the class, whatever the order they were given in.
+    /// Prints the location, then the class, regardless of the input order.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some((kind, name)) = &self.location {
             write!(f, "{kind}:{name}")?;
@@ -87,8 +87,8 @@ impl fmt::Display for Mask {
     }
 }
 
-/// Splits a key of the store, without `config/`, into whom it is for and the option. Names of module options have
-/// slashes of their own and start with `mgr/`.
+/// Splits a key without `config/` into target and option name. Names of module options start with `mgr/` and
+/// contain slashes.
 pub(crate) fn split_key(key: &str) -> (&str, &str) {
     match key.find("/mgr/") {
         Some(slash) => (&key[..slash], &key[slash + 1..]),
@@ -96,7 +96,7 @@ pub(crate) fn split_key(key: &str) -> (&str, &str) {
     }
 }
 
-/// The name of an option as people may write it: blanks around it go, blanks inside become one underscore each run.
+/// Normalizes an option name: trims whitespace, and replaces each inner run of it with one underscore.
 #[must_use]
 pub fn option_name(given: &str) -> String {
     let is_space = |c: char| matches!(c, ' ' | '\t'..='\r');
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn targets_are_read_as_stock_monitors_read_them() {
+    fn target_parsing_matches_ceph_mon() {
         let cases = [
             ("global", Some("global/x")),
             ("osd", Some("osd/x")),
@@ -137,7 +137,7 @@ mod tests {
                 assert_eq!(read.as_deref(), key, "{release} {who:?}");
             }
         }
-        // Blanks are part of a name until 20 removes them.
+        // Before Ceph 20, blanks are part of the name.
         assert_eq!(Target::parse(" osd ", Release::Reef), Err(UnknownTarget(" osd ".into())));
         assert!(Target::parse(" osd ", Release::Tentacle).is_ok());
         let masked = |release| Target::parse("osd/ class:ssd", release).map(|target| target.key("x"));

@@ -1,6 +1,6 @@
-//! What a monitor does with a value that somebody gives to an option: the text that it stores, or why it refuses.
+//! Validation and normalization of option values.
 //!
-//! The messages are part of the interface: scripts and people know them from stock monitors.
+//! The error messages are part of the interface: scripts and administrators know them from ceph-mon.
 
 mod addr;
 mod duration;
@@ -15,13 +15,13 @@ pub use self::duration::timespan;
 use crate::row::Kind;
 use crate::spec::{OptionSpec, OptionType};
 
-/// Why an option cannot have a value.
+/// Why a value is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing value: {message}")]
 pub struct BadValue {
-    /// What stock monitors say; empty for some types.
+    /// ceph-mon's message; empty for some types.
     pub message: String,
-    /// Whether the answer is ERANGE; else it is EINVAL.
+    /// Whether the error code is ERANGE instead of EINVAL.
     pub out_of_range: bool,
 }
 
@@ -33,16 +33,16 @@ impl From<String> for BadValue {
 
 pub(crate) const BELOW_MINIMUM: &str = "is below minimum";
 
-/// The space that C's functions skip.
+/// The whitespace that C's functions skip.
 const C_SPACE: [char; 6] = [' ', '\t', '\n', '\u{b}', '\u{c}', '\r'];
 
-/// The text that is stored for a value, as monitors of a release judge it.
+/// Validates a value as a release's ceph-mon does, and returns the text to store.
 ///
 /// # Errors
-/// When the text is no such value, or beyond the option's limits.
+/// If the text is invalid for the option's type, or outside its limits.
 pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Result<String, BadValue> {
-    if let Some(judged) = special::normalize(option, text) {
-        return judged;
+    if let Some(result) = special::normalize(option, text) {
+        return result;
     }
     let number: i128 = match option.kind {
         OptionType::Str if option.allowed.is_empty() || option.allowed.contains(&text) => {
@@ -68,13 +68,13 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
         OptionType::Millisecs => duration::milliseconds(text, release)?,
     };
     special::check(option, number, release)?;
-    // 16 compares milliseconds with something else, and refuses all of them where there is a least value.
+    // Ceph 16 compares milliseconds with the wrong type, and rejects every value if the option has a minimum.
     let never = option.kind == OptionType::Millisecs && release < Release::Reef;
     within(option, number, |limit| limit.parse().ok(), i128::to_string, never)?;
     Ok(number.to_string())
 }
 
-/// The text that a stored value counts as when the database is read: what was stored by force may not be normal yet.
+/// Normalizes a stored value when the database is loaded: a value stored with `--force` may not be normalized yet.
 #[must_use]
 pub fn as_loaded(option: &OptionSpec<'_>, text: &str) -> String {
     match special::normalize(option, text) {
@@ -114,7 +114,7 @@ fn within<T: PartialOrd>(
     Ok(())
 }
 
-/// Splits what `matches` off the start of a text.
+/// Splits off the leading characters that satisfy `matches`.
 fn leading(text: &str, matches: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|c| !matches(c)).unwrap_or(text.len()))
 }

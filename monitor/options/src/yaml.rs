@@ -5,11 +5,11 @@
 //! mon:                         # nested names are joined: mon_data, mon_host
 //!   data: /srv/mon
 //!   host: [10.0.0.1, 10.0.0.2]
-//!   log_to_file: false         # ... and where no option is called so, it is the one without `mon_`
+//!   log_to_file: false         # `mon_` is dropped if the joined name is not an option
 //! mon_http_listen: 0.0.0.0:9283
 //! ```
 //!
-//! An option that does not exist is an error here: the file was written for this program.
+//! An unknown option is an error here, because the file is written only for moncluster.
 
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ use crate::layers::Options;
 use crate::opt;
 use crate::source::Source;
 
-/// Why a file was refused.
+/// Why a file was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {why}", .path.display())]
 pub struct BadYaml {
@@ -28,10 +28,10 @@ pub struct BadYaml {
     pub why: String,
 }
 
-/// Keys that say who we are; they are read before the options are.
+/// Keys that identify the monitor. They are read before the options.
 const NAME_KEYS: [&str; 2] = ["name", "cluster"];
 
-/// A file's content.
+/// A parsed YAML configuration file.
 #[derive(Debug, Clone, Default)]
 pub struct YamlConf {
     path: PathBuf,
@@ -55,17 +55,17 @@ impl YamlConf {
         Ok(Self { path: path.into(), values })
     }
 
-    /// What `name` or `cluster` say.
+    /// Returns the value of `name` or `cluster`.
     pub fn name_key(&self, key: &str) -> Option<&str> {
         self.values.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
     }
 
-    /// Gives the options their values.
+    /// Applies the file's values to `options`.
     pub fn set(&self, options: &mut Options) -> Result<(), BadYaml> {
         for (name, value) in self.values.iter().filter(|(name, _)| !NAME_KEYS.contains(&name.as_str())) {
-            let is_ours = |name: &&str| opt::row(name).is_some();
-            let short = name.strip_prefix("mon_").filter(is_ours);
-            let meant = Some(name.as_str()).filter(is_ours).or(short).unwrap_or(name);
+            let has_row = |name: &&str| opt::row(name).is_some();
+            let short = name.strip_prefix("mon_").filter(has_row);
+            let meant = Some(name.as_str()).filter(has_row).or(short).unwrap_or(name);
             if !options.set(meant, value.clone(), Source::Yaml(self.path.clone())) {
                 let why = format!("there is no option '{name}'; docs/reference/options.md lists them");
                 return Err(BadYaml { path: self.path.clone(), why });
@@ -105,7 +105,7 @@ fn scalar(name: &str, value: &Value) -> Result<String, String> {
         Value::Number(value) => Ok(value.to_string()),
         Value::String(value) => Ok(value.clone()),
         Value::Sequence(_) | Value::Mapping(_) | Value::Tagged(_) => {
-            Err(format!("'{name}' must be a plain value or a list of such"))
+            Err(format!("'{name}' must be a plain value or a list of plain values"))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What `config help` and `config ls` tell of every option of every release, compared with stock monitors' answers.
+//! Compares `config help` and `config ls` for every option of every release with ceph-mon's output.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 use serde_json::ser::{Formatter, Serializer};
 use sha2::{Digest, Sha256};
 
-/// Prints numbers as stock monitors do.
+/// Prints floats as ceph-mon does.
 struct Stock;
 
 impl Formatter for Stock {
@@ -22,7 +22,7 @@ impl Formatter for Stock {
     }
 }
 
-/// The descriptions are our own: stock's are not compared.
+/// Clears the descriptions: moncluster has its own, so they are not compared.
 fn undescribed(option: OptionSpec<'_>) -> OptionSpec<'_> {
     OptionSpec { desc: "", long_desc: "", ..option }
 }
@@ -37,10 +37,10 @@ fn digest(text: &str) -> String {
     Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The digests were made of the answers of 16.2.15, 18.2.7 and 20.2.4: options by name, a line each, without their
-/// descriptions; and the output of `config ls` without a manager.
+/// The digests are of the output of 16.2.15, 18.2.7 and 20.2.4: the options sorted by name, one per line and
+/// without descriptions, and `config ls` without a manager.
 #[test]
-fn all_options_of_all_releases_are_stocks() {
+fn all_options_of_all_releases_match_ceph_mon() {
     let releases = [
         (
             Release::Pacific,
@@ -69,7 +69,7 @@ fn all_options_of_all_releases_are_stocks() {
 }
 
 #[test]
-fn help_reads_as_that_of_a_stock_monitor() {
+fn help_output_matches_ceph_mon() {
     let options = Schema::new(Release::Pacific);
     let mut compared = 0;
     for line in include_str!("../testdata/commands-16.jsonl").lines() {

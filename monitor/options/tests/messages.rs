@@ -1,4 +1,4 @@
-//! The two messages that carry settings, as stock monitors and daemons write them.
+//! The encoding of `MGetConfig` and `MConfig`, compared with that of Ceph's daemons.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use mon_types::message::{MConfig, MGetConfig};
 use mon_types::release::Release;
 
 #[test]
-fn an_osd_is_sent_what_a_stock_monitor_sends() {
+fn osd_config_message_matches_ceph_mon() {
     let request = include_bytes!("../testdata/get_config_request.bin");
     let asked = MGetConfig::from_bytes(request).unwrap();
     assert_eq!((asked.to_bytes().as_ref(), asked.host.as_str()), (request.as_slice(), "osd.0"));

@@ -75,7 +75,7 @@ fn kind(row: &Row) -> String {
     }
 }
 
-/// The default, and the release from which on it is another.
+/// Returns the default, with each release in which it changes.
 fn default(row: &Row) -> String {
     let mut defaults = Release::ALL
         .map(|release| (release, row.spec(release)))

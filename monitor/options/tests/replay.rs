@@ -1,5 +1,5 @@
-//! Commands that a stock monitor answered, answered again by this library alone: the store, the history and every byte
-//! that is printed have to come out the same.
+//! Replays commands captured from ceph-mon against this library. The store, the history and the output must match
+//! byte for byte.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -21,7 +21,7 @@ const MONITOR: &str = "[v2:127.0.77.1:17300/0,v1:127.0.77.1:17301/0]";
 const CRUSH_TYPES: [&str; 12] =
     ["osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region", "root"];
 
-/// A monitor as far as these commands need one.
+/// The minimal monitor state that these commands need.
 struct Monitor {
     options: Schema,
     keys: BTreeMap<String, Bytes>,
@@ -178,6 +178,6 @@ fn replay(release: Release, steps: &str) {
 }
 
 #[test]
-fn a_stock_monitor_of_16_answers_the_same() {
+fn replies_match_ceph_mon_16() {
     replay(Release::Pacific, include_str!("../testdata/commands-16.jsonl"));
 }

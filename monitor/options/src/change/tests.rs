@@ -17,7 +17,7 @@ const GOLDEN_SET: &[u8] = include_bytes!("../../testdata/store_kv_config_set.bin
 const GOLDEN_RM: &[u8] = include_bytes!("../../testdata/store_kv_config_rm.bin");
 const GOLDEN_RESET: &[u8] = include_bytes!("../../testdata/store_kv_reset.bin");
 
-/// The time that a stock monitor wrote into a change set.
+/// Returns the timestamp that ceph-mon wrote into a change set.
 fn stamp(golden: &[u8], version: u64) -> UTime {
     let delta = KvDelta::from_bytes(golden).unwrap();
     let meta = delta.0[&history_prefix(Version(version))].clone().unwrap();
@@ -29,7 +29,7 @@ fn written(pending: &Pending, database: &Database, version: u64, golden: &[u8]) 
 }
 
 #[test]
-fn changes_write_what_stock_monitors_write() {
+fn changes_are_encoded_as_by_ceph_mon() {
     let mut pending = Pending::default();
     let empty = Database::default();
     assert!(pending.put(&empty, "global/debug_ms", Some("1/1".into())));
@@ -66,7 +66,7 @@ fn a_reset_undoes_the_newest_first() {
 }
 
 #[test]
-fn what_changes_nothing_is_not_written() {
+fn no_op_changes_are_not_written() {
     let database = load(&[("osd/debug_ms", "1/1")]);
     let mut pending = Pending::default();
     assert!(!pending.put(&database, "osd/debug_ms", Some("1/1".into())));

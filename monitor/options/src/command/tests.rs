@@ -8,7 +8,7 @@ fn refused(who: &str, name: &str, value: &str) -> Refused {
 }
 
 #[test]
-fn refusals_come_in_stocks_order() {
+fn errors_are_checked_in_ceph_mons_order() {
     let cases = [
         ("nobody", "no-option", "junk", "unrecognized config option 'no-option'"),
         (
@@ -27,7 +27,7 @@ fn refusals_come_in_stocks_order() {
 }
 
 #[test]
-fn nobody_is_locked_out_by_a_typing_error() {
+fn typos_that_would_lock_out_clients_are_rejected() {
     for value in ["zz1", "crc secured", "", " "] {
         assert!(refused("mon", "ms_mon_service_mode", value).message.contains("force"), "{value:?}");
     }
@@ -63,7 +63,7 @@ fn assimilated(stored: &[(&str, &str)], text: &str) -> (Assimilated, Pending, Da
 }
 
 #[test]
-fn a_conf_is_taken_but_for_what_contradicts() {
+fn assimilate_skips_conflicting_settings() {
     let text = "[osd]\ndebug ms = 1\nosd max backfills = 7\nmon-lease = 4\n[mon]\nmon initial members = a\n\
                 ms_mon_service_mode = zz\n[global]\nmon lease = 5\n";
     let (done, pending, database) = assimilated(&[("osd/class:ssd/osd_max_backfills", "5")], text);
@@ -75,7 +75,7 @@ fn a_conf_is_taken_but_for_what_contradicts() {
 }
 
 #[test]
-fn a_conf_of_which_nothing_can_be_taken_is_an_error() {
+fn assimilate_fails_if_only_invalid_values_remain() {
     let (done, ..) = assimilated(&[], "[mon]\nmon lease = x\n");
     assert_eq!((done.changed, done.refused), (false, Some(Code::Invalid)));
     let (done, ..) = assimilated(&[("mon/mon_lease", "5.000000")], "[mon]\nmon lease = 5\n");

@@ -6,7 +6,7 @@
 use super::{Input, LINE_END, Sections, normal_name};
 use crate::target::GLOBAL;
 
-/// What is wrong with a line.
+/// A syntax error in a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     /// `[` without `]`.
@@ -128,7 +128,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_ceph_accepts_means_the_same(text in "\\[a\\]\n([ a-b]{1,3}=[ a-b#;\"'\\\\=\t]{0,6}\r?\n){0,3}") {
+        fn files_that_ceph_accepts_parse_the_same(text in "\\[a\\]\n([ a-b]{1,3}=[ a-b#;\"'\\\\=\t]{0,6}\r?\n){0,3}") {
             let file = parse_file(text.as_bytes());
             if let Ok(strict) = super::super::parse(text.as_bytes()) {
                 let entries = file.unwrap().remove("a").unwrap_or_default();

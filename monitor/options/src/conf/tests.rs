@@ -2,9 +2,9 @@ use serde_json::Value;
 
 use super::*;
 
-/// Texts that stock's reader (16.2.15) was given: its complaint, or the sections and what two options have in them.
+/// Inputs captured with Ceph's parser (16.2.15): each has its error, or its sections and the values of two options.
 #[test]
-fn files_are_read_as_stock_reads_them() {
+fn parsing_matches_ceph() {
     for line in include_str!("../../testdata/conf.jsonl").lines() {
         let case: Value = serde_json::from_str(line).unwrap();
         let text = case["text"].as_str().unwrap();
@@ -18,7 +18,7 @@ fn files_are_read_as_stock_reads_them() {
         assert_eq!(Value::from_iter(conf.keys().cloned()), case["sections"], "{text:?}");
         for section in conf.keys() {
             for name in ["aa", "b_b"] {
-                // Stock looks into the section that all share as well.
+                // Ceph falls back to the global section.
                 let found = conf[section].get(name).or_else(|| conf.get("global")?.get(name));
                 let expected = case["values"][format!("{section}/{name}")].as_str();
                 assert_eq!(found.map(String::as_str), expected, "{text:?} {section}/{name}");
@@ -28,7 +28,7 @@ fn files_are_read_as_stock_reads_them() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_refused_with_their_line() {
+fn invalid_utf8_is_rejected_with_its_line() {
     assert_eq!(parse(b"[mon]\na = \xff\n"), Err(BadConf::NotUtf8 { line: 2 }));
 }
 

@@ -12,7 +12,7 @@ fn map(value: &Value) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn everybody_gets_what_stock_monitors_give() {
+fn effective_values_match_ceph_mon() {
     let options = Schema::new(Release::Reef);
     let vectors = include_str!("../../testdata/maps.jsonl");
     for line in vectors.lines() {
@@ -35,7 +35,7 @@ fn load(release: Release, stored: &[(&str, &str)]) -> Database {
 }
 
 #[test]
-fn what_is_of_no_use_is_mended() {
+fn invalid_and_renamed_keys_are_repaired() {
     let stored = [
         ("bogus/debug_ms", "1/1"),
         ("debug_ms", "2/2"),
@@ -73,7 +73,7 @@ fn what_is_of_no_use_is_mended() {
 }
 
 #[test]
-fn old_names_count_until_they_are_mended() {
+fn old_names_apply_until_they_are_repaired() {
     let database = load(Release::Reef, &[("mon/mon_osd_blacklist_default_expire", "5"), ("debug_ms", "3")]);
     let nowhere = BTreeMap::new();
     let mon = Entity { name: "mon.a", location: &nowhere, device_class: "", crush_types: &BTreeMap::new() };

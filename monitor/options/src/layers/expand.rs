@@ -4,7 +4,7 @@ use super::Options;
 use crate::opt;
 use crate::row::Kind;
 
-/// References to other options that are followed for one value. The limit ends cycles.
+/// Maximum number of references to other options that are followed for one value. The limit breaks cycles.
 const REFERENCES_MAX: usize = 16;
 
 impl Options {

@@ -10,25 +10,25 @@ use crate::row::Kind;
 use crate::table::Table;
 
 impl Options {
-    /// The names of the release's options and of moncluster's own.
+    /// Returns the names of the release's options and of moncluster's own.
     #[must_use]
     pub fn names(&self) -> BTreeSet<&'static str> {
         Table::of(self.release()).all().map(|spec| spec.name).chain(opt::rows().map(|row| row.name)).collect()
     }
 
-    /// The value in effect as Ceph prints it; none for an unknown option.
+    /// Returns the effective value as Ceph prints it; `None` for an unknown option.
     #[must_use]
     pub fn show(&self, name: &str) -> Option<String> {
         let name = canonical_name(name)?;
         Some(hide(name, self.value(name)?))
     }
 
-    /// The names of the options that any source sets.
+    /// Returns the names of the options that any source sets.
     pub fn names_set(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.values.keys().copied()
     }
 
-    /// An entry of `config diff`: the default, the value from each source, and the value in effect.
+    /// Returns an entry of `config diff`: the default, the value from each source, and the effective value.
     #[must_use]
     pub fn diff(&self, name: &str) -> Option<Value> {
         let (name, spec) = (canonical_name(name)?, self.spec(name)?);
@@ -41,7 +41,7 @@ impl Options {
         Some(out.into())
     }
 
-    /// The values of all options that are set, by [`Source::level`](crate::Source::level).
+    /// Returns the values of all options that are set, by [`Source::level`](crate::Source::level).
     #[must_use]
     pub fn levels(&self) -> BTreeMap<String, BTreeMap<i32, String>> {
         let levels =
@@ -52,7 +52,7 @@ impl Options {
         all
     }
 
-    /// The defaults of all options.
+    /// Returns the defaults of all options.
     #[must_use]
     pub fn defaults(&self) -> BTreeMap<String, String> {
         let default = |name: &str| Some((name.to_owned(), self.spec(name)?.default_for(false)));

@@ -8,7 +8,7 @@ use crate::row::{Kind, Update};
 use crate::source::{Source, Stored};
 
 impl Options {
-    /// Applies what the store has at startup.
+    /// Applies the stored options at startup.
     pub fn load_stored(&mut self, stored: Stored) {
         self.replace_stored(stored, &[Update::Runtime, Update::Restart]);
     }
@@ -51,14 +51,14 @@ impl Options {
         self.stored = stored;
     }
 
-    /// What the store had when it was last applied.
+    /// Returns the stored options as last applied.
     #[must_use]
     pub fn stored(&self) -> &Stored {
         &self.stored
     }
 
-    /// The values in the config database that this monitor has not applied: invalid ones, and those that are only read at
-    /// startup or only from local sources.
+    /// Returns the values in the config database that this monitor has not applied: invalid ones, and those that
+    /// are read only at startup or only from local sources.
     #[must_use]
     pub fn ignored_database(&self) -> BTreeMap<String, String> {
         let is_ignored = |(name, value): &(&String, &String)| {
@@ -74,13 +74,13 @@ impl Options {
             .collect()
     }
 
-    /// The normalized values from sources that override the config database.
+    /// Returns the normalized values from sources that override the config database.
     #[must_use]
     pub fn above_database(&self) -> BTreeMap<String, String> {
         self.values_from(|source| *source > Source::Database)
     }
 
-    /// The normalized values of `--default-NAME`, which the config database overrides.
+    /// Returns the normalized values of `--default-NAME`, which the config database overrides.
     #[must_use]
     pub fn below_database(&self) -> BTreeMap<String, String> {
         self.values_from(|source| *source == Source::DefaultFlag)

@@ -148,7 +148,7 @@ fn startup_options_in_the_database_wait_for_a_restart() {
     );
 }
 
-/// As ceph-mon 20 prints it.
+/// Matches the output of ceph-mon 20.
 #[test]
 fn diff_has_typed_values_for_each_source() {
     let mut options = options();

@@ -18,7 +18,7 @@ fn option(kind: OptionType, default: &str) -> ModuleOption {
 }
 
 #[test]
-fn options_of_modules_are_known_once_a_manager_told() {
+fn module_options_are_known_once_a_manager_reports_them() {
     let mut options = Schema::new(Release::Reef);
     assert!(options.find("mgr/balancer/active").is_none());
     let limited = ModuleOption { min: "1".into(), max: "250".into(), ..option(OptionType::Uint, "25") };
@@ -38,8 +38,8 @@ fn options_of_modules_are_known_once_a_manager_told() {
     assert_eq!(iterations.name, "mgr/balancer/crush_compat_max_iterations");
     let error = normalize(&iterations, "251", Release::Reef).unwrap_err();
     assert_eq!(error.to_string(), "error parsing value: Value '251' exceeds maximum 250");
-    let untold = options.find("mgr/selftest/rwoption2").unwrap();
-    assert_eq!((untold.default_for(false).as_str(), untold.can_update_at_runtime()), ("0", false));
+    let without_default = options.find("mgr/selftest/rwoption2").unwrap();
+    assert_eq!((without_default.default_for(false).as_str(), without_default.can_update_at_runtime()), ("0", false));
 
     for name in ["mgr/balancer", "mgr/balancer/none", "mgr/", "balancer/active"] {
         assert!(options.find(name).is_none(), "{name}");
@@ -50,7 +50,7 @@ fn options_of_modules_are_known_once_a_manager_told() {
 }
 
 #[test]
-fn monitors_take_what_can_change_and_what_they_watch() {
+fn monitors_apply_runtime_and_watched_options() {
     let options = Schema::new(Release::Pacific);
     let taken = |name| options.find(name).unwrap().is_taken_by_monitors();
     assert_eq!(["mon_lease", "log_file", "ms_mon_service_mode"].map(taken), [true; 3]);

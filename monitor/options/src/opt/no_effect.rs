@@ -42,29 +42,71 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["mon_osd_prime_pg_temp_max_time", "mon_osd_prime_pg_temp_max_estimate"],
     ),
     (
-        "the value is fixed",
+        "legacy clients are never forced to reconnect to expose an insecure global_id reclaim (as if false)",
+        &["auth_expose_insecure_global_id_reclaim"],
+    ),
+    (
+        "msgr1 clients always need cephx version 2, and monitors connect to each other over msgr2",
+        &["cephx_require_version", "cephx_cluster_require_version", "cephx_service_require_version"],
+    ),
+    (
+        "msgr1 messages are never signed (as if false); use msgr2 in secure mode to protect messages",
         &[
-            "auth_expose_insecure_global_id_reclaim",
-            "cephx_*",
-            "clog_to_monitors",
-            "mon_enable_op_tracker",
-            "mon_globalid_prealloc",
-            "mon_log_full_interval",
-            "mon_log_max_summary",
-            "mon_max_snap_prune_per_epoch",
-            "mon_mds_skip_sanity",
-            "mon_mgr_digest_period",
-            "mon_osd_crush_smoke_test",
-            "mon_osd_max_creating_pgs",
-            "mon_scrub_timeout",
-            "mon_subscribe_interval",
-            "osd_map_message_max",
-            "osd_map_message_max_bytes",
-            "paxos_service_trim_max_multiplier",
-            "paxos_stash_full_interval",
-            "pool_availability_update_interval",
+            "cephx_sign_messages",
+            "cephx_require_signatures",
+            "cephx_cluster_require_signatures",
+            "cephx_service_require_signatures",
         ],
     ),
+    ("a monitor's own entries always go to the cluster log (as if true)", &["clog_to_monitors"]),
+    (
+        "operations are always tracked (as if true); mon_op_history_size limits the history",
+        &["mon_enable_op_tracker"],
+    ),
+    ("global IDs are always reserved in blocks of 10000, Ceph's default", &["mon_globalid_prealloc"]),
+    (
+        "the cluster log summary is always stored every 50 versions, Ceph's default",
+        &["mon_log_full_interval"],
+    ),
+    ("the cluster log summary always keeps 50 entries, Ceph's default", &["mon_log_max_summary"]),
+    (
+        "all snapshots that the manager reports as purged leave the OSD map in one epoch, without a limit",
+        &["mon_max_snap_prune_per_epoch"],
+    ),
+    ("the monitor runs no FSMap sanity check that could be skipped (as if true)", &["mon_mds_skip_sanity"]),
+    (
+        "managers get the digest every mon_tick_interval, and immediately when health changes",
+        &["mon_mgr_digest_period"],
+    ),
+    (
+        "a new CRUSH map is checked for suitable pool rules and excessive tries, without test mappings",
+        &["mon_osd_crush_smoke_test"],
+    ),
+    (
+        "about 4096 PGs are created at a time, shared among the pools; the rest wait in a queue",
+        &["mon_osd_max_creating_pgs"],
+    ),
+    (
+        "a scrub waits 5 seconds for each chunk's checksums, and is aborted after 12 attempts at one chunk",
+        &["mon_scrub_timeout"],
+    ),
+    (
+        "only legacy clients renew subscriptions, always after 86400 seconds, Ceph's default",
+        &["mon_subscribe_interval"],
+    ),
+    (
+        "an OSD map message always holds at most 40 maps and about 10 MiB, Ceph's defaults",
+        &["osd_map_message_max", "osd_map_message_max_bytes"],
+    ),
+    (
+        "paxos_service_trim_max alone limits an OSD map trim; the limit does not grow with the backlog",
+        &["paxos_service_trim_max_multiplier"],
+    ),
+    (
+        "the full auth database is stored every 25 versions, or every N/4 versions with N > 100 entities",
+        &["paxos_stash_full_interval"],
+    ),
+    ("pool availability is updated on every report from the manager", &["pool_availability_update_interval"]),
     (
         "health is logged when it changes, so that an idle cluster commits nothing",
         &["mon_health_to_clog_interval", "mon_health_to_clog_tick_interval"],
@@ -208,7 +250,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Why an option without a row has no effect; none if ceph-mon does not act on it either.
+/// Returns why an option without a row has no effect; `None` if ceph-mon does not act on it either.
 pub(crate) fn reason(name: &str) -> Option<&'static str> {
     let is_match = |pattern: &&str| matches(pattern, name);
     NO_EFFECT.iter().find(|(_, patterns)| patterns.iter().any(is_match)).map(|(reason, _)| *reason)

@@ -6,7 +6,7 @@ use super::*;
 use crate::row::{Kind, Update, Value, flag_name, variable_name};
 use crate::spec::OptionType;
 
-/// Options that are named like a monitor's, and that only the manager, OSDs or clients read.
+/// Options that are named like monitor options but are read only by the manager, OSDs or clients.
 const OF_OTHER_DAEMONS: &[&str] = &[
     "auth_client_required",
     "mon_cache_target_full_warn_ratio",

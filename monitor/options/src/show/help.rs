@@ -1,4 +1,4 @@
-//! `config help`: all about an option.
+//! `config help`: the full description of an option.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::spec::{OptionSpec, OptionType};
 
-/// For people.
+/// Formats the description as plain text.
 #[must_use]
 pub fn help_text(option: &OptionSpec<'_>) -> String {
     let mut out = String::new();
@@ -46,7 +46,8 @@ fn write_help(option: &OptionSpec<'_>, out: &mut String) -> std::fmt::Result {
     Ok(())
 }
 
-/// As JSON. Stock prints its floating-point numbers with 17 digits: see [`general`](crate::value::float::general).
+/// Builds the description as JSON. ceph-mon prints floats with 17 digits: see
+/// [`general`](crate::value::float::general).
 #[must_use]
 pub fn help_json(option: &OptionSpec<'_>) -> Value {
     let list = |words: &[&str]| words.iter().copied().collect::<Value>();

@@ -1,8 +1,8 @@
-//! Columns of text.
+//! Text tables.
 
 use std::fmt;
 
-/// Rows under headings; every cell is as wide as its column, the last one too.
+/// A table with headings. Every cell is padded to its column's width, including the last.
 pub(super) struct Table<const N: usize> {
     rows: Vec<[String; N]>,
 }

@@ -3,13 +3,13 @@
 use mon_types::addr::{AddrText, AddrType, AddrVec, EntityAddr};
 use mon_types::release::Release;
 
-/// One address. 16 ignores what follows it.
+/// Normalizes one address. Ceph 16 ignores trailing text.
 pub(super) fn one(text: &str, release: Release) -> Option<String> {
     let (addr, rest) = read(text)?;
     (release < Release::Quincy || rest.is_empty()).then(|| addr.to_string())
 }
 
-/// One address, or several in brackets; what follows them is ignored.
+/// Normalizes one address, or several in brackets. Trailing text is ignored.
 pub(super) fn several(text: &str) -> Option<String> {
     let list = match text.strip_prefix('[') {
         // An IPv6 address has brackets of its own.
@@ -28,7 +28,7 @@ pub(super) fn several(text: &str) -> Option<String> {
     }
 }
 
-/// An address and what follows it. Without a port it has port 0, and it speaks msgr2 unless it says otherwise.
+/// Parses an address and returns the remaining text. The port defaults to 0 and the type to msgr2.
 fn read(text: &str) -> Option<(EntityAddr, &str)> {
     if let Some(rest) = text.strip_prefix('-') {
         return Some((EntityAddr::default(), rest));

@@ -7,7 +7,7 @@ use mon_types::release::Release;
 use super::number::leading_integer;
 use super::{C_SPACE, leading};
 
-/// Seconds in a unit.
+/// Returns the number of seconds in a unit.
 fn unit_secs(unit: &str) -> Option<i64> {
     Some(match unit {
         "s" | "sec" | "second" | "seconds" => 1,
@@ -29,7 +29,7 @@ pub fn timespan(text: &str) -> Result<Duration, String> {
     seconds(text).map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or_default()))
 }
 
-/// `1h 30m`: numbers with units; the last may do without.
+/// Parses numbers with units, such as `1h 30m`, into seconds. The last number may omit its unit.
 pub(super) fn seconds(text: &str) -> Result<i128, String> {
     let mut total = 0_i64;
     let mut rest = text.trim_start_matches(C_SPACE);
@@ -47,7 +47,7 @@ pub(super) fn seconds(text: &str) -> Result<i128, String> {
         };
         let count = digits.parse::<i64>();
         let count = count.map_err(|_| format!("The option value '{digits}' seems to be invalid"))?;
-        // Stock monitors store whatever the overflow leaves.
+        // ceph-mon would store the overflowed value.
         let sum = count.checked_mul(factor).and_then(|secs| secs.checked_add(total));
         total = sum.ok_or_else(|| format!("'{text}' is too long: use less than 292 billion years"))?;
         rest = after.trim_start_matches(C_SPACE);
@@ -55,7 +55,7 @@ pub(super) fn seconds(text: &str) -> Result<i128, String> {
     Ok(total.into())
 }
 
-/// Milliseconds, without units: what follows the digits is ignored since 18.
+/// Parses milliseconds, without units. Since Ceph 18, text after the digits is ignored.
 pub(super) fn milliseconds(text: &str, release: Release) -> Result<i128, String> {
     let fits = |value: &i128| value.unsigned_abs() <= u64::MAX.into();
     if release < Release::Reef {
@@ -79,7 +79,7 @@ pub(super) fn milliseconds(text: &str, release: Release) -> Result<i128, String>
 mod tests {
     use super::*;
 
-    /// Each was put to `ceph health mute` of 16.2.15, which takes and refuses the same.
+    /// Each input was checked with `ceph health mute` of 16.2.15, which accepts and rejects the same.
     #[test]
     fn time_spans() {
         for (text, seconds) in [

@@ -2,7 +2,7 @@
 
 use super::{C_SPACE, leading};
 
-/// Reads a number as C's `strtod` does, with nothing behind it.
+/// Parses a number as C's `strtod` does, and rejects trailing text.
 pub(super) fn parse(text: &str) -> Result<f64, String> {
     let start = text.trim_start_matches(C_SPACE);
     let (negative, unsigned) = match start.strip_prefix('-') {
@@ -24,7 +24,7 @@ pub(super) fn parse(text: &str) -> Result<f64, String> {
     Ok(if negative { -value } else { value })
 }
 
-/// The magnitude, whether it was written as zero, and what follows.
+/// The magnitude, whether it was written as zero, and the remaining text.
 type Read<'a> = Option<(f64, bool, &'a str)>;
 
 fn word(text: &str) -> Read<'_> {
@@ -32,7 +32,7 @@ fn word(text: &str) -> Read<'_> {
     let is_word = |word: &&str| text.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word));
     let (word, value) = words.into_iter().find(|(word, _)| is_word(word))?;
     let rest = &text[word.len()..];
-    // `nan(1)` names one of many.
+    // Skip the payload of a NaN, as in `nan(1)`.
     let inner = rest.strip_prefix('(').filter(|_| value.is_nan());
     let (_, after) = leading(inner.unwrap_or_default(), |c| c.is_ascii_alphanumeric() || c == '_');
     Some((value, false, after.strip_prefix(')').unwrap_or(rest)))
@@ -53,7 +53,7 @@ fn decimal(text: &str) -> Read<'_> {
     Some((number.parse().ok()?, is_zero, rest))
 }
 
-/// `0x1.8p3`.
+/// Parses a hexadecimal float such as `0x1.8p3`.
 fn hex(text: &str) -> Read<'_> {
     let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"))?;
     let (whole, rest) = leading(digits, |c| c.is_ascii_hexdigit());
@@ -73,7 +73,7 @@ fn hex(text: &str) -> Read<'_> {
             mantissa = (mantissa << 4) | digit;
             shift = shift.saturating_sub(if is_fraction { 4 } else { 0 });
         } else {
-            // More than a float holds: the last bit remembers whether something followed, for the rounding.
+            // More digits than a float holds: the last bit records whether any were nonzero, for rounding.
             mantissa |= u64::from(digit != 0);
             shift = shift.saturating_add(if is_fraction { 0 } else { 4 });
         }
@@ -86,7 +86,7 @@ fn hex(text: &str) -> Read<'_> {
     Some((value, mantissa == 0 || value > 0.0, rest))
 }
 
-/// An exponent and what follows; none when there is no whole one.
+/// Parses an exponent and returns the remaining text; `None` if there is no complete exponent.
 fn exponent(text: &str, marks: [char; 2]) -> Option<(i32, &str)> {
     let after = text.strip_prefix(marks)?;
     let (sign, after) = match after.strip_prefix('-') {
@@ -98,7 +98,7 @@ fn exponent(text: &str, marks: [char; 2]) -> Option<(i32, &str)> {
     (!digits.is_empty()).then(|| (sign * digits.parse::<i32>().unwrap_or(100_000).min(100_000), rest))
 }
 
-/// As C's `%f` prints it: six digits behind the point. So are stored values.
+/// Formats like C's `%f`, with six decimals. Stored values use this format.
 #[must_use]
 pub fn fixed(value: f64) -> String {
     match value {
@@ -107,7 +107,7 @@ pub fn fixed(value: f64) -> String {
     }
 }
 
-/// As C's `%.17g` prints it: so are all floating-point numbers in stock's JSON.
+/// Formats like C's `%.17g`, which ceph-mon uses for all floats in JSON.
 #[must_use]
 pub fn general(value: f64) -> String {
     const DIGITS: i32 = 17;
@@ -122,7 +122,7 @@ pub fn general(value: f64) -> String {
         digits.trim_end_matches('.').to_owned()
     };
     if (-4..DIGITS).contains(&exponent) {
-        // 17 digits in all, at least none behind the point.
+        // 17 significant digits; the number of decimals is never negative.
         return trimmed(&format!("{value:.*}", usize::try_from(DIGITS - 1 - exponent).unwrap_or(0)));
     }
     let sign = if exponent < 0 { '-' } else { '+' };

@@ -19,8 +19,8 @@ pub fn integer<T: TryFrom<i64>>(text: &str) -> Result<T, String> {
     number.ok_or_else(|| format!("The option value '{text}' seems to be invalid"))
 }
 
-/// The number at the start of a text and what follows it, as C's `strtoll` reads it. The number is none when it is
-/// far beyond all types.
+/// Parses a leading integer as C's `strtoll` does, and returns the remaining text. The number is `None` if it is
+/// far too large for any type.
 pub(super) fn leading_integer(text: &str) -> Option<(Option<i128>, &str)> {
     let start = text.trim_start_matches(C_SPACE);
     let (sign, digits) = match start.strip_prefix('-') {

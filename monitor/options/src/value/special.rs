@@ -1,4 +1,4 @@
-//! Options with rules of their own, and UUIDs.
+//! Options with special validation rules, and UUIDs.
 
 use mon_types::release::Release;
 
@@ -6,7 +6,7 @@ use super::BadValue;
 use super::number::leading_integer;
 use crate::spec::OptionSpec;
 
-/// The features of an RBD image that may be asked for, with their bits.
+/// The RBD image features that may be requested, with their bits.
 const RBD_FEATURES: [(&str, u64); 12] = [
     ("layering", 1),
     ("striping", 1 << 1),
@@ -16,7 +16,7 @@ const RBD_FEATURES: [(&str, u64); 12] = [
     ("deep-flatten", 1 << 5),
     ("journaling", 1 << 6),
     ("data-pool", 1 << 7),
-    // Known, and left to RBD itself.
+    // Accepted, but managed by RBD itself.
     ("operations", 0),
     ("migrating", 0),
     ("non-primary", 0),
@@ -34,7 +34,7 @@ const RBD_OPERATIONS: [(&str, u64); 5] = [
     ("compare_and_write", 1 << 4),
 ];
 
-/// Values that are rewritten by rules of the option; none for other options.
+/// Normalizes the value of an option with special rules; `None` for other options.
 pub(super) fn normalize(option: &OptionSpec<'_>, text: &str) -> Option<Result<String, BadValue>> {
     let bits =
         |names: &[(&str, u64)], default| bits(text, names, default).ok_or_else(|| String::new().into());
@@ -46,7 +46,7 @@ pub(super) fn normalize(option: &OptionSpec<'_>, text: &str) -> Option<Result<St
     }
 }
 
-/// What some numbers have to be besides being within their limits.
+/// Checks constraints on numbers other than their limits.
 pub(super) fn check(option: &OptionSpec<'_>, value: i128, release: Release) -> Result<(), String> {
     let is_power = value.count_ones() == 1 || value == 0 && release < Release::Reef;
     if option.name == "rbd_discard_granularity_bytes" && !is_power {
@@ -55,7 +55,7 @@ pub(super) fn check(option: &OptionSpec<'_>, value: i128, release: Release) -> R
     Ok(())
 }
 
-/// `N` or `N/M`: the levels that go to the log and that are kept in memory.
+/// Normalizes a log level, `N` or `N/M`: the level written to the log and the level kept in memory.
 fn log_level(text: &str) -> Result<String, BadValue> {
     let Some((level, rest)) = leading_integer(text) else {
         return Err("value must take the form N or N/M, where N and M are integers".to_owned().into());
@@ -69,7 +69,7 @@ fn log_level(text: &str) -> Result<String, BadValue> {
     }
 }
 
-/// Names with commas between them, or the number that they make; stored as the number.
+/// Converts comma-separated names, or a numeric mask, to the bit mask that is stored.
 fn bits(text: &str, names: &[(&str, u64)], default: u64) -> Option<String> {
     let known = names.iter().fold(0, |known, (_, bit)| known | bit);
     let sum = match leading_integer(text) {
@@ -85,7 +85,7 @@ fn bits(text: &str, names: &[(&str, u64)], default: u64) -> Option<String> {
     Some(sum.to_string())
 }
 
-/// A UUID in its usual form, from one with or without dashes and braces.
+/// Normalizes a UUID that may be written with or without dashes and braces.
 pub(super) fn uuid(text: &str) -> Option<String> {
     let inner = match text.strip_prefix('{') {
         Some(rest) => rest.strip_suffix('}')?,

@@ -6,7 +6,7 @@ use crate::table::Table;
 const RELEASES: [(Release, &str); 3] =
     [(Release::Pacific, "16"), (Release::Reef, "18"), (Release::Tentacle, "20")];
 
-/// Compares with answers of monitors: the option, the text given, and what each release stored or said.
+/// Compares with captured ceph-mon replies: the option, the input, and each release's stored value or error.
 fn compare(vectors: &str) -> usize {
     let mut compared = 0;
     for line in vectors.lines() {
@@ -32,7 +32,7 @@ fn compare(vectors: &str) -> usize {
 }
 
 #[test]
-fn stock_monitors_answer_the_same() {
+fn values_match_ceph_mon() {
     assert_eq!(compare(include_str!("../../testdata/values.jsonl")), 711);
 }
 
@@ -42,7 +42,7 @@ fn odd_addresses_and_numbers_are_read_as_16_reads_them() {
 }
 
 #[test]
-fn the_rules_found_on_stock_monitors_hold_for_all_types() {
+fn values_of_all_types_match_ceph_mon() {
     assert!(compare(include_str!("../../testdata/judged.jsonl")) == 2463);
 }
 
