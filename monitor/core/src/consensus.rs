@@ -1,5 +1,5 @@
-//! The half of the core that agrees: it finds the other monitors, elects a leader with them, and agrees on a
-//! sequence of store transactions. What the transactions mean it does not know, but for the monmap.
+//! Consensus: finds the other monitors, elects a leader, and agrees on a sequence of store transactions. The
+//! transactions are opaque to it, except for the monmap.
 //!
 //! ```text
 //!              +-----------> synchronizing --.
@@ -66,7 +66,7 @@ pub use crate::role::Role;
 pub(crate) use leaving::{Leaving, MapHandover};
 pub(crate) use step_down::{Stepping, Then};
 
-/// The agreeing half of a monitor.
+/// The consensus state of a monitor.
 #[derive(Debug, Clone)]
 pub struct Consensus {
     pub(crate) config: Config,
@@ -75,7 +75,7 @@ pub struct Consensus {
     /// Whether the map came from the cluster rather than from mkfs.
     pub(crate) map_from_cluster: bool,
     pub(crate) learners: BTreeMap<String, AddrVec>,
-    /// Whether we have ever been in a quorum.
+    /// Whether this monitor has ever been in a quorum.
     pub(crate) joined: bool,
     pub(crate) old_leases: OldLeases,
     pub(crate) role: Role,
@@ -92,26 +92,26 @@ pub struct Consensus {
     pub(crate) timecheck: Timecheck,
     pub(crate) scrub: Scrub,
     pub(crate) view: Option<QuorumView>,
-    /// Learner: whom we follow.
+    /// On a learner: the leader that it follows.
     pub(crate) following: Option<AddrVec>,
-    /// Peers outside of the map: hints, joiners.
+    /// Peers outside the monmap: bootstrap hints and joining monitors.
     pub(crate) extra_peers: BTreeSet<AddrVec>,
-    /// Monitors of other clusters that were told of.
+    /// Monitors of other clusters that have already been logged.
     pub(crate) foreign_monitors: BTreeSet<(AddrVec, Fsid)>,
-    /// An election that we want to start as soon as the pause after the last one allows.
+    /// Whether to start an election as soon as the election backoff allows.
     pub(crate) election_wanted: bool,
-    /// Peers that voted for us after we withdrew; not yet notified.
+    /// Peers that voted for this monitor after it withdrew, and are not yet notified.
     pub(crate) late_acks: BTreeSet<AddrVec>,
     pub(crate) stepping: Option<Stepping>,
-    /// The map holds us no more.
+    /// Set once this monitor has been removed from the monmap.
     pub(crate) leaving: Option<Leaving>,
-    /// Others that leave are shown our map.
+    /// State for sending the monmap to other monitors that are being removed.
     pub(crate) handover: MapHandover,
-    /// Clients of ours wait for answers of the leader.
+    /// Whether clients of this monitor are waiting for replies from the leader.
     pub(crate) answers_owed: bool,
-    /// Since when we are in no quorum, none while we are in one.
+    /// When this monitor left the quorum; `None` while it is in one.
     pub(crate) outside_since: Option<Duration>,
-    /// Told to stay out.
+    /// Whether `quorum exit` is keeping this monitor out of the quorum.
     pub(crate) exited: bool,
     pub(crate) next_ping: Duration,
     pub(crate) active_since: Option<Duration>,
@@ -121,14 +121,15 @@ pub struct Consensus {
 }
 
 impl Consensus {
-    /// A monitor's consensus over what its store holds.
+    /// Loads the consensus state from the store.
     ///
     /// # Errors
-    /// When the store contradicts itself, or the map demands a newer release or has our address as another's.
+    /// When the store is inconsistent, or the monmap requires a newer release or assigns this address to another
+    /// monitor.
     pub fn new(identity: Identity, config: Config, seed: [u8; 32], store: &dyn KvRead) -> Result<Self, Halt> {
         let marks = SyncMarks::load(store)?;
         let (monmap, known) = membership::load_monmap(&identity, &marks, store)?;
-        // A store that a sync left half filled has nothing to say.
+        // A store left incomplete by a sync has no usable log.
         let paxos = if marks.in_sync {
             Paxos::blank(config.clone(), store)?
         } else {
@@ -181,26 +182,26 @@ impl Consensus {
         Ok(consensus)
     }
 
-    /// Begins; the daemon is listening.
+    /// Starts probing. The daemon must already be listening.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn start(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.outside_since = Some(cx.now.mono);
         let is_learner = self.learners.contains_key(&self.identity.name);
         if self.joined && self.map_from_cluster && self.members.me().is_none() && !is_learner {
-            self.begin_to_leave(cx, "the newest monmap in our store");
+            self.begin_to_leave(cx, "the newest monmap in the local store");
         }
         self.publish_peers(cx);
         self.bootstrap(cx, "started")
     }
 
-    /// What has happened since it was last asked, in order.
+    /// Returns the outcomes since the last call, in order.
     pub fn take_outcomes(&mut self) -> Vec<Outcome> {
         std::mem::take(&mut self.outcomes)
     }
 
-    /// Whether the services may propose a value now: we lead and nothing is in flight.
+    /// Whether the services may propose a value now: this monitor leads and nothing is in flight.
     #[must_use]
     pub fn can_propose(&self) -> bool {
         self.role == Role::Leader && self.stepping.is_none() && self.paxos.can_propose()
@@ -215,11 +216,11 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// Asks for a current view of the store. [`Outcome::ReadReady`] follows, perhaps at once; the read is
-    /// dropped with [`Outcome::QuorumLost`], and never answered while there is no quorum.
+    /// Requests an up-to-date view of the store. [`Outcome::ReadReady`] follows, possibly at once. The read is
+    /// dropped on [`Outcome::QuorumLost`], and is never served without a quorum.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn request_read(&mut self, cx: &mut Cx<'_>) -> Result<ReadId, Halt> {
         self.reads += 1;
         let id = ReadId(self.reads);
@@ -228,10 +229,10 @@ impl Consensus {
         Ok(id)
     }
 
-    /// Writes up to `id` are in the store.
+    /// Handles the completion of all store writes up to `id`.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
         self.sync_done(cx, id);
         self.paxos.persisted(cx, id)?;
@@ -240,19 +241,19 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// Carries out what a command asked for.
+    /// Executes a consensus command.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn execute(&mut self, cx: &mut Cx<'_>, command: ConsensusCommand) -> Result<(), Halt> {
         match command {
             ConsensusCommand::StepDown => self.step_down(cx, Then::TakePart)?,
             ConsensusCommand::QuorumExit => self.step_down(cx, Then::StayOut)?,
             ConsensusCommand::QuorumEnter => {
                 self.forget_exit();
-                // Whoever is not out would only lose the quorum that it is in.
+                // If this monitor never exited, a bootstrap would only break its current quorum.
                 if std::mem::take(&mut self.exited) {
-                    self.bootstrap(cx, "told to enter the quorum")?;
+                    self.bootstrap(cx, "quorum enter requested")?;
                 }
             }
             ConsensusCommand::SyncForce => {
@@ -271,7 +272,7 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// Hands leadership over if we have it, then stops.
+    /// Hands over leadership if this monitor leads, then stops.
     ///
     /// # Errors
     /// [`Halt::Terminated`], now or from a later call.
@@ -280,25 +281,25 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// What we are to the quorum.
+    /// Returns this monitor's role.
     #[must_use]
     pub fn role(&self) -> Role {
         self.role
     }
 
-    /// The quorum as it stands; none when we are in none.
+    /// Returns the current quorum, or `None` outside a quorum.
     #[must_use]
     pub fn view(&self) -> Option<&QuorumView> {
         self.view.as_ref()
     }
 
-    /// The leader of our quorum.
+    /// Returns the leader of the current quorum.
     #[must_use]
     pub fn leader(&self) -> Option<Rank> {
         self.view.as_ref().map(|view| view.leader)
     }
 
-    /// The election epoch.
+    /// Returns the election epoch.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         match &self.view {
@@ -307,77 +308,78 @@ impl Consensus {
         }
     }
 
-    /// Our rank; none when the monmap does not hold us.
+    /// Returns this monitor's rank, or `None` if it is not in the monmap.
     #[must_use]
     pub fn rank(&self) -> Option<Rank> {
         self.members.me()
     }
 
-    /// The monmap that we go by; may be newer than the store's while we are catching up.
+    /// Returns the monmap in use. It may be newer than the store's during catch-up.
     #[must_use]
     pub fn monmap(&self) -> &MonMap {
         self.members.monmap()
     }
 
-    /// The oldest value that we keep.
+    /// Returns the oldest retained Paxos version.
     #[must_use]
     pub fn first_committed(&self) -> Version {
         self.paxos.first_committed()
     }
 
-    /// The newest value that we know to be chosen; the store view may lag a moment behind.
+    /// Returns the newest version known to be chosen. The store view may lag briefly.
     #[must_use]
     pub fn last_committed(&self) -> Version {
         self.paxos.last_committed()
     }
 
-    /// The version that we offer to the quorum as its leader and that is not chosen yet.
+    /// Returns the version that this leader has proposed and that is not yet chosen.
     #[must_use]
     pub fn in_flight(&self) -> Option<Version> {
         self.paxos.in_flight()
     }
 
-    /// Ceph's word for what Paxos is doing.
+    /// Returns Ceph's name for the Paxos state.
     #[must_use]
     pub fn paxos_state(&self) -> &'static str {
         self.paxos.state_name()
     }
 
-    /// While probing: the members of the monmap that were found, us included.
+    /// Returns the monmap members found while probing, including this monitor.
     #[must_use]
     pub fn outside_quorum(&self) -> BTreeSet<String> {
         self.probe.found_names(&self.members)
     }
 
-    /// How well the members reach each other, by which elections may go.
+    /// Returns the connection scores used by the `connectivity` election strategy.
     pub(crate) fn connection_scores(&self) -> &ConnectionTracker {
         self.elector.scores.tracker()
     }
 
-    /// While synchronizing: where from, and how far it is (versions reached and known).
+    /// Returns the sync provider and the version reached, during a store sync.
     #[must_use]
     pub fn sync_progress(&self) -> Option<(&AddrVec, Version)> {
         self.sync.as_ref().map(|sync| (sync.provider(), sync.reached()))
     }
 
-    /// The clocks of the quorum, as the leader last compared them.
+    /// Returns the leader's latest clock check of the quorum.
     #[must_use]
     pub fn clock_report(&self) -> &ClockReport {
         self.timecheck.report()
     }
 
-    /// Monitors that follow without a vote, by the store.
+    /// Returns the learners (non-voting monitors) recorded in the store.
     #[must_use]
     pub fn learners(&self) -> &BTreeMap<String, AddrVec> {
         &self.learners
     }
 
-    /// Why the quorum last changed.
+    /// Returns the reason for the last quorum change.
     pub(crate) fn election_cause(&self) -> &str {
         self.cause.text()
     }
 
-    /// On a leader without ceph-mon peons: how many committed values each member lacked at its last heartbeat.
+    /// Returns how many committed values each member lacked at its last heartbeat. Empty except on a leader without
+    /// ceph-mon peons.
     pub(crate) fn peon_lags(&self) -> BTreeMap<Rank, u64> {
         let Some(view) = self.view.as_ref().filter(|view| view.we_lead && view.all_ours) else {
             return BTreeMap::new();
@@ -387,24 +389,24 @@ impl Consensus {
         view.members.iter().map(|rank| (*rank, lag(*rank))).collect()
     }
 
-    /// Learners that follow us (when we lead), with what they have.
+    /// Returns the learners that follow this leader, each with its last committed version.
     pub fn following_learners(&self) -> impl Iterator<Item = (&str, Version)> {
         self.paxos.learners()
     }
 
-    /// Whether we were told to stay out of the quorum, and left it.
+    /// Whether this monitor has left the quorum because of `quorum exit`.
     #[must_use]
     pub fn has_exited(&self) -> bool {
         self.exited
     }
 
-    /// Whether we have ever been in a quorum.
+    /// Whether this monitor has ever been in a quorum.
     #[must_use]
     pub fn has_ever_joined(&self) -> bool {
         self.joined
     }
 
-    /// Carries events between the parts until none has more.
+    /// Dispatches Paxos and election events until none are left.
     fn run_until_idle(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         loop {
             let paxos = self.paxos.take_events();
@@ -433,14 +435,14 @@ impl Consensus {
                 self.outcomes.push(Outcome::ReadReady(id));
                 Ok(())
             }
-            // What ended a term may be followed by more of the same term's events.
+            // More events of a term may follow the event that ended it.
             PaxosEvent::Bootstrap(_) | PaxosEvent::LeaderSilent | PaxosEvent::CountedOut
                 if self.view.is_none() =>
             {
                 Ok(())
             }
             PaxosEvent::Bootstrap(why) => self.bootstrap(cx, &why),
-            PaxosEvent::CountedOut => self.bootstrap(cx, "the leader goes on without us"),
+            PaxosEvent::CountedOut => self.bootstrap(cx, "the leader dropped this monitor from the quorum"),
             PaxosEvent::LeaderSilent => self.leader_lost(cx, "the leader is silent"),
             PaxosEvent::PeonSilent(rank) => self.peon_lost(cx, rank),
             PaxosEvent::QuorumIs(quorum) => {

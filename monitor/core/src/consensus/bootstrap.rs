@@ -1,4 +1,4 @@
-//! The universal reset: leave whatever we are in and find out who is there.
+//! Bootstrap: leaves any quorum or election and probes the other monitors.
 
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
@@ -8,7 +8,8 @@ impl Consensus {
     /// Starts over from probing.
     pub(crate) fn bootstrap(&mut self, cx: &mut Cx<'_>, why: &str) -> Result<(), Halt> {
         if self.is_sync_ending() {
-            // We go by what the store held before. Starting over follows as soon as it can be read again.
+            // The in-memory state still reflects the old store. A bootstrap follows as soon as the store is
+            // readable again.
             return Ok(());
         }
         self.cause.note(why);
@@ -21,7 +22,7 @@ impl Consensus {
         self.probe.reset();
         if self.is_alone() {
             if self.marks.forced {
-                self.drop_forced_sync(cx, "we are the only member");
+                self.drop_forced_sync(cx, "this monitor is the only member");
             } else if !self.exited {
                 self.with_elector(cx, |elector, cx, input| elector.win_alone(cx, input));
                 return self.run_until_idle(cx);
@@ -32,12 +33,12 @@ impl Consensus {
         Ok(())
     }
 
-    /// Whether there is nobody to ask: the only member of its map.
+    /// Whether this monitor is the only member of its monmap, so there is no peer to probe.
     fn is_alone(&self) -> bool {
         self.members.size() == 1 && self.members.me().is_some() && !self.marks.in_sync
     }
 
-    /// Leaves the quorum, if we are in one.
+    /// Leaves the current quorum, if any.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_>) {
         self.paxos.stop();
         self.timecheck.stop();

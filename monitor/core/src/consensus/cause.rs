@@ -21,7 +21,8 @@ impl Cause {
     }
 }
 
-/// It decides nothing, so it is left out of the text by which the model checker tells states apart.
+/// The cause affects no decision, so it is omitted from the `Debug` text that the model checker uses to compare
+/// states.
 impl std::fmt::Debug for Cause {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Cause")

@@ -1,7 +1,9 @@
-//! Slow and full disks: timeouts wait for the former, and a monitor with either leaves the leadership to a better one.
+//! Slow and full disks. Timeouts are extended for a slow disk, and a monitor with a slow or full disk yields
+//! leadership.
 //!
-//! Votes, victories and promises leave only after a sync, so an election takes several syncs of each member in a row. A
-//! monitor whose syncs matter against the timeouts tells its peers, with each ping. Healthy ones send nothing.
+//! Votes, victories and promises are sent only after an fsync, so an election takes several consecutive fsyncs on
+//! each member. A monitor whose fsync latency is significant relative to the timeouts reports it to its peers with
+//! each ping. Healthy monitors send nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,13 +19,13 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 use crate::quorum::QuorumView;
 
-/// Shorter syncs fit into the timeouts as they are.
+/// Fsyncs shorter than this need no timeout extension.
 const NOTABLE: Duration = Duration::from_millis(100);
-/// The most syncs in a row that one timeout covers: epoch and promise, at the leader and then at a peon.
+/// Maximum consecutive fsyncs within one timeout: epoch and promise, on the leader and then on a peon.
 const SYNCS_PER_TIMEOUT: u32 = 4;
-/// A peer's status counts for so many ping intervals.
+/// Number of ping intervals for which a peer's disk status stays valid.
 const PINGS_VALID: u32 = 3;
-/// A slow leader hands over only to a disk that is so many times as fast.
+/// A slow leader hands over only to a peer whose disk is faster by this factor.
 const FASTER_BY: u32 = 4;
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
 /// A slow disk without writes is measured again after this time.
@@ -33,23 +35,23 @@ const REMEASURE_AFTER: Duration = Duration::from_secs(10);
 pub(crate) struct Disks {
     own: SyncTimes,
     is_full: bool,
-    /// With the time at which each expires.
+    /// Disk status of each peer, with its expiry time.
     peers: BTreeMap<AddrVec, (DiskStatus, Duration)>,
     next_handover: Duration,
 }
 
 impl Consensus {
-    /// How long this monitor's syncs take, if its disk has been slow for a while.
+    /// Returns this monitor's fsync latency if its disk has been slow for a while.
     #[must_use]
     pub fn slow_sync(&self, now: Duration) -> Option<Duration> {
         let is_slow = !self.config.sync_time_warn.is_zero() && self.disks.own.is_slow(now);
         is_slow.then(|| self.disks.own.expected(now))
     }
 
-    /// Whether this monitor's disk is too full to take writes as the leader.
+    /// Records whether this monitor's disk is too full to take writes as the leader.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn set_disk_full(&mut self, cx: &mut Cx<'_>, is_full: bool) -> Result<(), Halt> {
         if std::mem::replace(&mut self.disks.is_full, is_full) == is_full {
             return Ok(());
@@ -65,7 +67,7 @@ impl Consensus {
         self.disks.own.persisted(cx.now.mono, id, self.config.sync_time_warn);
     }
 
-    /// Times new syncs, and extends the timeouts by what is known now.
+    /// Starts timing new fsyncs, and extends the timeouts according to the known latencies.
     pub(super) fn adapt_timeouts(&mut self, cx: &Cx<'_>) {
         let now = cx.now.mono;
         self.disks.own.started(now, cx.out.last_sync());
@@ -77,13 +79,14 @@ impl Consensus {
         self.paxos.set_slack(leader.unwrap_or(all));
     }
 
-    /// A disk that takes longer than `sync_time_max` hangs, and nobody waits for it.
+    /// Returns the timeout extension for an fsync latency. A disk slower than `sync_time_max` counts as hung and
+    /// gets none.
     fn slack_for(&self, sync: Duration) -> Duration {
         let counts = (NOTABLE..=self.config.sync_time_max).contains(&sync);
         if counts && !bug::is_on(Bug::SlowDisksTimeOut) { sync * SYNCS_PER_TIMEOUT } else { Duration::ZERO }
     }
 
-    /// With each ping.
+    /// Sends the disk status and checks whether to yield leadership. Called with each ping.
     pub(super) fn tick_disks(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
         self.disks.peers.retain(|_, (_, expires)| now < *expires);
@@ -100,7 +103,7 @@ impl Consensus {
         self.yield_to_better_disk(cx)
     }
 
-    /// A peer in an election must know before the next ping, as its timeout is shorter.
+    /// Sends a bad disk status at once: a peer's election timeout is shorter than the ping interval.
     pub(super) fn warn_of_disk(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
         if self.own_disk(cx.now.mono) != DiskStatus::default() {
             self.send_disk_status(cx, peer);
@@ -112,8 +115,8 @@ impl Consensus {
         let is_member = |view: &QuorumView| {
             view.all_ours && self.members.rank_of(peer).is_some_and(|rank| view.members.contains(&rank))
         };
-        let is_ours = liveness.is_certainly_ours(peer) || self.view.as_ref().is_some_and(is_member);
-        if !self.config.stock_rule && is_ours && liveness.is_reached(peer, now) {
+        let is_moncluster = liveness.is_certainly_ours(peer) || self.view.as_ref().is_some_and(is_member);
+        if !self.config.stock_rule && is_moncluster && liveness.is_reached(peer, now) {
             cx.out.send(peer, self.own_disk(now), None);
         }
     }
@@ -144,7 +147,7 @@ impl Consensus {
         self.members.addrs_of(rank).map(|addrs| self.peer_disk(addrs, now)).unwrap_or_default()
     }
 
-    /// While another member can lead with a better disk, this one stands back in elections, and hands over if it leads.
+    /// Abstains from elections, and steps down if leading, while another eligible member has a better disk.
     fn yield_to_better_disk(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let (now, own) = (cx.now.mono, self.own_disk(cx.now.mono));
         let is_better = |disk: DiskStatus| {

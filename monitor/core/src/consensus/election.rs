@@ -1,4 +1,4 @@
-//! Elections: who leads, and who is in the quorum.
+//! Elections: choose the leader and the quorum.
 //!
 //! ```text
 //!            start                      PROPOSE of a better one
@@ -8,14 +8,14 @@
 //!    `------------------------------------'---------------------'
 //! ```
 //!
-//! The epoch is odd while an election runs and even while a quorum stands; it is on disk before anything that
-//! was said in it leaves. A member of ours acknowledges one candidate per epoch: when a better one comes, it
-//! moves the election to the next epoch instead, so that no epoch has two leaders among our own.
+//! The epoch is odd during an election and even while there is a quorum. It is persisted before any message of that
+//! epoch is sent. moncluster acks one candidate per epoch. If a better candidate appears, it moves the election to
+//! the next epoch instead, so no epoch has two moncluster leaders.
 //!
-//! An election ends when nothing can change it: every member acknowledged or is known to be dead. Against
-//! storms: each start by the same member waits for a random time that doubles until a quorum has stood for
-//! a while; members that are too far behind do not stand; peons that hear their leader ignore other peons'
-//! proposals.
+//! An election finishes when its result can no longer change: every member has acked or is known to be dead. Three
+//! rules prevent election storms. Each start by a member is followed by a random backoff, which doubles until a
+//! quorum has been stable for a while. Members that are too far behind do not run. Peons in contact with their
+//! leader ignore proposals from other peons.
 
 pub(crate) mod classic;
 pub(crate) mod connectivity;
@@ -49,40 +49,40 @@ use connectivity::Scores;
 use peer_info::Received;
 pub(crate) use peer_info::{PeerInfo, Standing};
 
-/// Where the epoch and the scores are stored.
+/// Store prefix of the epoch and the scores.
 const PREFIX: &str = "monitor";
 const EPOCH_KEY: &str = "election_epoch";
 const SCORES_KEY: &str = "connectivity_scores";
 
-/// What a proposal makes us do.
+/// The reaction to an election proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reaction {
-    /// Nothing.
+    /// Ignore the proposal.
     Ignore,
-    /// Acknowledge it.
+    /// Ack the proposal.
     Defer,
-    /// Stand ourselves, as the better one.
+    /// Run for election, because this monitor is the better candidate.
     Counter,
-    /// Our views differ: try again in a new epoch.
+    /// The connection scores disagree: retry in a new epoch.
     NewRound,
 }
 
-/// What the elector tells the consensus around it.
+/// An event from the elector to `Consensus`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum ElectionEvent {
-    /// We call one.
+    /// This monitor called an election.
     Called,
-    /// An election runs: whatever quorum there was has ended.
+    /// An election is in progress, so any previous quorum is gone.
     Electing,
-    /// Somebody is back, or the scores demand it: a member of the quorum must start an election.
+    /// A member has returned, or the scores require it: a quorum member must start an election.
     StartWanted,
-    /// It led to nothing: find out who is there.
+    /// The election failed: go back to probing.
     Failed(String),
-    /// A quorum stands.
+    /// A quorum has formed.
     Elected(Elected),
-    /// The other side demands features that we lack.
+    /// The peer requires features that this monitor lacks.
     Refused,
-    /// This member acknowledged us when we stood no longer, and waits for a victory that does not come.
+    /// This member acked after this monitor withdrew, and is waiting for a victory that will not come.
     LateAck(AddrVec),
 }
 
@@ -94,34 +94,34 @@ pub(crate) struct Elected {
     pub(crate) quorum: BTreeSet<Rank>,
     pub(crate) features: Features,
     pub(crate) mon_features: MonFeatures,
-    /// The oldest release in it, 0 when unknown.
+    /// The oldest release in the quorum, or 0 if unknown.
     pub(crate) release_min: u8,
-    /// What each member told of itself; only the leader knows.
+    /// Metadata of each member. Set only on the leader.
     pub(crate) metadata: BTreeMap<Rank, BTreeMap<String, String>>,
     pub(crate) all_ours: bool,
     /// As in [`QuorumView`](crate::quorum::QuorumView).
     pub(crate) all_read_packed: bool,
-    /// Whether somebody may read by a lease of an earlier quorum; only the leader knows.
+    /// Whether a monitor may still serve reads under a lease of an earlier quorum. Set only on the leader.
     pub(crate) leases: bool,
-    /// The newest value that each of ours has committed; only the leader knows.
+    /// Last committed version of each moncluster member. Set only on the leader.
     pub(crate) lasts: BTreeMap<Rank, Version>,
 }
 
-/// What an election depends on but does not own.
+/// State that an election reads but does not own.
 pub(crate) struct ElectionInput<'a> {
     pub(crate) identity: &'a Identity,
     pub(crate) members: &'a Members,
     pub(crate) liveness: &'a mut Liveness,
-    /// Our log.
+    /// First and last committed version of the local log.
     pub(crate) first: Version,
     pub(crate) last: Version,
-    /// The quorum that stands, if one does, its leader, and whether that was heard lately.
+    /// The current quorum, if any, its leader, and whether the leader has sent a message recently.
     pub(crate) quorum: Option<&'a BTreeSet<Rank>>,
     pub(crate) leader: Option<Rank>,
     pub(crate) leader_lives: bool,
-    /// Whether everybody in it is one of ours.
+    /// Whether every quorum member is a moncluster monitor.
     pub(crate) all_ours: bool,
-    /// Whether we know of leases of earlier quorums.
+    /// Whether this monitor knows of leases from earlier quorums.
     pub(crate) leases: bool,
 }
 
@@ -134,13 +134,13 @@ impl ElectionInput<'_> {
         self.members.monmap().strategy
     }
 
-    /// Whether we know of a stock monitor that takes part.
+    /// Whether a live ceph-mon is known to take part.
     fn has_stock(&self, now: Duration) -> bool {
         let is_there = |addrs| self.liveness.is_stock(addrs) && !self.liveness.is_dead(addrs, now);
         self.members.others().any(|(_, info)| is_there(&info.addrs))
     }
 
-    /// Whether we no longer keep what comes after this.
+    /// Whether the version after `last` has been trimmed from the local log.
     fn has_trimmed_past(&self, last: Version) -> bool {
         self.first.0 > 1 && self.first > last.next()
     }
@@ -152,29 +152,30 @@ pub(crate) struct Elector {
     config: Config,
     rng: ChaCha12Rng,
     epoch: Epoch,
-    /// Whether the epoch was never written: a fresh store has none, and an odd one that is left behind is not.
+    /// Whether the epoch has yet to be persisted: a fresh store has none, and a stored odd epoch is advanced in
+    /// memory only.
     unwritten: bool,
-    /// The write of the current epoch: what is said in it waits for this.
+    /// The write of the current epoch. Messages of that epoch wait for it.
     epoch_write: Option<WriteId>,
-    /// We stand, with who acknowledged so far.
+    /// This monitor's candidacy, with the acks so far.
     candidacy: Option<Candidacy>,
-    /// We acknowledged this one and wait for its victory.
+    /// The candidate that this monitor acked and whose victory it awaits.
     deferred: Option<Deferred>,
-    /// We led the quorum that the running election ends.
+    /// Whether this monitor led the quorum that preceded the current election.
     led: bool,
-    /// Our acknowledgement in this epoch; it binds us until the next. By address: a rank can change hands with the
-    /// monmap in the midst of an election.
+    /// This monitor's ack, binding until the next epoch. It is recorded by address, because a monmap change can
+    /// reassign ranks during an election.
     voted: Option<(Epoch, AddrVec)>,
-    /// Starts since a quorum last stood for a while, when the next may be, and since when one stands.
+    /// Election backoff: starts since the last stable quorum, the earliest next start, and when the quorum formed.
     starts: u32,
     not_before: Duration,
     elected_at: Option<Duration>,
     abstain_until: Duration,
     /// The successor named by a leader that steps down: the proposal that peons expect.
     successor: Option<(Epoch, Rank)>,
-    /// The last proposal that was ignored for the leader's sake.
+    /// The last proposal that was ignored to protect the current leader.
     ignored_proposal: Option<IgnoredProposal>,
-    /// What slow disks add to the timeouts.
+    /// Timeout extension for slow disks.
     pub(crate) slack: Duration,
     pub(crate) scores: Scores,
     events: Vec<ElectionEvent>,
@@ -185,7 +186,7 @@ struct Candidacy {
     voters: BTreeMap<Rank, Voter>,
     /// Members that must sync first, and do not vote.
     behind: BTreeSet<Rank>,
-    /// Members whose proposal we have answered by our own.
+    /// Members to which this candidate has resent its proposal in reply to theirs.
     reminded: BTreeSet<Rank>,
     until: Duration,
 }
@@ -206,7 +207,7 @@ struct Deferred {
     until: Duration,
 }
 
-/// What an acknowledgement told.
+/// The contents of an election ack.
 #[derive(Debug, Clone)]
 struct Voter {
     features: Features,
@@ -215,9 +216,9 @@ struct Voter {
     metadata: BTreeMap<String, String>,
     ours: bool,
     reads_packed: bool,
-    /// Whether it knows of leases of earlier quorums; one that is not ours does not say.
+    /// Whether the voter knows of leases from earlier quorums. A ceph-mon does not report this.
     leases: bool,
-    /// The newest value that it knows to be committed, if it says so.
+    /// The voter's last committed version, if reported.
     last: Version,
 }
 
@@ -226,8 +227,8 @@ impl Elector {
         self.config = config;
     }
 
-    /// Reads the epoch. One that is odd belongs to an election that we left by stopping: what we said in it
-    /// must not be said differently, so it is over for us.
+    /// Loads the epoch. An odd epoch means that the monitor stopped during an election. It must not vote
+    /// differently in that epoch, so it moves on to the next.
     pub(crate) fn load(config: Config, rng: ChaCha12Rng, store: &dyn KvRead) -> Result<Self, StoreError> {
         let epoch = match store.read_u64(PREFIX, EPOCH_KEY)? {
             None => Epoch(1),
@@ -237,7 +238,7 @@ impl Elector {
             }
         };
         let scores = store.read(PREFIX, SCORES_KEY)?;
-        // Scores are a hint: unreadable ones are begun anew.
+        // Scores are only a hint, so undecodable ones are reset.
         let scores = scores.and_then(|bytes| Decode::from_bytes(&bytes).ok());
         let half_life_s = config.connection_score_halflife;
         Ok(Self {
@@ -270,41 +271,42 @@ impl Elector {
         std::mem::take(&mut self.events)
     }
 
-    /// Whether we acknowledged this one and wait for its victory.
+    /// Whether this monitor has acked `rank` and awaits its victory.
     pub(crate) fn awaits(&self, rank: Rank) -> bool {
         self.deferred.is_some_and(|deferred| deferred.to == rank)
     }
 
-    /// When a start is allowed again.
+    /// Returns the earliest time at which another election may be started.
     pub(crate) fn not_before(&self) -> Duration {
         self.not_before
     }
 
-    /// Leaves the place to others for a while.
+    /// Lets other candidates go first for a while.
     pub(crate) fn abstain(&mut self, now: Duration) {
         self.abstain_until = now + self.config.step_down_abstain;
     }
 
-    /// The write of our epoch. What follows a victory in its term must not overtake it, and waits for the same.
+    /// Returns the write of the current epoch. The victory waits for it, and so must the messages that follow the
+    /// victory.
     pub(crate) fn epoch_write(&self) -> Option<WriteId> {
         self.epoch_write
     }
 
-    /// Gives up whatever we did in the running election; what was said stays binding.
+    /// Withdraws from the current election. A vote already cast stays binding.
     pub(crate) fn withdraw(&mut self) {
         self.disengage();
         self.led = false;
     }
 
-    /// Neither stands nor waits for a victory, until the next proposal.
+    /// Stops being a candidate or waiting for a victory, until the next proposal.
     fn disengage(&mut self) {
         self.candidacy = None;
         self.deferred = None;
     }
 
-    /// Moves a monitor that is alone to an epoch of its own.
+    /// Wins a new epoch as the only member of the monmap.
     pub(crate) fn win_alone(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>) {
-        // In an epoch in which we have voted for somebody else we must not vote for ourselves.
+        // This monitor must not vote for itself in an epoch in which it voted for another.
         let bound = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
         let from = if bound { self.epoch.next() } else { self.epoch };
         self.set_epoch(cx, if from.is_electing() { from.next() } else { from.next().next() });
@@ -318,7 +320,7 @@ impl Elector {
         self.declare_victory(cx, input);
     }
 
-    /// Does what time and the death of peers demand.
+    /// Handles timeouts and dead peers.
     pub(crate) fn tick(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let now = cx.now.mono;
         if self.candidacy.is_some() {
@@ -328,24 +330,24 @@ impl Elector {
             && now >= candidacy.until + self.slack
         {
             let count = candidacy.voters.len();
-            self.fail(format!("{count} of {} monitors acknowledged us", input.members.size()));
+            self.fail(format!("{count} of {} monitors acknowledged this candidate", input.members.size()));
         }
         if let Some(deferred) = self.deferred {
             let dead =
                 input.members.addrs_of(deferred.to).is_none_or(|addrs| input.liveness.is_dead(addrs, now));
             if dead || now >= deferred.until + self.slack * 2 {
-                self.fail(format!("no victory came from rank {}", deferred.to));
+                self.fail(format!("timed out waiting for a victory from rank {}", deferred.to));
             }
         }
     }
 
-    /// When `tick` is due.
+    /// Returns when `tick` is next due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let candidacy = self.candidacy.as_ref().map(|c| c.until + self.slack);
         candidacy.into_iter().chain(self.deferred.map(|d| d.until + self.slack * 2)).min()
     }
 
-    /// The scores have changed enough to be stored, or the process ends.
+    /// Persists the scores if they have changed enough.
     pub(crate) fn store_scores(&mut self, cx: &mut Cx<'_>) {
         if self.scores.take_unstored(self.config.connection_score_persist_interval * 10) {
             self.write_scores(cx, false);
@@ -375,7 +377,7 @@ impl Elector {
         self.epoch_write = Some(cx.out.persist(write, true));
     }
 
-    /// A random pause before the next start of ours, longer with each.
+    /// Sets the randomized exponential backoff before the next election start.
     fn back_off(&mut self, now: Duration) {
         let (shortest, longest) = self.config.election_backoff;
         if self.elected_at.take().is_some_and(|since| now >= since + STANDS) {
@@ -408,7 +410,7 @@ impl Elector {
         }
     }
 
-    /// What we say of ourselves as a candidate.
+    /// Returns the status that this monitor advertises as a candidate.
     fn standing(&self, now: Duration) -> Standing {
         Standing { led: self.led, abstains: now < self.abstain_until }
     }
@@ -418,7 +420,7 @@ impl Elector {
         Claim { barred: !may_lead(input, rank), abstains, new: !led, rank }
     }
 
-    /// Remembers for the election that begins whether we lead a quorum of our own.
+    /// Records, for the election that is starting, whether this monitor leads a moncluster-only quorum.
     fn note_leadership(&mut self, input: &ElectionInput<'_>) {
         self.led |= input.all_ours && input.leader.is_some() && input.leader == input.me();
     }
@@ -437,7 +439,7 @@ impl Elector {
     }
 }
 
-/// How long a quorum must have stood for the pauses to start over.
+/// How long a quorum must last for the election backoff to reset.
 const STANDS: Duration = Duration::from_secs(5);
 
 fn may_lead(input: &ElectionInput<'_>, rank: Rank) -> bool {

@@ -1,12 +1,13 @@
-//! Whether a peer has the same past as we.
+//! Detection of diverged Paxos histories.
 //!
-//! Version `n` is the same value at everybody, for ever, unless a store was put back from a backup: members that come
-//! back from one go on without what was committed since, and give its numbers to other values. Whoever then takes up
-//! values after those of a different past has a store that makes no sense. So a member that probes compares the newest
-//! values that both have before it acts on what a peer says, and a member of a quorum does so with who comes to it.
+//! Version `n` has the same value on every monitor forever, unless a store was restored from a backup. Restored
+//! members continue without the later commits and reuse their version numbers for other values. Applying values on
+//! top of a different history corrupts the store. So a probing monitor compares the newest common values before it
+//! acts on a peer's reply, and a quorum member does the same with a peer that contacts it.
 //!
-//! Ours see it at once: a probe and its answer carry checksums of the newest values that both may have. A stock monitor's
-//! do not, nor do those of somebody who is far ahead, and then the values themselves are asked for:
+//! moncluster detects divergence at once: a probe and its reply carry checksums of the newest values that both may
+//! have. ceph-mon sends none, and those of a peer that is far ahead do not overlap. In these cases the values are
+//! requested:
 //!
 //! ```text
 //! we --- sync: values after n - 4 ---> peer      any monitor understands that, stock ones too
@@ -28,81 +29,83 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// How many values are compared: what was done right after a backup may have been done again after it was put back.
+/// Number of values compared. The first changes after a backup may have been repeated after the restore.
 const COMPARED: u64 = 4;
 
-/// What we know of the pasts of our peers.
+/// Results of comparing histories with peers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Histories {
     asked: BTreeMap<AddrVec, Question>,
-    /// Peers whose committed values differed from ours when they were last compared.
+    /// Peers whose committed values differed from the local ones at the last comparison.
     parted: BTreeSet<AddrVec>,
-    /// We led a quorum when somebody came who has far more: its members came back from a backup that is too old to compare.
+    /// Whether a peer far ahead appeared while this monitor led a quorum: the quorum was restored from a backup too
+    /// old to compare.
     overtaken: bool,
 }
 
-/// A comparison under way, with what the peer said that waits for it.
+/// A comparison in progress, with the peer's messages that wait for it.
 #[derive(Debug, Clone)]
 struct Question {
     /// The newest version that both have.
     until: Version,
-    /// When it is asked again: the answer was lost with a session that we did not see end.
+    /// When to retry, in case the reply was lost in an unnoticed session reset.
     again: Duration,
     cookie: Option<u64>,
     reply: Option<MMonProbe>,
-    /// With our epoch then: what was said before an election that is over means nothing any more.
+    /// The held election message and the local epoch at the time. The message is stale once that epoch is over.
     election: Option<(Epoch, MMonElection)>,
 }
 
-/// What came of a comparison.
+/// The result of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Finding {
     Same,
-    /// This version is another value there.
+    /// The peer has a different value at this version.
     Parted(Version),
-    /// The peer has no values to show, because it is copying some, say.
+    /// The peer has no values to compare, for example because it is syncing.
     Unknown,
 }
 
 impl Histories {
-    /// The session with a peer is new: an answer may be lost.
+    /// Cancels the comparison with a peer that has reconnected, because the reply may have been lost.
     pub(crate) fn connected(&mut self, peer: &AddrVec) {
         self.asked.remove(peer);
     }
 
-    /// Our past is another now.
+    /// Forgets the diverged peers, after the local history was replaced.
     pub(crate) fn forget(&mut self) {
         self.parted.clear();
     }
 
-    /// Whether a full sync takes something from us that nobody else may have; asked once.
+    /// Returns and clears the flag that a full sync would discard data that no other monitor may have.
     pub(crate) fn take_overtaken(&mut self) -> bool {
         std::mem::take(&mut self.overtaken)
     }
 
-    /// Whether anybody has parted from us: then nobody is taken at their word.
+    /// Whether any peer has diverged. If so, no peer is trusted without a comparison.
     pub(crate) fn is_known_to_part(&self) -> bool {
         !self.parted.is_empty()
     }
 
-    /// Whether a peer has parted from us, as far as we know.
+    /// Whether `peer` is known to have diverged.
     pub(crate) fn has_parted(&self, peer: &AddrVec) -> bool {
         self.parted.contains(peer)
     }
 
-    /// Whether values of a peer are on their way to be compared: it gives one of its peers values for one purpose at a time.
+    /// Whether a comparison with `peer` is in progress. A provider serves only one sync session per requester.
     pub(crate) fn is_asking(&self, peer: &AddrVec, now: Duration) -> bool {
         self.asked.get(peer).is_some_and(|question| now < question.again)
     }
 
-    /// Keeps the answer to a probe until its sender was compared with us.
+    /// Holds a probe reply until the comparison with its sender is done.
     pub(crate) fn hold_reply(&mut self, peer: &AddrVec, m: MMonProbe) {
         if let Some(question) = self.asked.get_mut(peer) {
             question.reply = Some(m);
         }
     }
 
-    /// The same for a message of an election. Whether there is a comparison to wait for.
+    /// Holds an election message until the comparison with its sender is done. Returns false if none is in
+    /// progress.
     pub(crate) fn hold_election(
         &mut self,
         now: Duration,
@@ -118,13 +121,14 @@ impl Histories {
     }
 }
 
-/// What to name as our last version, so that who keeps the values from `first` on sends the newest before `until`, too.
+/// Returns the `last_committed` to request, so that a peer whose log starts at `first` also sends the newest values
+/// up to `until`.
 pub(super) fn overlap(until: Version, first: Version) -> Version {
     Version(until.0.saturating_sub(COMPARED)).max(first.previous()).min(until)
 }
 
 impl Consensus {
-    /// Checksums of our newest values up to a version, for peers to compare.
+    /// Returns checksums of the newest local values up to `until`, for peers to compare.
     pub(crate) fn past(
         &self,
         store: &dyn KvRead,
@@ -141,7 +145,7 @@ impl Consensus {
         Ok(past)
     }
 
-    /// What a peer's checksums say; nothing when there is none of a value that we have, too.
+    /// Compares a peer's checksums with the local ones. Returns `None` if they have no version in common.
     pub(crate) fn judge_past(
         &self,
         store: &dyn KvRead,
@@ -158,7 +162,8 @@ impl Consensus {
         Ok(Some(other.map_or(Finding::Same, |(version, ..)| Finding::Parted(*version))))
     }
 
-    /// Begins to compare a peer that has these versions with us. False when no version is at both.
+    /// Starts a comparison with a peer that has versions `first..=last`. Returns false if there is no common
+    /// version.
     pub(crate) fn compare(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, first: Version, last: Version) -> bool {
         let now = cx.now.mono;
         if self.histories.is_asking(peer, now) {
@@ -178,7 +183,7 @@ impl Consensus {
         true
     }
 
-    /// An answer of somebody whom we compare with us. False when it is about something else.
+    /// Handles a sync message that belongs to a comparison. Returns false if it does not.
     pub(crate) fn take_compared(
         &mut self,
         cx: &mut Cx<'_>,
@@ -208,7 +213,7 @@ impl Consensus {
                 }
             }
             SyncOp::NoCookie => Finding::Unknown,
-            // Of a sync that was given up.
+            // Left over from an abandoned sync.
             SyncOp::Chunk | SyncOp::LastChunk => return Ok(true),
             SyncOp::CookieFull | SyncOp::CookieRecent | SyncOp::GetChunk => return Ok(false),
         };
@@ -216,7 +221,7 @@ impl Consensus {
         Ok(true)
     }
 
-    /// Acts on what has waited for a comparison.
+    /// Finishes a comparison and handles the messages held for it.
     fn compared(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: Finding) -> Result<(), Halt> {
         let Some(question) = self.histories.asked.remove(peer) else { return Ok(()) };
         self.note_finding(cx, peer, finding);
@@ -239,7 +244,7 @@ impl Consensus {
         }
     }
 
-    /// The answer to a probe, of a peer that was compared with us.
+    /// Handles a probe reply after the comparison with its sender.
     pub(crate) fn take_compared_reply(
         &mut self,
         cx: &mut Cx<'_>,
@@ -254,7 +259,7 @@ impl Consensus {
         }
     }
 
-    /// This version is another value at a peer.
+    /// Records and logs that a peer has a different value at `version`.
     pub(super) fn note_parted(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, version: Version) {
         if !self.histories.parted.insert(peer.clone()) {
             return;
@@ -262,7 +267,7 @@ impl Consensus {
         let who = self.members.rank_of(peer).and_then(|rank| self.members.monmap().name_of(rank));
         let who = who.map_or_else(|| peer.to_string(), |name| format!("mon.{name}"));
         let then = if self.view.is_some() {
-            "it cannot join this quorum until it has copied everything from a member; a monitor of ours does so by itself"
+            "it cannot join this quorum until it has copied everything from a member; moncluster does so automatically"
         } else {
             "the monitors that agree go on if they are a majority; if no majority agrees, choose whose changes to give up, run \
              `sync_force --yes-i-really-mean-it` at the admin sockets of those monitors, and restart them"
@@ -273,8 +278,8 @@ impl Consensus {
         );
     }
 
-    /// Nobody commits what the leader of a majority lacks: our past is older than that of this peer, from whom we have to copy
-    /// everything now.
+    /// Records that a peer is ahead of this leader and must be copied in full. Nothing commits without the leader
+    /// of a majority, so the local history must be the older one.
     pub(crate) fn note_overtaken(&mut self, cx: &mut Cx<'_>, name: &str) {
         self.histories.overtaken = true;
         let last = self.paxos.last_committed();
@@ -288,11 +293,11 @@ impl Consensus {
         );
     }
 
-    /// A peer with another past answers our probe. The quorum that stands is right, whatever we have: clients go on with
-    /// it. Without one nobody gives up anything, unless the administrator said who is to.
+    /// Handles a probe reply from a diverged peer. An existing quorum always wins, because clients are using it.
+    /// Without a quorum, no monitor discards its history unless the administrator forces a sync.
     fn meet_parted(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
-        let looks = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
-        if !looks || self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval) {
+        let is_probing = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
+        if !is_probing || self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval) {
             return Ok(());
         }
         let Ok(theirs) = self.members.other_map(&m.monmap) else { return Ok(()) };
@@ -309,7 +314,8 @@ impl Consensus {
                 m.name
             ),
         );
-        // Its map counts, even where ours is newer: what made that is given up, too.
+        // Use the peer's monmap even if the local one is newer: the commits that produced the local one are
+        // discarded too.
         if let Some(map) = theirs {
             self.install(cx, map, false)?;
             if self.leaving.is_some() {
@@ -323,8 +329,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// Whether a quorum stands with which we cannot agree, and none can ever stand with us. What one peer says of a quorum is
-    /// not enough: it may have got into one by mistake a moment ago, or be the only member of a map of long ago.
+    /// Whether a diverged quorum exists and no quorum can ever include this monitor. One peer's report of a quorum
+    /// is not enough: it may have just joined one by mistake, or be the only member of a very old monmap.
     fn is_outvoted(&self, theirs: &MonMap, m: &MMonProbe) -> bool {
         let outvoted_in = |map: &MonMap| {
             let parted = map.by_rank().filter(|(_, info)| self.histories.has_parted(&info.addrs));

@@ -1,4 +1,4 @@
-//! Learners: synced and followed, without a vote.
+//! Learners: monitors that sync and follow the leader without voting.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::cx::Cx;
 use crate::quorum::QuorumView;
 
 impl Consensus {
-    /// Whether we are to follow where the map does not hold us.
+    /// Whether this monitor is a learner, and so follows the leader without being in the monmap.
     pub(crate) fn is_learner(&self) -> bool {
         self.members.me().is_none()
             && (self.config.learner || self.learners.contains_key(&self.identity.name))
     }
 
-    /// Asks a leader to send us what it commits.
+    /// Subscribes to a leader's commits.
     pub(crate) fn follow(&mut self, cx: &mut Cx<'_>, leader: &AddrVec) {
         self.following = Some(leader.clone());
         self.send_follow(cx);
@@ -46,12 +46,12 @@ impl Consensus {
         }
     }
 
-    /// The leader that we follow tells its term.
+    /// Joins the term announced in a heartbeat from the followed leader.
     pub(super) fn learn_term(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &Heartbeat) {
         if self.following.as_ref() != Some(from) {
             return;
         }
-        // Stock monitors have no such message.
+        // ceph-mon never sends heartbeats.
         self.liveness.note_ours(from, true);
         if self.view.as_ref().is_some_and(|view| view.epoch == m.epoch) {
             return;

@@ -1,18 +1,18 @@
-//! The end of a membership, and of a membership of two.
+//! Removal of a monitor from the monmap, including from a monmap of two.
 //!
-//! The map that removes a member can be known to that member alone: it led, and the news did not get through. So it
-//! stays for a moment and shows the map until enough of those who stay have it. So does one that is started again
-//! after it was removed. Nor does it go before its clients have the answers that the leader owes them, if they come in
-//! that time: whoever asked it for its own removal would ask again elsewhere, and hear that there is no such monitor.
+//! The monmap that removes a member may be known only to that member, if it was the leader and its commit was lost.
+//! So it lingers and sends the monmap until enough of the remaining members have it. So does a monitor restarted
+//! after its removal. Within the same time limit it also waits for the leader's replies to its clients. Otherwise
+//! the client that requested the removal would retry elsewhere and get an error that the monitor does not exist.
 //!
-//! Of two members none can do without the other, not even to find out that it may from now on:
+//! With two members each needs the other for a quorum, even to learn that it no longer does:
 //! ```text
 //! a, b    a leads, both accept "a is removed", a knows that it is chosen and is gone for good
 //! b       has accepted it, goes by the map {a, b}, waits for the vote of a for ever
 //! ```
-//! But phase 1 under a map of two hears both. What either has accepted on its disk is taken up by every later leader,
-//! so nothing else can be chosen any more: the one that stays may commit it without asking. docs/internals/paxos.md has the
-//! argument.
+//! However, phase 1 with two members includes both. A value that either has accepted on disk is re-proposed by
+//! every later leader, so no other value can be chosen. The remaining member may therefore commit it alone. See
+//! docs/internals/paxos.md for the proof.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 
-/// A member that the map no longer holds, on its way out.
+/// State of a monitor that has been removed from the monmap and is about to exit.
 #[derive(Debug, Clone)]
 pub(crate) struct Leaving {
     until: Duration,
@@ -35,41 +35,41 @@ pub(crate) struct Leaving {
     informed: BTreeSet<Rank>,
 }
 
-/// What those who leave wait for before they are shown our map and values: the disk, with one write at a time for all
-/// of them. A write for each question would pile up where a disk takes as long as they take to ask again.
+/// Probe replies to removed monitors that wait for an fsync. One write at a time covers all of them: a write per
+/// probe would pile up on a disk whose latency reaches the probe interval.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MapHandover {
     write: Option<WriteId>,
-    /// Peers that have asked since that write began. It need not hold what is new since then.
+    /// Peers that probed after that write began. The write may not cover later changes.
     asked_since: BTreeSet<AddrVec>,
 }
 
-/// How long a removed member shows the new map at most.
+/// Maximum time for which a removed member keeps sending the new monmap.
 const LINGER: Duration = Duration::from_secs(5);
-/// How long a survivor waits for the other one to come back.
+/// How long the remaining member of two waits for the other to return.
 const SURVIVOR_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Consensus {
-    /// The map holds us no more, or another one does not either.
+    /// Starts to leave after removal from the monmap. If already leaving, restarts the count of informed members.
     pub(super) fn begin_to_leave(&mut self, cx: &mut Cx<'_>, source: &str) {
         if let Some(leaving) = &mut self.leaving {
-            // A member that had the map before this one need not have this one.
+            // A member that had the previous monmap may not have this one.
             leaving.informed.clear();
             return;
         }
-        cx.out.log(Level::Error, format!("{source} does not hold us any more"));
+        cx.out.log(Level::Error, format!("{source} no longer contains this monitor"));
         self.leaving = Some(Leaving { until: cx.now.mono + LINGER, informed: BTreeSet::new() });
     }
 
-    /// A peer has shown its map. Once enough of those who stay have ours, we are done.
+    /// Records that a peer has the new monmap. Halts once enough of the remaining members have it.
     pub(crate) fn note_informed(&mut self, rank: Option<Rank>) -> Result<(), Halt> {
         let Some(leaving) = &mut self.leaving else { return Ok(()) };
         leaving.informed.extend(rank);
         self.leave_if_done()
     }
 
-    /// Shows our map and how far our store is to one that has joined and is in the map no more. It goes once enough of
-    /// those who stay have both, so it is shown what a power cut leaves us.
+    /// Sends the monmap and the last committed version to a removed member, after an fsync. That member exits once
+    /// enough of the remaining members have both, so the reply must only report state that survives a power loss.
     pub(crate) fn show_on_disk(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
         self.handover.asked_since.insert(to.clone());
         match self.handover.write {
@@ -97,16 +97,16 @@ impl Consensus {
         Ok(())
     }
 
-    /// Whether the map holds us no more.
+    /// Whether this monitor has been removed from the monmap.
     #[must_use]
     pub fn is_leaving(&self) -> bool {
         self.leaving.is_some()
     }
 
-    /// Whether clients of ours wait for answers that the leader has still to give.
+    /// Records whether clients of this monitor are still waiting for replies from the leader.
     ///
     /// # Errors
-    /// When that was all that kept us.
+    /// [`Halt::Removed`], if only those replies were delaying the exit.
     pub fn owe_answers(&mut self, owed: bool) -> Result<(), Halt> {
         self.answers_owed = owed;
         self.leave_if_done()
@@ -127,14 +127,14 @@ impl Consensus {
         }
     }
 
-    /// When a removed member goes whoever has the map. Somebody who fills its store from ours may have nobody else to
-    /// fill it from.
+    /// Returns when a removed member exits even if its peers lack the new monmap. The deadline is extended while it
+    /// serves a store sync, because the requester may have no other provider.
     #[must_use]
     pub fn leaving_deadline(&self) -> Option<Duration> {
         self.leaving.as_ref().map(|leaving| leaving.until.max(self.provider.serves_until()))
     }
 
-    /// Commits what removes or replaces the other one of two, if that one does not come back.
+    /// Commits the value that removes or replaces the other member of two, if that member does not return.
     pub(super) fn tick_survivor(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         if self.survivor_deadline().is_none_or(|due| cx.now.mono < due) {
             return Ok(());
@@ -142,13 +142,14 @@ impl Consensus {
         let Some(accepted) = self.paxos.uncommitted() else { return Ok(()) };
         cx.out.log(
             Level::Warn,
-            format!("committing {} alone: it takes the only other member out of the map", accepted.version),
+            format!("committing {} alone: it removes the only other member from the monmap", accepted.version),
         );
         self.paxos.learn(cx, &[(accepted.version, accepted.value)].into())?;
         self.run_until_idle(cx)
     }
 
-    /// When a survivor of two may go on alone. A stock monitor may read under its lease meanwhile.
+    /// Returns when the remaining member of two may continue alone. Until then a ceph-mon may serve reads under its
+    /// lease.
     pub(super) fn survivor_deadline(&self) -> Option<Duration> {
         let out = self.role == Role::Probing && !self.exited && !self.marks.must_sync();
         let (Some(since), Some(me), true) = (self.outside_since, self.members.me(), out) else { return None };
@@ -156,10 +157,10 @@ impl Consensus {
             return None;
         }
         let map = self.paxos.accepted_map()?;
-        let ours = self.members.monmap();
-        let stays = |rank| ours.name_of(rank).is_some_and(|name| map.rank_of(name).is_some());
+        let current = self.members.monmap();
+        let stays = |rank| current.name_of(rank).is_some_and(|name| map.rank_of(name).is_some());
         let (_, other) = self.members.others().find(|(rank, _)| !stays(*rank))?;
-        if map.epoch != ours.epoch.next() || !stays(me) {
+        if map.epoch != current.epoch.next() || !stays(me) {
             return None;
         }
         let leases = self.config.lease_ack_timeout + self.config.lease;

@@ -1,4 +1,4 @@
-//! The monmap with our place in it.
+//! The monmap and this monitor's rank in it.
 
 use bytes::Bytes;
 use mon_types::addr::AddrVec;
@@ -8,11 +8,11 @@ use mon_types::monmap::{MonInfo, MonMap};
 
 use crate::config::Identity;
 
-/// The members, as far as we know.
+/// The known members of the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Members {
     monmap: MonMap,
-    /// The map as it goes into messages.
+    /// The monmap as encoded in messages.
     encoded: Bytes,
     me: Option<Rank>,
 }
@@ -27,20 +27,20 @@ impl Members {
         &self.monmap
     }
 
-    /// The map's byte form.
+    /// Returns the encoded monmap.
     pub(crate) fn encoded(&self) -> &Bytes {
         &self.encoded
     }
 
-    /// The map in a peer's message if it is another than ours. Most say what we know.
+    /// Decodes the monmap in a peer's message, or returns `None` in the common case that it equals the local one.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// When the monmap cannot be decoded.
     pub(crate) fn other_map(&self, bytes: &Bytes) -> Result<Option<MonMap>, DecodeError> {
         if *bytes == self.encoded { Ok(None) } else { MonMap::from_bytes(bytes).map(Some) }
     }
 
-    /// Our rank; none when the map does not hold us.
+    /// Returns this monitor's rank, or `None` if it is not in the monmap.
     pub(crate) fn me(&self) -> Option<Rank> {
         self.me
     }
@@ -61,7 +61,7 @@ impl Members {
         self.monmap.addrs_of(rank)
     }
 
-    /// Everybody but us.
+    /// Returns all members except this monitor.
     pub(crate) fn others(&self) -> impl Iterator<Item = (Rank, &MonInfo)> {
         self.monmap.by_rank().filter(|(rank, _)| Some(*rank) != self.me)
     }

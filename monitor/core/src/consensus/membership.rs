@@ -1,4 +1,4 @@
-//! Which monmap we go by, and what a change of it means for us.
+//! Loading the monmap and reacting to monmap changes.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 
-/// The newest map that we have, and whether the cluster made it: the committed one, what a sync left, that of
-/// mkfs; an empty one for a monitor that knows no more than addresses to probe.
+/// Loads the newest monmap, and returns whether it came from the cluster. The sources are the committed monmap, the
+/// one saved by a sync, and the one from mkfs. A monitor that only has addresses to probe gets an empty monmap.
 pub(super) fn load_monmap(
     identity: &Identity,
     marks: &SyncMarks,
@@ -56,7 +56,7 @@ fn decode(prefix: &str, key: &str, bytes: &[u8]) -> Result<MonMap, StoreError> {
     MonMap::from_bytes(bytes).map_err(|error| StoreError::undecodable(prefix, key, &error))
 }
 
-/// The map may demand more than we are.
+/// Checks that this monitor has the release and features that the monmap requires.
 pub(super) fn check_release(identity: &Identity, map: &MonMap) -> Result<(), Halt> {
     if map.min_mon_release > identity.release.number() {
         return Err(Halt::FeaturesMissing(format!("release {} or newer", map.min_mon_release)));
@@ -68,7 +68,7 @@ pub(super) fn check_release(identity: &Identity, map: &MonMap) -> Result<(), Hal
     Ok(())
 }
 
-/// A map of the cluster may show that the presented release would raise the cluster's by accident, or too far.
+/// Checks that the presented release would not raise the cluster's release by accident, or by too many releases.
 fn check_release_step(identity: &Identity, follows: bool, map: &MonMap) -> Result<(), Halt> {
     let (cluster, presented) = (map.min_mon_release, identity.release.number());
     let is_known = map.epoch > MapEpoch(0) && cluster.0 > 0;
@@ -76,8 +76,9 @@ fn check_release_step(identity: &Identity, follows: bool, map: &MonMap) -> Resul
     if is_known && !fits { Err(Halt::ReleaseMismatch(cluster)) } else { Ok(()) }
 }
 
-/// The map may have our address as that of another monitor, whose host was given a new name, say. We would take its place
-/// with an empty store, and might even lead from there. One that has been in a quorum is known to its peers by its address.
+/// Checks that the monmap does not assign this address to another monitor, for example after a host was renamed.
+/// This monitor would take that one's place with an empty store, and might even lead. A monitor that has been in a
+/// quorum is exempt, because its peers know it by address.
 pub(super) fn check_name(identity: &Identity, joined: bool, map: &MonMap) -> Result<(), Halt> {
     let holder = map.rank_of_addrs(&identity.addrs).and_then(|rank| map.name_of(rank));
     match holder {
@@ -93,10 +94,10 @@ pub(super) fn check_name(identity: &Identity, joined: bool, map: &MonMap) -> Res
 }
 
 impl Consensus {
-    /// The services have read the store: this is the committed map, and these follow without a vote.
+    /// Applies the committed monmap and the learners, as the services have read them from the store.
     ///
     /// # Errors
-    /// When the map no longer holds us, or demands what we lack.
+    /// When this monitor has been removed, or lacks a release or feature that the monmap requires.
     pub fn set_monmap(
         &mut self,
         cx: &mut Cx<'_>,
@@ -118,7 +119,7 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// The map that a peer showed need not be kept once our store has it, or a newer one.
+    /// Drops the monmap saved from a peer once the store has that epoch or a newer one.
     fn review_latest_monmap(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(bytes) = self.marks.latest_monmap.as_ref().filter(|_| !self.marks.must_sync()) else {
             return Ok(());
@@ -133,9 +134,9 @@ impl Consensus {
         Ok(())
     }
 
-    /// A map that a peer showed: newer, or the first that we see of a cluster that we are to join.
+    /// Adopts a peer's monmap: a newer one, or the first one seen of the cluster being joined.
     pub(crate) fn adopt(&mut self, cx: &mut Cx<'_>, map: MonMap) -> Result<(), Halt> {
-        cx.out.log(Level::Info, format!("taking over monmap epoch {} from a peer", map.epoch));
+        cx.out.log(Level::Info, format!("adopting monmap epoch {} from a peer", map.epoch));
         let mut write = Transaction::new();
         self.marks.note_monmap(&mut write, map.to_bytes());
         cx.out.persist(write, true);
@@ -149,17 +150,17 @@ impl Consensus {
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));
         self.map_from_cluster = true;
         self.tell_if_moved(cx, &before);
-        // Started as a learner or not: who has voted is a learner only if the cluster says so.
+        // Regardless of its start options, a former voter is a learner only if the cluster lists it as one.
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {
             self.leaving = None;
         } else if self.joined && (before.me().is_some() || self.leaving.is_some()) {
-            // A peer's word is enough: it has the map from a majority.
+            // One peer's monmap is enough, because a majority committed it.
             let source = if from_store { "the committed monmap" } else { "a peer's newer monmap" };
             self.begin_to_leave(cx, source);
         }
         let moved = before.monmap().ranks != self.members.monmap().ranks;
         self.elector.scores.set_ranks(self.members.me(), self.members.size(), moved);
-        // On the way out the sessions stay: what was sent in them should still arrive.
+        // Keep the sessions while leaving, so that messages already sent still arrive.
         if before.me() != self.members.me() && self.leaving.is_none() {
             self.publish_under_new_rank(cx);
         } else {
@@ -168,7 +169,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// We listen where the map had us when we started. The others look for us where it has us now.
+    /// Warns if the monmap has moved this monitor: it still listens on the old address, while peers connect to the
+    /// new one.
     fn tell_if_moved(&self, cx: &mut Cx<'_>, before: &Members) {
         let (name, here) = (&self.identity.name, &self.identity.addrs);
         let place =
@@ -187,21 +189,21 @@ impl Consensus {
         }
     }
 
-    /// Voters and strategy decide elections: a change of them ends the term. Anything else in the map does not,
-    /// unless a stock monitor is with us, which starts over at any change.
+    /// Ends the term if the voters or the election strategy changed. Other monmap changes end it only in a quorum
+    /// with a ceph-mon, which bootstraps on every change.
     fn react_to_map(&mut self, cx: &mut Cx<'_>, before: &Members) -> Result<(), Halt> {
         let (old, new) = (before.monmap(), self.members.monmap());
         let same = old.ranks == new.ranks
             && old.strategy == new.strategy
             && old.ranks.iter().all(|name| old.is_barred(name) == new.is_barred(name))
             && old.by_rank().zip(new.by_rank()).all(|((_, a), (_, b))| a.addrs == b.addrs);
-        let stock = self.view.as_ref().is_some_and(|view| !view.all_ours);
-        if same && !stock {
+        let has_ceph_mon = self.view.as_ref().is_some_and(|view| !view.all_ours);
+        if same && !has_ceph_mon {
             return Ok(());
         }
         match self.role {
-            Role::Leader if !stock && self.members.me().is_some() && self.members.size() > 1 => {
-                // At once; the peons probe meanwhile, and join when they hear from us.
+            Role::Leader if !has_ceph_mon && self.members.me().is_some() && self.members.size() > 1 => {
+                // Start the election at once. The peons probe meanwhile, and join when they receive the proposal.
                 self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
                 Ok(())
             }
@@ -212,17 +214,18 @@ impl Consensus {
         }
     }
 
-    /// We have got into a quorum or out of it, or somebody outside of the map is gone: the sessions to keep may be
-    /// others.
+    /// Updates the peer sessions after joining or leaving a quorum, or after a peer outside the monmap has
+    /// disconnected.
     pub(crate) fn review_extra_peers(&mut self, cx: &mut Cx<'_>) {
         if !self.extra_peers.is_empty() {
             self.publish_peers(cx);
         }
     }
 
-    /// Stock monitors know us by the rank that our session with them began with, so it must be made anew. Ours go by the
-    /// address: a session that closed would look like a death, and the election that lets us in would not wait for us.
-    /// A peer that has reconnected since its last election message may be a ceph-mon by now.
+    /// Updates the peer sessions after a rank change. ceph-mon identifies a peer by the rank at session start, so
+    /// its session is reopened. moncluster uses the address, and its session is kept: a close would look like a
+    /// crash, and the next election would not wait for this monitor. A peer that has reconnected since its last
+    /// election message may be a ceph-mon by now.
     pub(crate) fn publish_under_new_rank(&mut self, cx: &mut Cx<'_>) {
         self.publish_peers(cx);
         for peer in self.peers().into_iter().filter(|peer| !self.liveness.is_certainly_ours(peer)) {
@@ -230,22 +233,22 @@ impl Consensus {
         }
     }
 
-    /// Tells the daemon with whom to keep sessions.
+    /// Notifies the daemon of the peers to keep sessions with.
     pub(crate) fn publish_peers(&self, cx: &mut Cx<'_>) {
         cx.out.push(Effect::Peers { rank: self.members.me(), peers: self.peers() });
     }
 
-    /// With whom we keep sessions.
+    /// Returns the peers to keep sessions with.
     fn peers(&self) -> Vec<AddrVec> {
-        let ours = self.identity.addrs.clone();
+        let own_addrs = self.identity.addrs.clone();
         let mut peers: Vec<AddrVec> = self.members.others().map(|(_, info)| info.addrs.clone()).collect();
-        // In a quorum we look for nobody: of those outside of the map, only who is connected already counts.
+        // In a quorum, peers outside the monmap are kept only if already connected.
         let settled = self.view.is_some();
         let extra = self.extra_peers.iter().filter(|peer| !settled || self.liveness.is_connected(peer));
-        // It may be one that came by itself, and that a map of long ago does not know.
+        // The provider may have connected by itself and be missing from a very old monmap.
         let provider = self.sync.as_ref().map(Requester::provider);
         for addrs in extra.chain(self.learners.values()).chain(provider) {
-            if *addrs != ours && self.members.rank_of(addrs).is_none() && !peers.contains(addrs) {
+            if *addrs != own_addrs && self.members.rank_of(addrs).is_none() && !peers.contains(addrs) {
                 peers.push(addrs.clone());
             }
         }

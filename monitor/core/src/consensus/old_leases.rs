@@ -1,11 +1,13 @@
-//! Members that may still read under a lease of an earlier quorum with a stock monitor.
+//! Leases that may remain from an earlier quorum with a ceph-mon.
 //!
-//! A member that an election leaves out goes on answering under its lease, and a stock leader renews its own until it
-//! misses acknowledgements. So a new leader commits nothing until such leases have ended, see [`crate::consensus::paxos::hold`].
+//! A member left out of an election keeps serving reads under its lease, and a ceph-mon leader renews its own lease
+//! until it misses acks. So a new leader commits nothing until such leases have expired (see
+//! `paxos/lease_wait.rs`).
 //!
-//! There is something to wait for if a stock monitor votes, or one of ours that was in a quorum with one. It writes that
-//! down before anybody has a lease, and strikes it out when all leases that it had a part in have ended. Whoever
-//! has a lease has it from a majority, of which one at least votes for the new leader: so somebody knows.
+//! The wait is needed if a voter is a ceph-mon, or a moncluster monitor that was in a quorum with one. The latter
+//! persists a marker before any lease is granted, and erases it once all leases of that quorum have expired. Every
+//! lease comes from a majority, and at least one member of that majority votes for the new leader, so the leader
+//! always finds out.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,12 +23,12 @@ use crate::effect::Halt;
 
 const KEY: (&str, &str) = ("monitor", "leases_about");
 
-/// What we know of leases that others may have.
+/// Tracks whether other monitors may still hold leases.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldLeases {
-    /// Whether there may be any that we had a part in; on disk, too.
+    /// Whether a lease from a quorum that included this monitor may still be valid. Also persisted.
     may_be_held: bool,
-    /// When all of them have ended; none while more are given.
+    /// When all such leases have expired; `None` while leases are still being granted.
     forget_at: Option<Duration>,
 }
 
@@ -35,16 +37,17 @@ impl OldLeases {
         Ok(Self { may_be_held: store.read(KEY.0, KEY.1)?.is_some(), forget_at: None })
     }
 
-    /// What we say as a voter.
+    /// Returns the flag that this monitor reports in its election acks.
     pub(crate) fn may_be_held(&self) -> bool {
         self.may_be_held
     }
 }
 
 impl Consensus {
-    /// The members that a new leader must wait for; `may_be_held` if a voter knows of leases.
+    /// Returns the members whose leases a new leader must wait out. `may_be_held` is true if any voter knows of
+    /// leases.
     pub(crate) fn lease_holders(&self, term: &Term, may_be_held: bool) -> BTreeSet<AddrVec> {
-        // Under the first map nobody has read anything.
+        // No reads are served before the first monmap is committed.
         if !may_be_held || self.members.monmap().epoch == MapEpoch(0) {
             return BTreeSet::new();
         }
@@ -52,7 +55,8 @@ impl Consensus {
         missing.map(|(_, addrs)| addrs.clone()).collect()
     }
 
-    /// A peer's host refuses connections. If that shows that its process has ended, it reads nothing any more.
+    /// Handles a refused connection to a peer. If it proves that the process has exited, the peer's lease no longer
+    /// matters.
     pub(crate) fn review_lease_holder(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         match self.paxos.lease_wait_since() {
             Some(since) if self.liveness.has_ended_since(peer, since) => {
@@ -62,8 +66,8 @@ impl Consensus {
         }
     }
 
-    /// A quorum in which leases are given begins, and we are in it. Whoever promises anything in this term syncs that,
-    /// and this with it.
+    /// Writes the lease marker on joining a quorum that grants leases. The fsync of the first promise in the term
+    /// also covers it.
     pub(crate) fn expect_leases(&mut self, cx: &mut Cx<'_>) {
         self.old_leases.forget_at = None;
         if !self.old_leases.may_be_held {
@@ -74,7 +78,7 @@ impl Consensus {
         }
     }
 
-    /// Forgets leases that have ended since we left the quorum that gave them.
+    /// Erases the lease marker once the leases of the last such quorum have expired.
     pub(crate) fn tick_old_leases(&mut self, cx: &mut Cx<'_>) {
         let given = self.view.as_ref().is_some_and(|view| !view.all_ours);
         if !self.old_leases.may_be_held || given {

@@ -10,9 +10,9 @@
 //!                                        one accept
 //! ```
 //!
-//! The leader's BEGIN leaves before its own disk has the value; its own acceptance counts once the disk has it.
-//! What makes a value chosen is in [`requirement`], what makes a read current in [`read_index`] (among our own)
-//! and [`lease`] (beside stock monitors). docs/internals/paxos.md argues why.
+//! The leader sends BEGIN before the value is on its own disk. Its own accept counts once the value is durable.
+//! [`requirement`] defines when a value is chosen. [`read_index`] (moncluster-only quorums) and [`lease`] (quorums
+//! with a ceph-mon) keep reads up to date. See docs/internals/paxos.md for the proof.
 
 mod begin;
 mod collect;
@@ -53,22 +53,22 @@ use log::Log;
 use read_index::Reads;
 use requirement::Requirement;
 
-/// What Paxos tells the consensus around it.
+/// An event from Paxos to `Consensus`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum PaxosEvent {
     /// The store view shows everything up to this version.
     Committed(Version),
-    /// As asked by this number, the store view is current.
+    /// The store view is up to date for this read request.
     ReadReady(ReadId),
-    /// This term cannot go on: find the others again.
+    /// The term cannot continue: go back to probing.
     Bootstrap(String),
     /// The leader has been silent for too long.
     LeaderSilent,
-    /// A peon of ours has been silent for too long, or the leader counts us out.
+    /// A moncluster peon has been silent for too long.
     PeonSilent(Rank),
-    /// The leader no longer counts us in.
+    /// The leader has dropped this monitor from the quorum.
     CountedOut,
-    /// The leader says that the quorum is this now.
+    /// The leader announced a new set of quorum members.
     QuorumIs(BTreeSet<Rank>),
 }
 
@@ -80,11 +80,12 @@ pub(crate) struct Paxos {
     term: Option<Term>,
     phase: Phase,
     writes: VecDeque<(WriteId, Write)>,
-    /// What answers must wait for: the last promise or acceptance that went to disk.
+    /// The write of the last promise or accept. Replies must wait for it.
     last_sync: Option<WriteId>,
     /// The write of the last promise alone.
     promise_write: Option<WriteId>,
-    /// The election epoch that we promised `accepted_pn` in, to tell a repeated collect from another's.
+    /// The election epoch in which `accepted_pn` was promised, to distinguish a repeated collect from another
+    /// leader's.
     promised_in: Option<(mon_types::id::Epoch, Pn)>,
     lease: Lease,
     lease_holders: LeaseHolders,
@@ -93,27 +94,27 @@ pub(crate) struct Paxos {
     reads: Reads,
     heartbeats: Heartbeats,
     followers: Followers,
-    /// Peons that have asked for commits without their value, since they last may have missed one.
+    /// Peons that have requested commits without the value since they last may have missed a message.
     takes_short: BTreeSet<Rank>,
-    /// Goes into the first value of a term.
+    /// Changes to add to the first value of the term.
     first_value_extra: Option<Transaction>,
-    /// Whether this leader's values of earlier terms are settled: from here on it may answer reads.
+    /// Whether this leader has finished recovering the values of earlier terms, and so may serve reads.
     settled: bool,
     events: Vec<PaxosEvent>,
 }
 
-/// Where we are in the protocol.
+/// The current protocol phase.
 #[derive(Debug, Clone)]
 enum Phase {
     /// In no quorum.
     Idle,
     /// Leader, phase 1.
     Recovering(Collect),
-    /// Leader, phase 1 is over, and others may still read what was before.
+    /// Leader, phase 1 is done, waiting for old leases to expire.
     AwaitingLeases(Phase1Result),
     /// Leader, phase 2.
     Proposing(Proposal),
-    /// Leader, what is committed is on its way into the store.
+    /// Leader, committed values are being written to the store.
     Applying,
     /// Leader, nothing in flight.
     Active,
@@ -121,7 +122,7 @@ enum Phase {
     Following,
 }
 
-/// A value on its way to being chosen.
+/// A proposed value that is not yet chosen.
 #[derive(Debug, Clone)]
 struct Proposal {
     version: Version,
@@ -129,12 +130,12 @@ struct Proposal {
     value: Bytes,
     accepted: BTreeSet<Rank>,
     requirement: Requirement,
-    /// When begin went out first, and last.
+    /// When BEGIN was first and last sent.
     since: Duration,
     sent: Duration,
 }
 
-/// What a write was for.
+/// The purpose of a store write.
 #[derive(Debug, Clone, Copy)]
 enum Write {
     Promise(Pn),
@@ -147,7 +148,7 @@ impl Paxos {
         Ok(Self::new(config, Log::load(store)?))
     }
 
-    /// Without values: a sync left the store half filled. The promises in it still hold.
+    /// Loads only the promises, for a store left incomplete by a sync. They are still binding.
     pub(crate) fn blank(config: Config, store: &dyn KvRead) -> Result<Self, StoreError> {
         Ok(Self::new(config, Log::load_promises(store)?))
     }
@@ -179,35 +180,35 @@ impl Paxos {
         }
     }
 
-    /// Forgets what is in memory: the store was replaced by a sync.
+    /// Reloads the log after a sync has replaced the store.
     pub(crate) fn reload(&mut self, store: &dyn KvRead) -> Result<(), StoreError> {
         self.log = Log::load(store)?;
         self.writes.clear();
         Ok(())
     }
 
-    /// What we accepted and do not know to be decided.
+    /// Returns the accepted value that is not known to be chosen.
     pub(crate) fn uncommitted(&self) -> Option<log::Uncommitted> {
         self.log.uncommitted().cloned()
     }
 
-    /// The monmap in what we accepted, if that changes the map.
+    /// Returns the monmap in the uncommitted value, if it contains one.
     pub(crate) fn accepted_map(&self) -> Option<mon_types::monmap::MonMap> {
         begin::map_in(&Transaction::from_bytes(&self.log.uncommitted()?.value).ok()?)
     }
 
-    /// Whether all promises and acceptances are on disk.
+    /// Whether all promises and accepts are on disk.
     pub(crate) fn is_on_disk(&self) -> bool {
         self.writes.iter().all(|(_, what)| matches!(what, Write::Commit(_)))
     }
 
-    /// The promises, to be put back after the store was wiped, and nothing else any more.
+    /// Clears the log, and returns the transaction that restores the promises after the store is wiped.
     pub(crate) fn wipe(&mut self) -> Transaction {
         self.writes.clear();
         self.log.wipe()
     }
 
-    /// Committed values from `from` on, for a peer that lacks them.
+    /// Returns the committed values starting at `from`, for a peer that lacks them.
     pub(crate) fn values(
         &self,
         store: &dyn KvRead,
@@ -217,7 +218,7 @@ impl Paxos {
         self.log.values(store, from, bytes_max)
     }
 
-    /// The first of a peer's committed values that is another one here.
+    /// Returns the first version at which a peer's committed value differs from the local one.
     pub(crate) fn first_other(
         &self,
         store: &dyn KvRead,
@@ -226,7 +227,7 @@ impl Paxos {
         self.log.first_other(store, theirs)
     }
 
-    /// Takes over committed values that a peer has sent.
+    /// Stores committed values received from a peer.
     pub(crate) fn learn(&mut self, cx: &mut Cx<'_>, values: &BTreeMap<Version, Bytes>) -> Result<(), Halt> {
         self.store_values(cx, values)
     }
@@ -239,12 +240,12 @@ impl Paxos {
         self.log.last()
     }
 
-    /// The newest version that the store view is known to show.
+    /// Returns the newest version known to be visible in the store view.
     pub(crate) fn applied(&self) -> Version {
         self.log.applied()
     }
 
-    /// Ceph's word for the state, as `mon_status` and `sync status` show it.
+    /// Returns Ceph's name for the state, as `mon_status` and `sync status` show it.
     pub(crate) fn state_name(&self) -> &'static str {
         match &self.phase {
             Phase::Idle => "shutdown",
@@ -265,7 +266,7 @@ impl Paxos {
         matches!(self.phase, Phase::Active)
     }
 
-    /// The version that a leader offers to its quorum, until a majority has it.
+    /// Returns the version that the leader has proposed, until a majority has accepted it.
     pub(crate) fn in_flight(&self) -> Option<Version> {
         match &self.phase {
             Phase::Proposing(proposal) => Some(proposal.version),
@@ -282,8 +283,8 @@ impl Paxos {
         )
     }
 
-    /// Takes the leader's place in a new term. `first_value_extra` goes in front of the first value, `after` is the
-    /// write of the epoch, before which nothing of this term may be heard.
+    /// Starts a term as the leader. `first_value_extra` is added to the first value. `readers` are the monitors
+    /// that may still hold a lease.
     pub(crate) fn lead(
         &mut self,
         cx: &mut Cx<'_>,
@@ -299,7 +300,7 @@ impl Paxos {
         self.collect(cx, Pn(0))
     }
 
-    /// Takes a peon's place, or a learner's.
+    /// Starts a term as a peon or learner.
     pub(crate) fn follow(&mut self, cx: &mut Cx<'_>, term: Term) {
         self.stop();
         self.heartbeats.start(cx.now.mono, std::iter::empty());
@@ -308,7 +309,7 @@ impl Paxos {
         self.phase = Phase::Following;
     }
 
-    /// Ends the term. Reads that wait are dropped; writes on their way still reach the store.
+    /// Ends the term. Pending reads are dropped, and pending writes still reach the store.
     pub(crate) fn stop(&mut self) {
         self.term = None;
         self.phase = Phase::Idle;
@@ -321,7 +322,7 @@ impl Paxos {
         self.takes_short.clear();
     }
 
-    /// A Paxos message of the current epoch.
+    /// Handles a Paxos message of the current epoch.
     pub(crate) fn handle(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonPaxos) -> Result<(), Halt> {
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
@@ -342,13 +343,13 @@ impl Paxos {
                 Ok(())
             }
             _ => {
-                cx.out.log(Level::Debug, format!("paxos {:?} from {from} does not fit this term", m.op));
+                cx.out.log(Level::Debug, format!("paxos {:?} from {from} is unexpected in this term", m.op));
                 Ok(())
             }
         }
     }
 
-    /// Writes up to `id` are in the store.
+    /// Handles the completion of all store writes up to `id`.
     pub(crate) fn persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
         while let Some((write, what)) = self.writes.front().copied() {
             if write > id {
@@ -364,7 +365,7 @@ impl Paxos {
         Ok(())
     }
 
-    /// Does what time demands.
+    /// Handles timeouts and periodic work.
     pub(crate) fn tick(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.tick_lease_wait(cx)?;
         match self.term.as_ref().map(|term| (term.rule, term.is_leader())) {
@@ -376,7 +377,7 @@ impl Paxos {
         }
     }
 
-    /// When `tick` is due.
+    /// Returns when `tick` is next due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         match self.term.as_ref()?.rule {
             Rule::Majority => self.heartbeat_deadline(),
@@ -387,7 +388,7 @@ impl Paxos {
         .min()
     }
 
-    /// A message of this term with the fields that all carry.
+    /// Builds a message of this term with the common fields set.
     fn message(&self, cx: &Cx<'_>, op: PaxosOp) -> Option<MMonPaxos> {
         let mut m = MMonPaxos::new(self.term.as_ref()?.epoch, op);
         m.first_committed = self.log.first();
@@ -405,9 +406,10 @@ impl Paxos {
     }
 
     fn persist(&mut self, cx: &mut Cx<'_>, write: Transaction, what: Write) -> WriteId {
-        // A removed member stops soon, and cannot tell those who stay of it a second time.
-        let shown = changes_monmap(&write) && !bug::is_on(Bug::MonmapNotSynced);
-        let sync = !matches!(what, Write::Commit(_)) || shown;
+        // Fsync monmap commits: a removed member exits soon and cannot send the commit to the remaining members
+        // again.
+        let is_monmap_change = changes_monmap(&write) && !bug::is_on(Bug::MonmapNotSynced);
+        let sync = !matches!(what, Write::Commit(_)) || is_monmap_change;
         let id = cx.out.persist(write, sync);
         if sync {
             self.last_sync = Some(id);

@@ -1,8 +1,8 @@
-//! Which peers live, as far as connections, messages and silence tell.
+//! Peer liveness, inferred from connections, messages and silence.
 //!
-//! Everybody pings everybody once a second while connected (`MMonPing`, which stock peers answer and count in
-//! their connection scores). What is known here only decides for whom an election waits; it is never a
-//! reason to believe something about data.
+//! Every monitor pings each connected peer once a second (`MMonPing`, which ceph-mon answers and counts in its
+//! connection scores). Liveness only determines which members an election waits for. Data safety never depends on
+//! it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 
-/// What is known of all peers.
+/// Liveness state of all peers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Liveness {
     peers: BTreeMap<AddrVec, Peer>,
@@ -20,22 +20,23 @@ pub(crate) struct Liveness {
 #[derive(Debug, Default, Clone, Copy)]
 struct Peer {
     connected: bool,
-    /// Its connection closed, or it refuses one.
+    /// Whether the connection closed or was refused.
     down: bool,
     heard: Option<Duration>,
-    /// Its connection closed while it was talking, which a silent one does by itself.
+    /// Whether the connection closed while the peer was active. A silent connection closes by timeout anyway.
     broke_off: bool,
-    /// When its host last said that nobody listens there.
+    /// When the peer's host last refused a connection.
     refused_at: Option<Duration>,
-    /// It was silent although it should have spoken (a leader, a peon).
+    /// Whether the peer, as leader or peon, missed its heartbeat timeout.
     suspect: bool,
-    /// Whether something waits in its session for a connection already.
+    /// Whether a message is already queued in the session, waiting for a connection.
     knocked: bool,
-    /// Whether its last election message had our peer info.
+    /// Whether the peer's last election message contained moncluster peer info.
     ours: Option<bool>,
-    /// Whether `ours` was learned over the present connection. Otherwise another program may run at its address now.
+    /// Whether `is_moncluster` was learned on the current connection. Otherwise another program may run at that
+    /// address now.
     is_ours_current: bool,
-    /// What the session with it can do.
+    /// The features of the session.
     features: Option<Features>,
 }
 
@@ -56,7 +57,7 @@ impl Liveness {
         );
     }
 
-    /// Its connection closed or it cannot be reached; `refused` if its host refuses a new connection.
+    /// Records that a peer's connection closed or failed. `refused` means that its host refused a new connection.
     pub(crate) fn down(&mut self, addrs: &AddrVec, now: Duration, refused: bool) {
         let talking = self.silence_max * 3 / 4;
         let peer = self.peers.entry(addrs.clone()).or_default();
@@ -98,7 +99,7 @@ impl Liveness {
         self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(true))
     }
 
-    /// Whether it is known to be a stock monitor; one that has not spoken yet is not.
+    /// Whether the peer is known to be a ceph-mon. False until it has sent an election message.
     pub(crate) fn is_stock(&self, addrs: &AddrVec) -> bool {
         self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(false))
     }
@@ -107,33 +108,33 @@ impl Liveness {
         self.peers.get(addrs).is_some_and(|peer| peer.connected && !peer.down)
     }
 
-    /// Whether what is sent to it arrives soon. A connection that has been silent for long may still come back, with all
-    /// that was sent in it: it must not gather what nobody wants to hear by then.
+    /// Whether a message to the peer is likely to arrive soon. A long-silent connection may still recover and
+    /// deliver everything queued in it, so it must not accumulate stale messages.
     pub(crate) fn is_reached(&self, addrs: &AddrVec, now: Duration) -> bool {
-        let patience = self.silence_max * 15;
+        let timeout = self.silence_max * 15;
         let heard = self.peers.get(addrs).and_then(|peer| peer.heard);
-        self.is_connected(addrs) && heard.is_some_and(|heard| now < heard + patience)
+        self.is_connected(addrs) && heard.is_some_and(|heard| now < heard + timeout)
     }
 
-    /// Whether its process was not there at some time after `since`: it closed its connection while it was talking, and
-    /// then its host refused another. Either alone does not tell: devices in between close connections, and refuse them.
+    /// Whether the peer's process was down at some time after `since`: its active connection closed, and then its
+    /// host refused a new one. Neither alone is proof, because middleboxes also close and refuse connections.
     pub(crate) fn has_ended_since(&self, addrs: &AddrVec, since: Duration) -> bool {
         self.peers.get(addrs).is_some_and(|peer| peer.broke_off && peer.refused_at >= Some(since))
     }
 
-    /// Whether there is reason to believe that it is dead, paused or cut off.
+    /// Whether the peer appears to be dead, paused or partitioned.
     pub(crate) fn is_dead(&self, addrs: &AddrVec, now: Duration) -> bool {
         self.peers.get(addrs).is_some_and(|peer| {
             peer.down || peer.suspect || peer.heard.is_some_and(|heard| now >= heard + self.silence_max)
         })
     }
 
-    /// The wire features that a peer and we both have, by its session.
+    /// Returns the wire features negotiated with the peer.
     pub(crate) fn features(&self, addrs: &AddrVec) -> Option<Features> {
         self.peers.get(addrs).and_then(|peer| peer.features)
     }
 
-    /// Whether a message to it may be queued: one is enough while it is not reached.
+    /// Whether a message to the peer may be queued. Only one is queued while the peer is unreachable.
     pub(crate) fn may_knock(&mut self, addrs: &AddrVec, now: Duration) -> bool {
         let reached = self.is_reached(addrs, now);
         let peer = self.peers.entry(addrs.clone()).or_default();
@@ -176,9 +177,10 @@ mod tests {
         assert!(liveness.may_knock(&a, sec(107)) && !liveness.may_knock(&a, sec(107)));
     }
 
-    /// After half an hour of cuts, each session brought thousands of old pings and probes (simulator, seed 40857).
+    /// After half an hour of partitions, each session delivered thousands of old pings and probes (simulator, seed
+    /// 40857).
     #[test]
-    fn one_that_is_silent_for_long_is_knocked_for_once() {
+    fn only_one_message_is_queued_for_a_long_silent_peer() {
         let (a, sec) = (AddrVec::msgr2("10.0.0.1:3300".parse().unwrap()), Duration::from_secs);
         let mut liveness = Liveness::new(sec(2));
         liveness.connected(&a, sec(0), Features(1));

@@ -1,4 +1,4 @@
-//! Everybody pings everybody that it is connected to: for liveness, and for stock peers' connection scores.
+//! Pings between all connected monitors, for liveness and for the connection scores of ceph-mon peers.
 
 use std::time::Duration;
 
@@ -39,9 +39,10 @@ impl Consensus {
         self.tick_disks(cx)
     }
 
-    /// Not once we are removed: our sessions still show the rank that we had, and a stock monitor of 18 looks it up in
-    /// the new map unchecked, and ends (seen: `MonMap::get_addrs`, by `Elector::begin_peer_ping`). It may have that map
-    /// before us, but nobody has it before we have accepted it.
+    /// Whether it is safe to ping a peer. It is not after this monitor's removal: its sessions still carry the old
+    /// rank, and ceph-mon 18 looks that up in the new monmap without a check and crashes (observed in
+    /// `MonMap::get_addrs`, called by `Elector::begin_peer_ping`). The peer may commit that monmap first, but never
+    /// before this monitor has accepted it.
     fn may_ping(&self, peer: &AddrVec) -> bool {
         let keeps_rank = || {
             let next = self.paxos.accepted_map().map(|map| Members::new(map, &self.identity).me());
@@ -72,7 +73,7 @@ impl Consensus {
         self.timecheck.tick(cx, &self.config, (epoch, self.elector.epoch_write()), me, &peers);
     }
 
-    /// The rest of the quorum.
+    /// Returns the other quorum members.
     fn quorum_peers(&self) -> Vec<(Rank, AddrVec)> {
         let members = self.view.iter().flat_map(|view| view.members.iter().copied());
         let others = members.filter(|rank| Some(*rank) != self.members.me());

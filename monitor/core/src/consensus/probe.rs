@@ -1,4 +1,4 @@
-//! Probing: who is there, which of us is behind, and whether a quorum stands already.
+//! Probing: finds the live peers, whether this monitor is behind, and whether a quorum already exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,27 +17,27 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// What probing has found since the last bootstrap.
+/// Probe results since the last bootstrap.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Probe {
-    /// Members without a quorum that answered, with what they have.
+    /// Members outside any quorum that replied, with their committed ranges.
     found: BTreeMap<Rank, (Version, Version)>,
-    /// Peers that we asked back since we last asked everybody: two that probe must not keep each other busy.
+    /// Peers probed back since the last full round, so that two probing monitors do not loop.
     asked: BTreeSet<AddrVec>,
-    /// Everybody who answered and from whom we need not sync first.
+    /// Members that replied and from which no sync is needed.
     level: BTreeSet<Rank>,
     next: Duration,
     joined_at: Option<Duration>,
-    /// What was committed when a quorum first answered us.
+    /// The quorum's last committed version when one of its members first replied.
     first_seen: Option<Version>,
     pub(crate) followed_at: Option<Duration>,
-    /// When the first answered from whom a store could be copied that we were told to give up.
+    /// When the first possible provider for a forced sync replied.
     first_source: Option<Duration>,
 }
 
-/// Strangers that probe us are probed back, up to this many.
+/// Maximum number of peers outside the monmap that are probed back.
 const EXTRA_PEERS_MAX: usize = 32;
-/// How often we ask to be put into the monmap.
+/// Interval between requests to join the monmap.
 const JOIN_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Probe {
@@ -53,7 +53,7 @@ impl Probe {
 }
 
 impl Consensus {
-    /// Asks everybody that we know of.
+    /// Probes all known peers.
     pub(crate) fn send_probes(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         self.probe.next = cx.now.mono + self.config.probe_interval;
         self.probe.asked.clear();
@@ -74,7 +74,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// What we say of ourselves, and of our values up to a version.
+    /// Builds a probe message with this monitor's state and the checksums of its values up to `until`.
     fn probe_message(&self, cx: &Cx<'_>, op: ProbeOp, until: Version) -> Result<MMonProbe, StoreError> {
         let mut m = MMonProbe::new(self.identity.fsid, op, self.identity.name.clone());
         m.has_ever_joined = self.joined;
@@ -88,7 +88,7 @@ impl Consensus {
         Ok(m)
     }
 
-    /// Shows a peer that has so many values our map, and how far our store is.
+    /// Sends the monmap and the committed range to a peer whose last committed version is `last`.
     pub(crate) fn send_probe_reply(
         &mut self,
         cx: &mut Cx<'_>,
@@ -103,7 +103,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// The answer to a probe of somebody who has so many values.
+    /// Builds the probe reply for a peer whose last committed version is `last`.
     pub(crate) fn probe_reply(&self, cx: &Cx<'_>, last: Version) -> Result<MMonProbe, StoreError> {
         let mut m = self.probe_message(cx, ProbeOp::Reply, last)?;
         m.monmap = self.members.encoded().clone();
@@ -175,7 +175,7 @@ impl Consensus {
                 cx.out.log(
                     Level::Error,
                     format!(
-                        "mon.{} refuses us: its cluster requires release {} and features {}",
+                        "mon.{} rejects this monitor: its cluster requires release {} and features {}",
                         m.name,
                         m.mon_release,
                         features.without(self.identity.features)
@@ -208,9 +208,9 @@ impl Consensus {
                 if self.can_propose() || self.role == Role::Peon {
                     self.note_overtaken(cx, &m.name);
                 }
-                self.bootstrap(cx, &format!("mon.{} no longer keeps what we lack", m.name))
+                self.bootstrap(cx, &format!("mon.{} has trimmed versions that this monitor lacks", m.name))
             }
-            // It may have been away while we asked.
+            // The peer may have been down during the last round of probes.
             Role::Probing
                 if !self.probe.found.contains_key(&self.rank_or_none(from))
                     && self.probe.asked.insert(from.clone()) =>
@@ -233,7 +233,7 @@ impl Consensus {
         self.members.rank_of(addrs).unwrap_or(Rank(u32::MAX))
     }
 
-    /// The answer to a probe, of a peer whose past is ours as far as it can be compared.
+    /// Handles a probe reply from a peer whose history matches, as far as it can be compared.
     pub(crate) fn take_probe_reply(
         &mut self,
         cx: &mut Cx<'_>,
@@ -260,15 +260,16 @@ impl Consensus {
             if !m.quorum.is_empty()
                 && self.members.rank_of(from).is_some_and(|rank| self.elector.awaits(rank))
             {
-                // Said after its proposal, which we acknowledged: that election is over.
-                return self.bootstrap(cx, &format!("mon.{} is in a quorum without us", m.name));
+                // The reply was sent after the proposal that this monitor acked, so that election is over.
+                return self.bootstrap(cx, &format!("mon.{} is in a quorum without this monitor", m.name));
             }
-            // It may have refused our proposal, or our acknowledgement, for the older map that came with it.
+            // The peer may have rejected the proposal or the ack because it carried an older monmap.
             self.with_elector(cx, |elector, cx, input| elector.say_again(cx, input, from));
             return Ok(());
         }
         if self.leaving.is_some() {
-            // The map alone does not help one that lacks the values before it: we may be the only one to give them.
+            // The monmap alone does not help a peer that lacks the values before it. This monitor may be their only
+            // source.
             let values =
                 m.paxos_last_version >= self.paxos.last_committed() || bug::is_on(Bug::LeavesWithValues);
             let has = values && epoch >= self.members.monmap().epoch;
@@ -303,8 +304,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// Whether a peer may have the very past that the administrator had us give up. Others get some time to show theirs,
-    /// and more where one is known.
+    /// Whether to postpone a forced sync from a peer that may have the very history being discarded. Other peers
+    /// get some time to reply, and more if one is known to have diverged.
     fn has_what_we_give_up(&mut self, now: Duration, from: &AddrVec) -> bool {
         let is_whole = !self.marks.is_half_filled() && self.paxos.last_committed() > Version(0);
         if !self.marks.forced || !is_whole || self.histories.has_parted(from) {
@@ -314,15 +315,15 @@ impl Consensus {
         now < *self.probe.first_source.get_or_insert(now) + self.config.probe_interval * probes
     }
 
-    /// Whether a peer's map counts more than ours.
+    /// Whether a peer's monmap supersedes the local one.
     fn should_adopt(&self, map: &MonMap, m: &MMonProbe) -> bool {
-        let ours = self.members.monmap();
+        let current = self.members.monmap();
         m.has_ever_joined
             && map.epoch > MapEpoch(0)
-            && (map.epoch > ours.epoch || (!self.joined && !self.map_from_cluster && map != ours))
+            && (map.epoch > current.epoch || (!self.joined && !self.map_from_cluster && map != current))
     }
 
-    /// Before the first quorum: members may be known by address alone, or by name alone.
+    /// Fills in a peer's name or address. Before the first quorum, the monmap may have only one of them.
     fn learn_name(&mut self, from: &AddrVec, name: &str) -> bool {
         let known = self.members.monmap();
         let stand_in =
@@ -348,45 +349,46 @@ impl Consensus {
         changed
     }
 
-    /// Whether the past of a peer decides what its answer means for us. A sync of recent values looks by itself.
+    /// Whether a peer's history must be compared before its reply is handled. A sync of recent values does its own
+    /// comparison.
     fn must_compare(&self, from: &AddrVec, m: &MMonProbe) -> bool {
-        let looks = matches!(self.role, Role::Probing | Role::Electing);
+        let is_searching = matches!(self.role, Role::Probing | Role::Electing);
         let syncs = self.role == Role::Probing
             && !self.histories.has_parted(from)
             && m.monmap == *self.members.encoded()
             && self.sync_needed(from, m) == Some(Kind::Recent);
-        looks && !syncs && !self.exited && self.leaving.is_none()
+        is_searching && !syncs && !self.exited && self.leaving.is_none()
     }
 
-    /// Whether we must copy from this peer before we can take part, and how.
+    /// Returns the kind of sync needed from this peer before this monitor can take part, if any.
     fn sync_needed(&self, from: &AddrVec, m: &MMonProbe) -> Option<Kind> {
-        let ours = self.paxos.last_committed();
+        let own_last = self.paxos.last_committed();
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
-        // While our own store is whole it must not be exchanged for less.
+        // A complete store must not be replaced by an older one.
         let floor = self.marks.floor_of_source().max(self.paxos.last_committed());
         if self.marks.must_sync() && last < floor && !bug::is_on(Bug::FloorIgnored) {
-            // It has less than we have, or had before a sync that was cut short.
+            // The peer is behind this store, or behind what it held before an interrupted sync.
             return None;
         }
-        let is_whole = !self.marks.is_half_filled() && ours > Version(0);
+        let is_whole = !self.marks.is_half_filled() && own_last > Version(0);
         if self.marks.must_sync() && is_whole && self.members.rank_of(from).is_none() {
-            // A removed member ends soon, perhaps in the middle of the copy, and no member need have what we had.
+            // A removed member exits soon, possibly during the copy, and no other member may have the wiped data.
             return None;
         }
         if self.marks.must_sync() {
             return (last.0 > 0 && !self.forced_sync.is_being_dropped()).then_some(Kind::Full);
         }
-        if first > ours.next() && first.0 > 1 {
+        if first > own_last.next() && first.0 > 1 {
             return Some(Kind::Full);
         }
         let drift = if self.knows_its_part() { self.config.paxos_max_join_drift } else { 0 };
         // A follower catches up by itself.
-        (ours.0 + drift < last.0 && self.following.is_none()).then_some(Kind::Recent)
+        (own_last.0 + drift < last.0 && self.following.is_none()).then_some(Kind::Recent)
     }
 
-    /// Whether our store says what we are to the quorum. If not, we must not lack anything that may say it: somebody
-    /// who is to join must know what it joins. But no more than that, or where clients write without pause every sync
-    /// ends a few values behind, and nobody ever joins.
+    /// Whether the store is recent enough to determine this monitor's role. If not, no drift is allowed, because a
+    /// joining monitor must know the cluster it joins. It only has to reach the version first seen: under constant
+    /// writes every sync ends a few versions behind, so it would never join.
     fn knows_its_part(&self) -> bool {
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {
             return true;
@@ -395,11 +397,11 @@ impl Consensus {
         knows_past && !self.config.learner
     }
 
-    /// A quorum stands without us: take part, follow, or ask to be let in.
+    /// Reacts to an existing quorum: calls an election, follows as a learner, or requests to join the monmap.
     fn approach_quorum(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) {
         let leader = m.leader.and_then(|rank| self.members.addrs_of(rank)).cloned();
         if self.members.me().is_some() {
-            // Among our own, whoever cannot reach the leader would only disturb it.
+            // In a moncluster quorum, a member that cannot reach the leader would only disrupt it.
             let reaches = leader.as_ref().is_none_or(|leader| !self.liveness.is_dead(leader, cx.now.mono));
             if reaches || !self.liveness.is_ours(from) {
                 self.want_election(cx);
@@ -408,8 +410,8 @@ impl Consensus {
         }
         let Some(leader) = leader else { return };
         if self.is_learner() {
-            // Until the quorum knows us as one (it says so in its store), we keep up by syncing; a stock
-            // leader would not even understand the wish.
+            // Until the cluster's store lists this monitor as a learner, it keeps up by syncing. A ceph-mon leader
+            // would not understand the follow request.
             if self.learners.contains_key(&self.identity.name) && self.following.as_ref() != Some(&leader) {
                 self.follow(cx, &leader);
             }
@@ -417,12 +419,12 @@ impl Consensus {
         }
         if self.probe.joined_at.is_none_or(|at| cx.now.mono >= at + JOIN_INTERVAL) {
             self.probe.joined_at = Some(cx.now.mono);
-            cx.out.log(Level::Info, "asking to be put into the monmap");
+            cx.out.log(Level::Info, "requesting to join the monmap");
             cx.out.send(&leader, self.identity.join_request(), None);
         }
     }
 
-    /// Stands for election when a majority was found.
+    /// Starts an election once a majority has been found.
     fn maybe_elect(&mut self, cx: &mut Cx<'_>) {
         let behind =
             |(first, _): &(Version, Version)| first.0 > 1 && *first > self.paxos.last_committed().next();
@@ -432,8 +434,8 @@ impl Consensus {
         }
     }
 
-    /// Whether a proposal may be looked at while we are still probing: from one of ours it tells how far its
-    /// log is; of a stock monitor we must have heard that first.
+    /// Whether an election message may be handled while still probing. One from moncluster includes the sender's
+    /// log range. A ceph-mon must have replied to a probe first.
     pub(crate) fn may_elect_with(&self, from: &AddrVec, m: &MMonElection) -> bool {
         let marked = PeerInfo::take(&mut m.metadata.clone()).is_some();
         marked || self.members.rank_of(from).is_some_and(|rank| self.probe.level.contains(&rank))

@@ -1,4 +1,4 @@
-//! From elections to terms: what happens when a quorum forms, shrinks, or loses somebody.
+//! Quorum changes: starting a term after an election, and losing the leader or a peon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::effect::{Halt, Level};
 use crate::quorum::QuorumView;
 
 impl Consensus {
-    /// Runs an operation of the elector with what it depends on.
+    /// Runs an elector operation with its `ElectionInput`.
     pub(crate) fn with_elector<T>(
         &mut self,
         cx: &mut Cx<'_>,
@@ -46,7 +46,7 @@ impl Consensus {
         !self.liveness.is_dead(&view.leader_addrs, cx.now.mono) && self.paxos.has_live_leader(cx.now.mono)
     }
 
-    /// Stands for election as soon as the pause after our last start allows.
+    /// Starts an election as soon as the election backoff allows.
     pub(crate) fn want_election(&mut self, cx: &mut Cx<'_>) {
         if self.exited || self.marks.must_sync() || self.members.me().is_none() {
             return;
@@ -78,7 +78,7 @@ impl Consensus {
             ElectionEvent::Failed(why) => self.bootstrap(cx, &format!("the election failed: {why}")),
             ElectionEvent::Elected(elected) => self.begin_term(cx, elected),
             ElectionEvent::Refused => {
-                Err(Halt::FeaturesMissing("a peer refuses us for features of the monmap that we lack".into()))
+                Err(Halt::FeaturesMissing("a peer rejects this monitor for lacking features that the monmap requires".into()))
             }
             ElectionEvent::LateAck(voter) => {
                 self.late_acks.insert(voter);
@@ -136,7 +136,7 @@ impl Consensus {
         self.finish_step_down(cx)
     }
 
-    /// Shows the quorum, once it stands, to those who wait for a victory of ours in vain.
+    /// Sends the new quorum to voters whose ack came too late and that still wait for a victory.
     fn show_quorum(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(view) = &self.view else { return Ok(()) };
         let outside =
@@ -162,7 +162,8 @@ impl Consensus {
         }
     }
 
-    /// Being in a quorum once is remembered: it decides whose monmap counts, and what absence from it means.
+    /// Persists that this monitor has been in a quorum. That determines whose monmap wins, and what absence from
+    /// the monmap means.
     fn note_joined(&mut self, cx: &mut Cx<'_>) {
         if !self.joined {
             self.joined = true;
@@ -172,11 +173,11 @@ impl Consensus {
         }
     }
 
-    /// What members told of themselves belongs into the first value of the term, if it is news.
+    /// Returns the write of the members' metadata for the first value of the term, if the metadata changed.
     fn first_value_extra(
         &self,
         cx: &Cx<'_>,
-        told: &BTreeMap<Rank, BTreeMap<String, String>>,
+        reported: &BTreeMap<Rank, BTreeMap<String, String>>,
     ) -> Result<Option<Transaction>, Halt> {
         const KEY: (&str, &str) = ("monitor_store", "last_metadata");
         let stored = match cx.store.read(KEY.0, KEY.1)? {
@@ -186,7 +187,7 @@ impl Consensus {
             None => LastMetadata::default(),
         };
         let mut all = stored.clone();
-        all.0.extend(told.iter().map(|(rank, metadata)| (rank.0 as i32, metadata.clone())));
+        all.0.extend(reported.iter().map(|(rank, metadata)| (rank.0 as i32, metadata.clone())));
         all.0.retain(|rank, _| usize::try_from(*rank).is_ok_and(|rank| rank < self.members.size()));
         Ok((all != stored).then(|| {
             let mut first_value_extra = Transaction::new();
@@ -195,7 +196,7 @@ impl Consensus {
         }))
     }
 
-    /// A leader with news of its members and nothing else to propose writes them by themselves.
+    /// Proposes changed member metadata on its own if the leader has nothing else to propose.
     pub(crate) fn tick_first_value_extra(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         if !self.can_propose()
             || !self.paxos.has_first_value_extra()
@@ -217,13 +218,13 @@ impl Consensus {
         wait.then(|| self.active_since.map_or(Duration::ZERO, |since| since + self.config.leader_silence_max))
     }
 
-    /// A peer's process is gone, or cannot be reached.
+    /// Handles a peer that has exited or is unreachable.
     pub(crate) fn lost_peer(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         if self.sync.is_some() {
             return self.sync_provider_lost(cx, peer);
         }
         if self.following.as_ref() == Some(peer) {
-            return self.bootstrap(cx, "the leader that we follow is gone");
+            return self.bootstrap(cx, "lost the leader that this learner follows");
         }
         let rank = self.members.rank_of(peer);
         match (self.role, rank) {
@@ -232,7 +233,7 @@ impl Consensus {
             }
             (Role::Leader, Some(rank)) => self.peon_lost(cx, rank),
             (Role::Electing, _) => {
-                // One less to wait for.
+                // The election may no longer need to wait for this peer.
                 self.with_elector(cx, |elector, cx, input| elector.tick(cx, input));
                 Ok(())
             }
@@ -240,7 +241,8 @@ impl Consensus {
         }
     }
 
-    /// We were in its quorum a moment ago, so we are not behind: elect at once.
+    /// Handles the loss of the leader. A peon was just in the quorum and so is not behind: it calls an election at
+    /// once.
     pub(crate) fn leader_lost(&mut self, cx: &mut Cx<'_>, why: &str) -> Result<(), Halt> {
         if self.role != Role::Peon {
             return self.bootstrap(cx, why);
@@ -261,7 +263,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// A leader of ours goes on without a peon while enough are left; any other must elect anew.
+    /// Handles the loss of a peon. A moncluster-only quorum continues while a majority remains. Any other needs a
+    /// new election.
     pub(crate) fn peon_lost(&mut self, cx: &mut Cx<'_>, rank: Rank) -> Result<(), Halt> {
         let Some(view) = self.view.as_ref().filter(|view| view.we_lead && view.members.contains(&rank))
         else {

@@ -1,4 +1,4 @@
-//! Where messages of other monitors go, and what connections tell.
+//! Dispatch of peer messages and connection events.
 
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
@@ -11,14 +11,14 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// How many monitors of other clusters are told of.
+/// Maximum number of monitors of other clusters that are logged.
 const FOREIGN_MONITORS_MAX: usize = 32;
 
 impl Consensus {
-    /// A message of another monitor; returns what is not for the consensus.
+    /// Handles a message from another monitor. Returns it if it is not a consensus message.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn handle_peer(
         &mut self,
         cx: &mut Cx<'_>,
@@ -76,10 +76,10 @@ impl Consensus {
         self.paxos.feature_map = features;
     }
 
-    /// A session with another monitor stands; what was sent before may be lost.
+    /// Handles a new session with another monitor. Messages sent before it may be lost.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, features: u64) -> Result<(), Halt> {
         let peer = &self.canonical(peer);
         self.liveness.connected(peer, cx.now.mono, Features(features));
@@ -95,10 +95,10 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// A monitor's process is gone or cannot be reached; `refused` when its host says that nobody listens there.
+    /// Handles a peer that has exited or is unreachable. `refused` means that its host refused the connection.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn peer_down(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, refused: bool) -> Result<(), Halt> {
         let peer = &self.canonical(peer);
         self.liveness.down(peer, cx.now.mono, refused);
@@ -107,7 +107,7 @@ impl Consensus {
             self.review_lease_holder(cx, peer)?;
         }
         if self.view.is_some() && self.extra_peers.contains(peer) {
-            // Removed, say, or replaced. If it comes back, it will say so by itself.
+            // The peer was probably removed or replaced. If it returns, it probes by itself.
             if !self.identity.extra_probe_peers.contains(peer) {
                 self.extra_peers.remove(peer);
             }
@@ -116,22 +116,23 @@ impl Consensus {
         self.run_until_idle(cx)
     }
 
-    /// The addresses under which the map knows a peer, which may show more or fewer of them.
+    /// Returns a peer's addresses as listed in the monmap. The peer may present more or fewer.
     fn canonical(&self, addrs: &AddrVec) -> AddrVec {
         let known = self.members.rank_of(addrs).and_then(|rank| self.members.addrs_of(rank));
         known.unwrap_or(addrs).clone()
     }
 
-    /// Whether a message belongs to the term that we are in. A newer one means that we missed an election.
+    /// Whether a message belongs to the current term. A newer epoch means a missed election, and triggers a
+    /// bootstrap.
     fn is_current(&mut self, cx: &mut Cx<'_>, epoch: Epoch) -> Result<bool, Halt> {
         let Some(view) = &self.view else {
             if self.role == Role::Electing && epoch > self.elector.epoch().next() {
-                self.bootstrap(cx, "an election went on without us")?;
+                self.bootstrap(cx, "missed an election")?;
             }
             return Ok(false);
         };
         if epoch > view.epoch && !view.learner {
-            self.bootstrap(cx, "an election went on without us")?;
+            self.bootstrap(cx, "missed an election")?;
             return Ok(false);
         }
         Ok(epoch == view.epoch)
@@ -159,14 +160,14 @@ impl Consensus {
         self.take_election(cx, from, m)
     }
 
-    /// Whether elections are not for us.
+    /// Whether this monitor must not take part in elections.
     fn stays_out(&self) -> bool {
         let exited = self.exited && !bug::is_on(Bug::ExitedVotes);
         self.role == Role::Synchronizing || self.marks.must_sync() || exited
     }
 
-    /// A message of an election, of a peer whose past is ours as far as it can be compared. Much may have happened while
-    /// it was.
+    /// Handles an election message from a peer whose history matches, as far as it can be compared. The local state
+    /// may have changed during the comparison.
     pub(crate) fn take_election(
         &mut self,
         cx: &mut Cx<'_>,
@@ -187,8 +188,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// A monitor of another cluster talks to us, most likely by a copied configuration: it gets no answer, and is told
-    /// of once, though it may go on for ever.
+    /// Logs a monitor of another cluster, most likely the result of a copied configuration. It gets no reply and is
+    /// logged only once, although it may retry forever.
     pub(crate) fn note_foreign_monitor(&mut self, cx: &mut Cx<'_>, from: &AddrVec, who: &str, fsid: Fsid) {
         if self.foreign_monitors.len() >= FOREIGN_MONITORS_MAX
             || !self.foreign_monitors.insert((from.clone(), fsid))
@@ -198,41 +199,41 @@ impl Consensus {
         let ours = self.identity.fsid;
         cx.out.log(
             Level::Warn,
-            format!("{who} at {from} is of cluster {fsid}, not {ours}: refused; check its fsid and mon_host"),
+            format!("{who} at {from} belongs to cluster {fsid}, not {ours}: rejected; check its fsid and mon_host"),
         );
     }
 
-    /// Looks at the map that came along. `true` when the message itself must not be looked at.
+    /// Compares the monmap in an election message with the local one. Returns true if the message must be dropped.
     fn compare_maps(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonElection) -> Result<bool, Halt> {
         let map = match self.members.other_map(&m.monmap) {
             Ok(Some(map)) => map,
             Ok(None) => return Ok(false),
             Err(_) => return Ok(true),
         };
-        let ours = self.members.monmap().epoch;
+        let own_epoch = self.members.monmap().epoch;
         if map.fsid != self.identity.fsid {
             return Ok(true);
         }
-        if map.epoch < ours {
-            // It will take over ours, and come again.
+        if map.epoch < own_epoch {
+            // The peer will adopt the newer monmap and retry.
             self.send_probe_reply(cx, from, true, self.paxos.last_committed())?;
             return Ok(true);
         }
-        if map.epoch == ours {
+        if map.epoch == own_epoch {
             return Ok(false);
         }
         if self.role == Role::Leader && self.paxos.is_busy() {
-            // Most likely the very change that we have just committed: our peons were quicker to apply it. Our
-            // own election follows in a moment, and the client still hears that its change is made.
+            // Most likely this is the change that this leader has just committed, and the peons applied it first.
+            // The leader's own election follows shortly, and the client still gets its reply.
             return Ok(true);
         }
-        let at_ease = self.role != Role::Probing;
+        let was_past_probing = self.role != Role::Probing;
         self.leave(cx);
         self.elector.withdraw();
         self.role = Role::Probing;
         self.adopt(cx, map)?;
         self.bootstrap(cx, "the monmap changed")?;
         // A member that was in the quorum a moment ago is not behind, and can take part at once.
-        Ok(!at_ease)
+        Ok(!was_past_probing)
     }
 }

@@ -1,11 +1,12 @@
-//! Scrubbing: the leader compares the stores of its quorum, a stretch of keys at a time, by checksums.
+//! Scrub: the leader compares the stores of the quorum by checksum, one chunk of keys at a time.
 //!
 //! ```text
 //! leader:  Scrub(version, number of keys, key to go on from)  -->  peons
 //!          Result(version, checksums, last key)               <--
 //! ```
-//! Everybody looks at its store as of the same version; who is past it says nothing, and the leader asks again at a later
-//! one. Stock monitors do the same (`Monitor::scrub`), and wait five minutes for who does not answer.
+//! Every member checksums its store at the same version. A member that is past it does not reply, and the leader
+//! retries at a later version. ceph-mon does the same (`Monitor::scrub`), and waits five minutes for a missing
+//! reply.
 
 mod part;
 
@@ -23,28 +24,28 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 use crate::quorum::{Difference, ScrubReport};
 
-/// What a member of a quorum remembers of scrubs.
+/// Scrub state of a quorum member.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Scrub {
-    /// Leader: how often, and when next without being told to.
+    /// On the leader: the scrub interval, and when the next scheduled scrub starts.
     interval: Duration,
     next: Option<Duration>,
     running: Option<Running>,
-    /// Peon: what the leader asks for, until our store has come to that version.
+    /// On a peon: the leader's request, held until the store reaches its version.
     asked: Option<MMonScrub>,
 }
 
-/// A scrub that we lead.
+/// A scrub in progress on the leader.
 #[derive(Debug, Clone, Default)]
 struct Running {
     report: ScrubReport,
     /// The last key that was compared.
     from: (String, String),
-    /// The stretch that is compared now.
+    /// The chunk being compared.
     step: Option<Step>,
-    /// How often this stretch was begun.
+    /// Number of attempts at this chunk.
     tries: u32,
-    /// When to look at it again.
+    /// When the scrub is next checked.
     due: Duration,
 }
 
@@ -55,17 +56,17 @@ struct Step {
     told: BTreeMap<Rank, ScrubResult>,
 }
 
-/// How long a stretch waits for answers.
+/// How long the leader waits for the checksums of a chunk.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long a stretch waits for a moment without a value in flight, if no commit brings one.
+/// Retry interval while a value is in flight. A commit also triggers a retry.
 const PAUSE: Duration = Duration::from_millis(100);
-/// After how many attempts at a stretch the scrub is given up.
+/// Attempts at one chunk before the scrub is aborted.
 const TRIES_MAX: u32 = 12;
-/// Differences that are remembered in detail.
+/// Maximum number of differences reported in detail.
 const DIFFERENCES_MAX: usize = 4;
 
 impl Scrub {
-    /// A term begins; `interval` is for its leader.
+    /// Resets the state for a new term. `interval` is set only on the leader.
     pub(crate) fn start(&mut self, now: Duration, interval: Option<Duration>) {
         *self = Self { interval: interval.unwrap_or_default(), ..Self::default() };
         self.wait(now);
@@ -75,7 +76,7 @@ impl Scrub {
         *self = Self::default();
     }
 
-    /// Leader: how often from now on.
+    /// Changes the scrub interval on the leader.
     pub(crate) fn set_interval(&mut self, now: Duration, interval: Duration) {
         self.interval = interval;
         if self.running.is_none() {
@@ -89,7 +90,7 @@ impl Scrub {
 }
 
 impl Consensus {
-    /// Leader: begins a scrub, unless one is under way.
+    /// Starts a scrub on the leader, unless one is in progress.
     pub(super) fn start_scrub(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         if self.view.as_ref().is_some_and(|view| view.we_lead) && self.scrub.running.is_none() {
             self.scrub.next = None;
@@ -109,7 +110,7 @@ impl Consensus {
         }
         let Some(running) = &mut self.scrub.running else { return self.start_scrub(cx) };
         if running.step.is_some() {
-            // A member that has left since is waited for no more.
+            // Stop waiting for members that have left the quorum.
             self.compare_stretch(cx);
         }
         if let Some(running) = &mut self.scrub.running
@@ -122,7 +123,7 @@ impl Consensus {
             cx.out.log(
                 Level::Warn,
                 format!(
-                    "scrub given up: no checksums of version {} from rank {}",
+                    "scrub aborted: no checksums of version {} from rank {}",
                     step.version,
                     silent.join(", ")
                 ),
@@ -133,7 +134,8 @@ impl Consensus {
         self.begin_stretch(cx)
     }
 
-    /// A value was committed here: a moment at which the leader has none in flight, and peons may have what is asked for.
+    /// Advances the scrub after a commit: the leader has no value in flight, and a peon may have reached the
+    /// requested version.
     pub(super) fn committed_while_scrubbing(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.answer_scrub(cx)?;
         self.begin_stretch(cx)
@@ -149,8 +151,8 @@ impl Consensus {
             ScrubOp::Result if view.we_lead && view.members.contains(&rank) => {
                 if let Some(running) = &mut self.scrub.running
                     && let Some(step) = &mut running.step
-                    // Not the second answer to the stretch before, which was asked for twice. `num_keys` does not tell
-                    // whether a stretch is empty: stock monitors repeat the number that was asked for.
+                    // Ignore a duplicate reply for the previous chunk, if that was requested twice. `num_keys` does
+                    // not show whether a chunk is empty, because ceph-mon echoes the requested number.
                     && (m.result.prefix_keys.is_empty() || m.key > running.from)
                     && m.version == step.version
                 {
@@ -163,7 +165,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// Peon: sums up what the leader asks for, once our store is at that version.
+    /// Replies with the requested checksums on a peon, once its store is at that version.
     fn answer_scrub(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(view) = self.view.as_ref().filter(|view| !view.we_lead) else { return Ok(()) };
         let Some(asked) = self.scrub.asked.take() else { return Ok(()) };
@@ -182,7 +184,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// Leader: asks for the next stretch, if it is time and no value is in flight.
+    /// Requests the next chunk on the leader, unless one is pending or a value is in flight.
     fn begin_stretch(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let free = self.can_propose();
         let (Some(view), Some(running)) = (&self.view, &mut self.scrub.running) else { return Ok(()) };
@@ -221,7 +223,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// Leader: compares a stretch once everybody has told.
+    /// Compares a chunk once every member has replied.
     fn compare_stretch(&mut self, cx: &Cx<'_>) {
         let (Some(view), Some(running)) = (&self.view, &mut self.scrub.running) else { return };
         let has_all = |step: &mut Step| view.members.iter().all(|rank| step.has_told(*rank));
@@ -238,7 +240,7 @@ impl Consensus {
         }
         running.from = own.last;
         running.tries = 0;
-        // The next in an event of its own: a large store holds up nobody.
+        // Scrub the next chunk in a separate event, so that a large store does not block the monitor.
         running.due = cx.now.mono;
         if own.is_end {
             let report = ScrubReport { members: view.members.clone(), ..std::mem::take(report) };
@@ -255,33 +257,34 @@ impl Step {
     }
 }
 
-/// Stock monitors take an empty key, as `mgr_command_descs` has one, for the beginning of the store. So our leaders end no
-/// stretch there, and our peons start over where a stock leader does.
+/// Whether ceph-mon treats this position as the start of the store. It does for an empty key, which
+/// `mgr_command_descs` has. So a moncluster leader never ends a chunk there, and a moncluster peon starts over when
+/// a ceph-mon leader does.
 fn starts_over((_, key): &(String, String)) -> bool {
     key.is_empty()
 }
 
-/// The version that the store view shows.
+/// Returns the last committed version in the store view.
 fn shown(store: &dyn KvRead) -> Result<Version, StoreError> {
     store.read_version("paxos", "last_committed")
 }
 
-/// A stretch as of a version; none when the view shows a later one already, or comes to do so meanwhile.
+/// Checksums a chunk at `version`. Returns `None` if the store view is at another version or advances meanwhile.
 fn part_at(
     store: &dyn KvRead,
     version: Version,
-    beside_stock: bool,
+    with_ceph_mon: bool,
     from: &(String, String),
     keys_max: usize,
 ) -> Result<Option<Part>, StoreError> {
     if shown(store)? != version {
         return Ok(None);
     }
-    let part = part(store, beside_stock, from, keys_max)?;
+    let part = part(store, with_ceph_mon, from, keys_max)?;
     Ok((shown(store)? == version).then_some(part))
 }
 
-/// Of one result the prefixes that the other has otherwise.
+/// Returns the prefixes of `one` that differ in `other`.
 fn differing(one: &ScrubResult, other: &ScrubResult) -> ScrubResult {
     let all: BTreeSet<&String> = one.prefix_keys.keys().collect();
     let same = |prefix: &String| {

@@ -1,18 +1,18 @@
-//! Intervals and limits that change while the monitor runs. Deadlines that were set before stay, but for those that are far off.
+//! Runtime changes of intervals and limits. Existing deadlines are kept, except for distant ones.
 
 use crate::config::Config;
 use crate::consensus::Consensus;
 use crate::cx::Cx;
 
 impl Consensus {
-    /// Goes by other settings from now on. What we are (a learner, of which kind) stays as we were started.
+    /// Applies a new configuration. The learner flag and the commit rule keep their startup values.
     pub fn set_config(&mut self, cx: &Cx<'_>, config: &Config) {
         let before = &self.config;
         let config = Config {
             learner: before.learner,
             stock_rule: before.stock_rule,
             connection_score_halflife: before.connection_score_halflife,
-            // Leases that were given under the old settings last as long as they say.
+            // Leases granted under the old settings keep their duration.
             lease_formerly: before.old_lease_max(),
             ..config.clone()
         };

@@ -1,4 +1,4 @@
-//! Handing leadership over without a gap: finish what is in flight, name a successor, and stand back.
+//! Leadership handover without downtime: the leader finishes the value in flight, names a successor, and abstains.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// A hand-over under way.
+/// A handover in progress.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Stepping {
     then: Then,
@@ -20,35 +20,35 @@ pub(crate) struct Stepping {
     named: bool,
 }
 
-/// What comes after a hand-over.
+/// The action after a handover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Then {
-    /// We go on as a peon.
+    /// Continue as a peon.
     TakePart,
-    /// We leave the quorum.
+    /// Leave the quorum.
     StayOut,
-    /// The process ends.
+    /// Exit the process.
     Terminate,
 }
 
-/// How long a hand-over may take.
+/// Maximum duration of a handover.
 const PATIENCE: Duration = Duration::from_millis(1500);
 
 impl Consensus {
     pub(super) fn step_down(&mut self, cx: &mut Cx<'_>, then: Then) -> Result<(), Halt> {
         let able = self.role == Role::Leader
             && self.view.as_ref().is_some_and(|view| view.all_ours && view.members.len() > 1)
-            // With one less, a quorum must still be possible, or nothing is gained by handing over.
+            // A quorum must still be possible without this monitor, or the handover gains nothing.
             && (then == Then::TakePart
                 || self.view.as_ref().is_some_and(|view| view.members.len() > self.members.majority()));
         if able {
-            // A process that is told to end must not outlast its grace period.
+            // A terminating process must not exceed its grace period.
             let slack = if then == Then::Terminate { Duration::ZERO } else { self.elector.slack };
             self.stepping = Some(Stepping { then, until: cx.now.mono + PATIENCE + slack, named: false });
             return self.continue_step_down(cx);
         }
         if then == Then::TakePart {
-            cx.out.log(Level::Warn, "cannot step down: not the leader of a quorum of our kind");
+            cx.out.log(Level::Warn, "cannot step down: not the leader of a moncluster-only quorum");
         }
         self.after_step_down(cx, then)
     }
@@ -58,7 +58,7 @@ impl Consensus {
             Then::TakePart => Ok(()),
             Then::StayOut => {
                 self.exited = true;
-                self.bootstrap(cx, "told to leave the quorum")
+                self.bootstrap(cx, "quorum exit requested")
             }
             Then::Terminate => {
                 self.elector.store_scores(cx);
@@ -67,7 +67,7 @@ impl Consensus {
         }
     }
 
-    /// Told to stay in after all, before the hand-over is through.
+    /// Cancels a pending `quorum exit` whose handover has not finished.
     pub(super) fn forget_exit(&mut self) {
         self.stepping.take_if(|stepping| stepping.then == Then::StayOut);
     }
@@ -98,7 +98,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// The other members of a quorum of our own that could lead it.
+    /// Returns the other members of a moncluster-only quorum that could lead it.
     pub(super) fn successors(&self, now: Duration) -> impl Iterator<Item = Rank> {
         let view = self.view.as_ref().filter(|view| view.all_ours && !view.learner);
         let may_lead = self.members.others().filter(move |(rank, info)| {
@@ -109,7 +109,7 @@ impl Consensus {
         may_lead.map(|(rank, _)| rank)
     }
 
-    /// A new quorum stands: we are done.
+    /// Finishes the handover, once a new quorum has formed or the timeout has expired.
     pub(super) fn finish_step_down(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         match self.stepping.take() {
             Some(stepping) => self.after_step_down(cx, stepping.then),
@@ -129,7 +129,7 @@ impl Consensus {
         self.stepping.map(|stepping| stepping.until)
     }
 
-    /// Our leader stands back.
+    /// Handles the leader's announcement that it steps down.
     pub(super) fn handle_step_down(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &StepDown) {
         let of_our_leader = self.view.as_ref().is_some_and(|view| {
             view.epoch == m.epoch && view.leader_addrs == *from && self.role == Role::Peon
@@ -138,7 +138,7 @@ impl Consensus {
             return;
         }
         if self.members.me() == Some(m.successor) {
-            cx.out.log(Level::Info, "the leader hands over to us");
+            cx.out.log(Level::Info, "the leader hands over to this monitor");
             self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
         } else {
             self.with_elector(cx, |elector, cx, input| elector.expect(cx, input, m.successor));

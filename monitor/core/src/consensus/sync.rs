@@ -1,4 +1,4 @@
-//! Store sync: a monitor that is too far behind copies from one that is not.
+//! Store sync: a monitor that is too far behind copies the store of a peer.
 
 mod forced;
 mod marks;
@@ -30,7 +30,7 @@ use provider::Wish;
 use requester::Stage;
 
 impl Consensus {
-    /// Begins to copy from a peer that keeps the values from `first` on.
+    /// Starts a sync from a provider whose log begins at `first`.
     pub(crate) fn start_sync(
         &mut self,
         cx: &mut Cx<'_>,
@@ -40,12 +40,12 @@ impl Consensus {
     ) -> Result<(), Halt> {
         cx.out.log(
             Level::Info,
-            format!("{kind:?} sync from {provider}, we have {}", self.paxos.last_committed()),
+            format!("{kind:?} sync from {provider}, local last_committed is {}", self.paxos.last_committed()),
         );
         self.leave(cx);
         self.elector.withdraw();
         self.role = Role::Synchronizing;
-        // From here on we may be half synced at any moment, which makes us no source for anybody.
+        // From here on the store may be incomplete at any moment, so it must not be served to others.
         self.provider.close_all();
         let op = match kind {
             Kind::Full => SyncOp::CookieFull,
@@ -73,8 +73,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// Makes room for a copy. Not before its first part is here: a store that is whole must not be given up for a
-    /// provider that may be about to give up its own for us.
+    /// Wipes the store for a full sync. This waits for the first chunk: a complete store must not be discarded for
+    /// a provider that may be about to discard its own to sync from this monitor.
     fn wipe(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let mut write = requester::wipe();
         let gives_up = self.sync.as_ref().is_some_and(|sync| sync.gives_up);
@@ -106,7 +106,8 @@ impl Consensus {
         }
     }
 
-    /// A leaving member never fills its store anew, whatever it was told, and may have what nobody else has.
+    /// Whether this monitor may serve a sync. A removed member never runs its forced sync, and may have data that
+    /// no other monitor has.
     fn may_provide(&self) -> bool {
         let order_is_void = self.leaving.is_some() && !self.marks.is_half_filled();
         self.role != Role::Synchronizing && (!self.marks.must_sync() || order_is_void)
@@ -115,9 +116,9 @@ impl Consensus {
     fn open_provider(&mut self, cx: &mut Cx<'_>, to: &AddrVec, kind: Kind, m: &MMonSync) -> Result<(), Halt> {
         let whole = self.may_provide();
         let epoch = self.elector.epoch();
-        let wish = Wish { peer: to, kind, have: m.last_committed };
+        let request = Wish { peer: to, kind, have: m.last_committed };
         let opened =
-            whole.then(|| self.provider.open(&self.config, cx.now.mono, epoch, &wish, &self.paxos)).flatten();
+            whole.then(|| self.provider.open(&self.config, cx.now.mono, epoch, &request, &self.paxos)).flatten();
         let Some((cookie, start)) = opened else {
             cx.out.send(to, MMonSync::new(SyncOp::NoCookie, m.cookie), None);
             return Ok(());
@@ -149,14 +150,14 @@ impl Consensus {
         Ok(())
     }
 
-    /// The provider's answers.
+    /// Handles a reply from the provider.
     fn take_chunk(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) -> Result<(), Halt> {
         let Some(sync) = self.sync.as_mut().filter(|sync| sync.provider == *from) else { return Ok(()) };
         sync.deadline = cx.now.mono + self.config.sync_timeout;
         match (m.op, sync.stage) {
             (SyncOp::NoCookie, _) => {
                 self.forced_sync.refused(from, cx.now.mono);
-                return self.bootstrap(cx, "the provider gave up the sync");
+                return self.bootstrap(cx, "the provider aborted the sync");
             }
             (SyncOp::Cookie, Stage::Asking) => {
                 sync.stage = Stage::Copying { cookie: m.cookie, stored: None };
@@ -185,7 +186,7 @@ impl Consensus {
         if !wiped {
             self.wipe(cx)?;
         }
-        // Not synced: until the end mark, a crash makes all of it worthless anyway.
+        // No fsync needed: until the sync is marked complete, a crash invalidates all of it.
         let write = cx.out.persist(copies, false);
         if let Some(sync) = &mut self.sync {
             sync.stage = match m.op {
@@ -203,7 +204,7 @@ impl Consensus {
         };
         if let Some(version) = self.paxos.first_other(cx.store, &values)? {
             self.note_parted(cx, from, version);
-            return self.bootstrap(cx, "the provider has another history than we");
+            return self.bootstrap(cx, "the provider's history has diverged");
         }
         self.paxos.learn(cx, &values)?;
         if m.op == SyncOp::LastChunk {
@@ -213,13 +214,13 @@ impl Consensus {
         Ok(())
     }
 
-    /// Each step of a full sync waits for the disk. So does the question for the next part, and not on its way out: there
-    /// it would outlive a sync that is given up, and take a part from the next one with a provider that was restarted and
-    /// numbers its syncs from the beginning.
+    /// Advances a full sync after a write; each step waits for the disk. The request for the next chunk is sent
+    /// here instead of being queued behind the write. A queued request could outlive an abandoned sync and consume
+    /// a chunk of the next one, if the provider restarted and reuses its cookies.
     pub(crate) fn sync_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
         if self.forced_sync.is_dropped(id) {
             self.marks.forced = false;
-            return self.bootstrap(cx, "the order to sync is dropped");
+            return self.bootstrap(cx, "the forced sync was cancelled");
         }
         let Some(sync) = &mut self.sync else { return Ok(()) };
         match sync.stage {
@@ -249,7 +250,8 @@ impl Consensus {
         }
     }
 
-    /// Its session was made anew: what we asked may be lost. Starting over is cheap and always right.
+    /// Restarts the sync if the provider reconnected, because a request may be lost. Starting over is cheap and
+    /// always correct.
     pub(crate) fn sync_peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         let waits = self.sync.as_ref().is_some_and(|sync| {
             sync.provider == *peer && matches!(sync.stage, Stage::Asking | Stage::Copying { .. })
@@ -257,7 +259,7 @@ impl Consensus {
         if waits { self.bootstrap(cx, "the provider's session was reset") } else { Ok(()) }
     }
 
-    /// The provider's process is gone, which matters only while it has something to send.
+    /// Handles the loss of the provider, which matters only while it still has data to send.
     pub(crate) fn sync_provider_lost(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         match &self.sync {
             Some(sync) if sync.provider == *peer && !sync.has_all() => {
@@ -267,7 +269,7 @@ impl Consensus {
         }
     }
 
-    /// Whether a copy becomes whole with a write that is on its way: what we hold in memory is from before it.
+    /// Whether the final write of a full sync is pending, so that the in-memory state is stale.
     pub(crate) fn is_sync_ending(&self) -> bool {
         self.sync.as_ref().is_some_and(|sync| matches!(sync.stage, Stage::Ending { .. }))
     }
@@ -286,9 +288,9 @@ impl Consensus {
     }
 }
 
-/// Sees that everything that we have outlives a power cut. A peer that syncs from us may throw away its own for it,
-/// and what is committed here may be on no other disk then; but we may have learned of it by commits, which are not
-/// synced. Writes are in order, so one that is synced and changes nothing does it.
+/// Makes all earlier writes durable. A peer that syncs from this monitor may discard its own store, leaving the
+/// only copy of a commit here, and commits are not fsynced. Writes are ordered, so a no-op write with fsync is
+/// enough.
 pub(crate) fn make_durable(cx: &mut Cx<'_>) -> Option<WriteId> {
     if bug::is_on(Bug::ProvidesUnsynced) {
         return None;

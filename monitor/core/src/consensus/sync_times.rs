@@ -1,10 +1,10 @@
-//! How long this monitor's synced writes take.
+//! Measures the latency of this monitor's fsyncs.
 
 use std::time::Duration;
 
 use crate::effect::WriteId;
 
-/// A disk is slow when every sync is, for this long and this many times.
+/// A disk is slow once every fsync has been slow for this long and this many times.
 const SLOW_FOR: Duration = Duration::from_secs(15);
 const SLOW_SYNCS: u32 = 3;
 
@@ -13,23 +13,24 @@ pub(super) struct SyncTimes {
     persisted: WriteId,
     /// The synced write that is being timed.
     awaited: Option<WriteId>,
-    /// When the disk began with it, or finished the last one.
+    /// When the disk started this write, or finished the last one.
     since: Duration,
-    /// The latest first.
+    /// The last two latencies, newest first.
     samples: [Duration; 2],
-    /// When the present series of slow syncs began, and their number.
+    /// When the current series of slow fsyncs began, and its length.
     slow: Option<(Duration, u32)>,
 }
 
 impl SyncTimes {
-    /// `last_sync` is the newest synced write that was started.
+    /// Starts timing `last_sync`, the newest fsynced write issued, unless another is being timed.
     pub(super) fn started(&mut self, now: Duration, last_sync: WriteId) {
         if self.awaited.is_none() && last_sync > self.persisted {
             (self.awaited, self.since) = (Some(last_sync), now);
         }
     }
 
-    /// A sync of `slow_from` or more is slow. It takes one of half that to end a series, so that the state does not flap.
+    /// Records a completed write. An fsync of `slow_from` or more is slow. Only one below half of that ends a
+    /// series, to avoid flapping.
     pub(super) fn persisted(&mut self, now: Duration, id: WriteId, slow_from: Duration) {
         self.persisted = self.persisted.max(id);
         let Some(awaited) = self.awaited else { return };
@@ -48,7 +49,7 @@ impl SyncTimes {
         }
     }
 
-    /// How long the next sync may take, going by the last ones and the one under way.
+    /// Estimates the next fsync's latency from the last two and the one in progress.
     pub(super) fn expected(&self, now: Duration) -> Duration {
         self.samples[0].max(self.samples[1]).max(self.pending(now))
     }
@@ -58,7 +59,7 @@ impl SyncTimes {
             || self.slow.is_some_and(|(since, count)| count >= SLOW_SYNCS && self.since >= since + SLOW_FOR)
     }
 
-    /// For how long nothing was synced.
+    /// Returns the time since the last fsync, or zero while one is in progress.
     pub(super) fn idle(&self, now: Duration) -> Duration {
         if self.awaited.is_some() { Duration::ZERO } else { now.saturating_sub(self.since) }
     }

@@ -1,6 +1,6 @@
-//! Comparing wall clocks: the leader asks its peons for the time, estimates how far each is off, and tells them.
+//! Clock skew checks: the leader requests each peon's time, estimates the skew, and sends the results to the peons.
 //!
-//! Nothing of ours depends on wall clocks; stock peers' leases and tickets do.
+//! moncluster's consensus does not depend on wall clocks, but the leases and tickets of ceph-mon peers do.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,23 +14,23 @@ use crate::config::Config;
 use crate::cx::Cx;
 use crate::effect::WriteId;
 
-/// What is known of the members' clocks.
+/// The measured clock skews and latencies of the members.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ClockReport {
     /// The round: odd while it runs, even once it is finished, 0 before the first.
     pub round: u64,
-    /// Seconds by which each clock is surely off (that is, beyond what the round trip explains).
+    /// Lower bound of each member's skew in seconds: the offset beyond what the round trip explains.
     pub skews: BTreeMap<Rank, f64>,
     /// Round-trip seconds to each member.
     pub latencies: BTreeMap<Rank, f64>,
 }
 
-/// The rounds of one term.
+/// Clock check state of one term.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timecheck {
     report: ClockReport,
     next: Option<Duration>,
-    /// Asked when, by rank.
+    /// When each outstanding ping was sent, by rank.
     asked: BTreeMap<Rank, Duration>,
     skewed_rounds: u32,
 }
@@ -48,7 +48,7 @@ impl Timecheck {
         *self = Self::default();
     }
 
-    /// The next round comes at this time at the latest.
+    /// Schedules the next round no later than `at`.
     pub(crate) fn hasten(&mut self, at: Duration) {
         self.next = self.next.map(|next| next.min(at));
     }
@@ -57,8 +57,8 @@ impl Timecheck {
         self.next.unwrap_or(Duration::MAX)
     }
 
-    /// Leader: begins a round when it is time. One that was not answered by everybody ends with it. Peons know the epoch
-    /// once they have our victory, which waits for `gate`.
+    /// Starts a round on the leader when one is due, and finishes any round with missing replies. Peons learn the
+    /// epoch from the victory, which waits for the `durability` write, so the pings wait for it too.
     pub(crate) fn tick(
         &mut self,
         cx: &mut Cx<'_>,
@@ -98,7 +98,7 @@ impl Timecheck {
         self.asked.clear();
         let drift = config.clock_drift_allowed.as_secs_f64();
         if self.report.skews.values().any(|skew| skew.abs() > drift) {
-            // Look more often while something is wrong, but less and less.
+            // Check more often during a skew, with a growing interval.
             self.skewed_rounds += 1;
             let soon = config.timecheck_skew_interval * self.skewed_rounds;
             self.next = Some(cx.now.mono + soon.min(config.timecheck_interval));
@@ -113,7 +113,7 @@ impl Timecheck {
         }
     }
 
-    /// A message of this epoch. `peers` are the rest of the quorum, where we lead.
+    /// Handles a timecheck message of this epoch. On the leader, `peers` are the other quorum members.
     pub(crate) fn handle(
         &mut self,
         cx: &mut Cx<'_>,
@@ -147,7 +147,7 @@ impl Timecheck {
     }
 }
 
-/// By how much a clock that showed `theirs` at some moment within the last `rtt` seconds is surely off.
+/// Returns the minimum skew in seconds of a clock that read `theirs` within the last `rtt` seconds.
 fn skew(theirs: UTime, ours: UTime, rtt: f64) -> f64 {
     let delta = theirs.to_duration().as_secs_f64() - ours.to_duration().as_secs_f64();
     let sure = (delta.abs() - rtt).max(0.0);

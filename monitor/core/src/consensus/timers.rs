@@ -1,4 +1,4 @@
-//! Everything that the consensus does when time has passed. A new timer does not compile before it says when it is due.
+//! The consensus timers. Each must declare when it is due, or it does not compile.
 
 use std::time::Duration;
 
@@ -7,9 +7,9 @@ use crate::cx::Cx;
 use crate::effect::Halt;
 
 struct Timer {
-    /// When the process must wake for it.
+    /// Returns when the process must wake up for this timer.
     due: fn(&Consensus) -> Option<Duration>,
-    /// Called whenever any timer is due: it looks at the time itself.
+    /// Called whenever any timer is due, so it must check the time itself.
     tick: fn(&mut Consensus, &mut Cx<'_>) -> Result<(), Halt>,
 }
 
@@ -49,7 +49,7 @@ const OF_THE_TERM: &[Timer] = &[
     Timer { due: Consensus::sync_deadline, tick: Consensus::tick_sync },
 ];
 
-/// Timers that go by the role which those have left.
+/// Timers that depend on the role, and so run after the term timers.
 const OF_THE_ROLE: &[Timer] = &[
     Timer {
         due: WITH_OTHERS,
@@ -72,10 +72,10 @@ const OF_THE_ROLE: &[Timer] = &[
 ];
 
 impl Consensus {
-    /// Time has passed.
+    /// Runs the timers that are due.
     ///
     /// # Errors
-    /// When we must stop.
+    /// When the monitor must halt.
     pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.adapt_timeouts(cx);
         for timers in [OF_THE_TERM, OF_THE_ROLE] {
@@ -85,7 +85,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// When [`Consensus::deadline`] is due.
+    /// Returns when [`Consensus::deadline`] is next due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
         OF_THE_TERM.iter().chain(OF_THE_ROLE).filter_map(|timer| (timer.due)(self)).min()

@@ -1,29 +1,28 @@
-//! The choice of a leader by rank (`classic`), or by rank among those allowed (`disallow`). One that led a quorum of our own
-//! until now goes before lower ranks: that a member comes back is no reason to change the leader. One that has just handed
-//! over goes after all who may lead.
+//! The `classic` and `disallow` election strategies: the lowest eligible rank wins. The previous leader of a
+//! moncluster-only quorum beats lower ranks, so that a returning member does not change the leader. A monitor that
+//! has just stepped down comes after all other eligible candidates.
 
 use mon_types::id::Rank;
 
 use super::Reaction;
 
-/// What makes one candidate better than another: those who may lead first and want to, then who led until now, then the
-/// lower rank.
+/// Sort key of a candidate, best first: eligible and not abstaining, then the previous leader, then the lower rank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Claim {
     /// Disallowed by the map.
     pub(super) barred: bool,
-    /// Leaves its place to others for now.
+    /// Abstains for now.
     pub(super) abstains: bool,
-    /// Another one led, or nobody did.
+    /// Was not the previous leader.
     pub(super) new: bool,
     pub(super) rank: Rank,
 }
 
-/// What to do about a proposal of `from`, given who was acknowledged in this epoch.
+/// Returns the reaction to a proposal by `from`, given the candidate already acked in this epoch.
 pub(super) fn react(me: Claim, from: Claim, acked: Option<Claim>, candidate: bool) -> Reaction {
     let is_willing = |claim: Claim| !claim.barred && !claim.abstains;
     if from.barred || (from.abstains && is_willing(me)) {
-        // It must not win; somebody who can should know that an election runs.
+        // The proposer must not win. Propose, so that the eligible monitors learn of the election.
         return if is_willing(me) && !candidate && acked.is_none() {
             Reaction::Counter
         } else {
@@ -57,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn who_led_stays_leader() {
+    fn previous_leader_stays_leader() {
         assert_eq!(react(led(1), claim(0), None, false), Reaction::Counter);
         assert_eq!(react(claim(0), led(1), None, true), Reaction::Defer);
         assert_eq!(react(claim(0), led(2), Some(claim(1)), false), Reaction::Defer);
@@ -69,14 +68,14 @@ mod tests {
     fn the_lower_rank_wins() {
         assert_eq!(react(claim(1), claim(0), None, true), Reaction::Defer);
         assert_eq!(react(claim(1), claim(2), None, false), Reaction::Counter);
-        assert_eq!(react(claim(1), claim(2), None, true), Reaction::Ignore, "we propose already");
+        assert_eq!(react(claim(1), claim(2), None, true), Reaction::Ignore, "already a candidate");
         assert_eq!(react(claim(2), claim(1), Some(claim(0)), false), Reaction::Ignore);
         assert_eq!(react(claim(2), claim(0), Some(claim(1)), false), Reaction::Defer);
         assert_eq!(react(claim(1), claim(2), Some(claim(0)), false), Reaction::Ignore);
     }
 
     #[test]
-    fn who_may_not_lead_defers_to_anybody_who_may() {
+    fn ineligible_monitor_defers_to_any_eligible_one() {
         for withheld in [barred, abstains] {
             assert_eq!(react(withheld(0), claim(2), None, false), Reaction::Defer);
             assert_eq!(react(claim(2), withheld(0), None, false), Reaction::Counter);
@@ -87,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn of_those_who_leave_their_place_to_others_one_leads_all_the_same() {
+    fn a_leader_is_elected_even_if_all_abstain() {
         assert_eq!(react(abstains(1), abstains(0), None, true), Reaction::Defer);
         assert_eq!(react(abstains(0), abstains(1), None, false), Reaction::Counter);
         assert_eq!(react(barred(0), abstains(1), None, true), Reaction::Defer);

@@ -1,5 +1,5 @@
-//! The choice of a leader by its connections (`connectivity`): everybody scores the connections that it
-//! has, the scores travel with pings and proposals, and the member that the others reach best leads.
+//! The `connectivity` election strategy. Each monitor scores its connections and sends the scores with pings and
+//! proposals. The member that the others reach best becomes the leader.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use mon_types::id::{Epoch, Rank};
 
 use super::{Reaction, Standing};
 
-/// Our scores and what the others told of theirs.
+/// This monitor's connection scores and those reported by its peers.
 #[derive(Debug, Clone)]
 pub(crate) struct Scores {
     tracker: ConnectionTracker,
-    /// As of the beginning of the election round: candidates are compared by what does not move.
+    /// Snapshot from the start of the election round, so that comparisons are stable.
     stable: ConnectionTracker,
-    /// What the candidate that we acknowledged went by.
+    /// The scores used by the candidate that this monitor acked.
     leader: Option<ConnectionTracker>,
     unstored: u64,
 }
@@ -26,17 +26,17 @@ impl Scores {
         Self { stable: tracker.clone(), tracker, leader: None, unstored: 0 }
     }
 
-    /// What is sent with pings and proposals.
+    /// Returns the live scores, which are sent with pings and proposals.
     pub(crate) fn tracker(&self) -> &ConnectionTracker {
         &self.tracker
     }
 
-    /// What candidates are compared by.
+    /// Returns the snapshot used to compare candidates.
     pub(crate) fn stable(&self) -> &ConnectionTracker {
         &self.stable
     }
 
-    /// Forgets everything.
+    /// Resets all scores.
     pub(crate) fn reset(&mut self) {
         let (rank, half_life_s) = (self.tracker.rank, self.tracker.half_life_s);
         self.tracker = ConnectionTracker { rank, half_life_s, ..ConnectionTracker::default() };
@@ -44,7 +44,7 @@ impl Scores {
         self.unstored += 1;
     }
 
-    /// Our rank, and which ranks there are; reports of ranks that are gone or changed hands are dropped.
+    /// Sets this monitor's rank and the monmap size. Drops reports for ranks that were removed or reassigned.
     pub(crate) fn set_ranks(&mut self, me: Option<Rank>, size: usize, moved: bool) {
         let rank = me.map_or(-1, |rank| rank.0 as i32);
         if moved || self.tracker.rank != rank {
@@ -60,7 +60,7 @@ impl Scores {
         self.stable = self.tracker.clone();
     }
 
-    /// A peer answered, or failed to, after `elapsed` since the last look.
+    /// Updates a peer's score, given whether it responded and the time since the last update.
     pub(crate) fn note(&mut self, peer: Rank, alive: bool, elapsed: Duration) {
         let (me, peer) = (self.tracker.rank, peer.0 as i32);
         if me < 0 || self.tracker.half_life_s <= 0.0 {
@@ -80,7 +80,7 @@ impl Scores {
         self.unstored += 1;
     }
 
-    /// A new epoch: its versions start from zero.
+    /// Sets the epoch. Report versions restart from zero in a new epoch.
     pub(crate) fn set_epoch(&mut self, epoch: Epoch) {
         if self.tracker.epoch != epoch.0 {
             self.tracker.epoch = epoch.0;
@@ -88,7 +88,7 @@ impl Scores {
         }
     }
 
-    /// Takes over what is newer in a peer's view; its word on us does not count.
+    /// Merges the newer reports from a peer's scores. Its copy of this monitor's own report is ignored.
     pub(crate) fn merge(&mut self, other: ConnectionTracker) {
         for (rank, report) in other.reports {
             if rank == self.tracker.rank
@@ -115,7 +115,7 @@ impl Scores {
         self.leader = None;
     }
 
-    /// Keeps the view of the candidate that we acknowledge.
+    /// Saves the scores of the candidate being acked.
     pub(super) fn keep_leader_view(&mut self, view: Option<ConnectionTracker>) {
         self.leader = view;
     }
@@ -129,7 +129,7 @@ impl Scores {
         due
     }
 
-    /// What to do about a proposal of `from`, who goes by `view`.
+    /// Returns the reaction to a proposal by `from`, whose scores are `view`.
     pub(super) fn react(
         &self,
         me: Candidate,
@@ -146,7 +146,7 @@ impl Scores {
         let ours = better(&self.stable, me, from);
         let theirs = view.map(|view| better(view, me, from));
         if theirs.is_some_and(|theirs| theirs != ours) {
-            // We would each be right by our own scores: another round with merged ones.
+            // The two sets of scores pick different winners: retry with merged scores.
             return Reaction::NewRound;
         }
         if ours {
@@ -174,21 +174,22 @@ impl Scores {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Candidate {
     pub(super) rank: Rank,
-    /// Whether it led until now decides between equals: that a member comes back is no reason to change the leader.
+    /// The previous leader wins ties, so that a returning member does not change the leader.
     pub(super) standing: Standing,
 }
 
-/// How candidates are compared.
+/// Parameters for comparing candidates.
 pub(super) struct Compare<'a> {
-    /// Whether the other one is a stock monitor.
+    /// Whether to compare scores exactly, as ceph-mon does.
     pub(super) with_stock: bool,
     pub(super) may_lead: &'a dyn Fn(Rank) -> bool,
 }
 
 impl Compare<'_> {
-    /// Among our own, scores count in steps, so that there are equals. Views of a healthy cluster differ by a ping here and
-    /// there, which is a millionth of a score: compared to the last digit, everybody is best by some view, and no
-    /// round of an election finds the views alike. A stock monitor does compare so, and must be met as it does.
+    /// Returns a candidate's score. Among moncluster monitors it is rounded, so that ties occur. In a healthy
+    /// cluster the monitors' scores differ by an occasional ping, which is a millionth of a score. With exact
+    /// comparison each monitor is best in some view, and the views never agree. ceph-mon compares exactly, so
+    /// moncluster must too when one takes part.
     fn score(&self, tracker: &ConnectionTracker, of: Candidate) -> f64 {
         let score = match claim(tracker, of.rank, self.may_lead) {
             score if of.standing.abstains => score.min(ABSTAINS),
@@ -198,14 +199,14 @@ impl Compare<'_> {
     }
 }
 
-/// The difference below which stock leaves a quorum alone (`mon_elector_ignore_propose_margin`).
+/// The score difference below which ceph-mon keeps the current quorum (`mon_elector_ignore_propose_margin`).
 const STEP: f64 = 0.000_5;
 
-/// Below every score: of who leaves its place to others, and, lower still, of who may not lead.
+/// Sentinels below every real score: for an abstaining monitor and, lower still, for a disallowed one.
 const ABSTAINS: f64 = -1.0;
 const BARRED: f64 = -2.0;
 
-/// How well the others reach a member; below every score when it may not lead.
+/// Returns how well the others reach a member, or `BARRED` if it may not lead.
 pub(crate) fn claim(tracker: &ConnectionTracker, rank: Rank, may_lead: &dyn Fn(Rank) -> bool) -> f64 {
     if may_lead(rank) { score(tracker, rank) } else { BARRED }
 }
@@ -237,7 +238,7 @@ mod tests {
         scores
     }
 
-    /// Three members of which `dead` is reached by nobody.
+    /// Returns the scores of three members, where no member reaches `dead`.
     fn seen_without(me: u32, dead: u32) -> Scores {
         let mut ours = scores(me);
         for reporter in 0..3 {
@@ -288,7 +289,7 @@ mod tests {
     const LED: Standing = Standing { led: true, abstains: false };
 
     #[test]
-    fn who_has_handed_over_goes_last() {
+    fn abstaining_candidate_comes_last() {
         let all = |_: Rank| true;
         let (s, gone) = (seen_without(0, 3), Standing { led: true, abstains: true });
         let abstains = |rank: u32| Candidate { rank: Rank(rank), standing: gone };
@@ -300,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn of_equals_who_led_goes_on() {
+    fn previous_leader_wins_ties() {
         let all = |_: Rank| true;
         let (s, led) = (seen_without(0, 3), Candidate { rank: Rank(2), standing: LED });
         assert_eq!(s.react(of(0), led, None, None, true, &among_ours(&all)), Reaction::Defer);
@@ -318,9 +319,9 @@ mod tests {
         );
     }
 
-    /// Found by the simulator (seed 1247): a healthy cluster elected nobody for a minute.
+    /// Found by the simulator (seed 1247): a healthy cluster elected no leader for a minute.
     #[test]
-    fn a_ping_more_or_less_decides_nothing() {
+    fn one_ping_of_difference_does_not_change_the_winner() {
         let all = |_: Rank| true;
         let (mut ours, mut theirs) = (seen_without(2, 3), seen_without(1, 3));
         for scores in [&mut ours, &mut theirs] {
@@ -330,7 +331,7 @@ mod tests {
                 }
             }
         }
-        // Each has heard one ping more of the other.
+        // Each view has one more ping for its own monitor.
         *ours.tracker.reports.get_mut(&0).unwrap().history.get_mut(&2).unwrap() += 1e-6;
         *theirs.tracker.reports.get_mut(&0).unwrap().history.get_mut(&1).unwrap() += 1e-6;
         ours.freeze();
@@ -338,12 +339,12 @@ mod tests {
         let view = theirs.stable();
         assert_eq!(ours.react(of(2), of(1), Some(view), None, true, &among_ours(&all)), Reaction::Defer);
         let compare = Compare { with_stock: true, may_lead: &all };
-        let stock = ours.react(of(2), of(1), Some(view), None, true, &compare);
-        assert_eq!(stock, Reaction::NewRound, "by the last digit, as stock compares");
+        let exact = ours.react(of(2), of(1), Some(view), None, true, &compare);
+        assert_eq!(exact, Reaction::NewRound, "exact comparison, as in ceph-mon");
     }
 
     #[test]
-    fn a_peer_cannot_speak_for_us() {
+    fn merge_ignores_a_peers_copy_of_the_own_report() {
         let mut s = scores(0);
         s.note(Rank(1), true, Duration::from_secs(1));
         let mut liar = scores(0);

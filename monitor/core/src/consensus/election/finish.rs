@@ -1,4 +1,4 @@
-//! How an election ends.
+//! Election acks and victories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::cx::Cx;
 use crate::effect::Level;
 
 impl Elector {
-    /// An election message of a member. Map and strategy have been looked at by the caller.
+    /// Handles an election message from a member. The caller has already checked the monmap and the strategy.
     pub(crate) fn handle(
         &mut self,
         cx: &mut Cx<'_>,
@@ -53,7 +53,7 @@ impl Elector {
             }
             return;
         };
-        // Stock monitors leave the field empty in an acknowledgement: what counts is the session.
+        // ceph-mon leaves this field empty in an ack. Use the session's features instead.
         let features = match (Features(m.quorum_features), input.liveness.features(addrs)) {
             (said, Some(session)) if said.is_empty() => session,
             (said, None) if said.is_empty() => input.identity.features,
@@ -73,7 +73,8 @@ impl Elector {
         self.maybe_won(cx, input);
     }
 
-    /// A member says what it has. One that must sync first cannot vote for us: it is not waited for.
+    /// Records a member's last committed version. A member that must sync first cannot vote, so it is not waited
+    /// for.
     pub(crate) fn note_log_of(
         &mut self,
         cx: &mut Cx<'_>,
@@ -87,7 +88,7 @@ impl Elector {
         }
     }
 
-    /// Wins when nothing can change the outcome: a majority acknowledged, and nobody else can be waited for.
+    /// Declares victory once the outcome is final: a majority has acked and no other member is worth waiting for.
     pub(super) fn maybe_won(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let Some(candidacy) = &self.candidacy else { return };
         let voters = candidacy.voters.len() + usize::from(bug::is_on(Bug::ElectedByMinority));
@@ -100,7 +101,7 @@ impl Elector {
                 && !candidacy.behind.contains(&rank)
                 && !input.liveness.is_dead(&info.addrs, now)
         });
-        // A stock monitor may be slow to answer without being dead; leaving it out costs an election later.
+        // A ceph-mon may be slow but alive. Leaving it out would cost another election later.
         if !awaited || now >= candidacy.until + self.slack {
             let next = self.epoch.next();
             self.set_epoch(cx, next);
@@ -114,7 +115,7 @@ impl Elector {
         let voters = candidacy.voters;
         let quorum: BTreeSet<Rank> = voters.keys().copied().collect();
         let all_ours = voters.values().all(|voter| voter.ours);
-        // One that is away may lead next.
+        // An absent member may be the next leader, so all members of the monmap count.
         let all_read_packed =
             voters.values().filter(|voter| voter.reads_packed).count() == input.members.monmap().size();
         let leases = voters.values().any(|voter| voter.leases);
@@ -160,9 +161,9 @@ impl Elector {
         let voted = peer_info.is_none()
             || self.voted.as_ref().is_some_and(|(epoch, to)| *epoch == self.epoch && to == addrs);
         if !included || !voted || !self.epoch.is_electing() || m.epoch != self.epoch.next() {
-            // Not an election that we took part in.
+            // This monitor did not take part in that election.
             self.enter(cx, m.epoch.next());
-            self.fail(format!("rank {from} claims epoch {} without us", m.epoch));
+            self.fail(format!("rank {from} claims epoch {} without this monitor", m.epoch));
             return;
         }
         self.set_epoch(cx, m.epoch);

@@ -1,5 +1,5 @@
-//! The peer info by which our monitors know each other, and what it tells: one entry in the metadata of election
-//! messages, which stock peers carry along and ignore.
+//! Peer info: an entry in the metadata of election messages by which moncluster monitors recognize each other.
+//! ceph-mon carries it along and ignores it.
 
 use std::collections::BTreeMap;
 
@@ -10,29 +10,30 @@ use mon_types::message::MMonElection;
 /// The metadata key.
 const KEY: &str = "moncluster";
 
-/// What one of ours says in an election message.
+/// The extra fields that moncluster sends in an election message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PeerInfo {
-    /// What it has of the log: a candidate that would have to sync first must not win.
+    /// The sender's log range. A candidate that would have to sync first must not win.
     pub(crate) first: Version,
     pub(crate) last: Version,
-    /// In a victory: whether every member is one of ours, so that the majority rule holds. Before that: whether it knows
-    /// of no stock monitor that takes part, which decides how scores are compared.
+    /// In a victory: whether every member is moncluster, so that the majority rule applies. In other messages:
+    /// whether the sender knows of no participating ceph-mon, which determines how scores are compared.
     pub(crate) all_ours: bool,
-    /// In a proposal: what may decide between it and another candidate.
+    /// In a proposal: the candidate's tie-breaking status.
     pub(crate) standing: Standing,
-    /// In an acknowledgement: whether it knows of leases of earlier quorums.
+    /// In an ack: whether the sender knows of leases from earlier quorums.
     pub(crate) leases: bool,
-    /// Whether it would find results that are packed (`operations/reply_cache/packed.rs`).
+    /// Whether the sender can read packed results (`operations/reply_cache/packed.rs`).
     pub(crate) reads_packed: bool,
 }
 
-/// What a candidate says of itself. All must compare it by the same, or two defer to each other.
+/// The status that a candidate advertises. All monitors must compare the same values, or two could defer to each
+/// other.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Standing {
-    /// It led the quorum that this election ends.
+    /// Whether the candidate led the previous quorum.
     pub(crate) led: bool,
-    /// It has handed over, and leaves its place to others for now.
+    /// Whether the candidate has stepped down and abstains for now.
     pub(crate) abstains: bool,
 }
 
@@ -40,7 +41,7 @@ pub(crate) struct Standing {
 pub(super) struct Received<'a> {
     pub(super) from: Rank,
     pub(super) addrs: &'a AddrVec,
-    /// None from a stock monitor.
+    /// `None` from a ceph-mon.
     pub(super) peer_info: Option<PeerInfo>,
     pub(super) m: MMonElection,
 }
@@ -80,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_survives_the_trip_and_nonsense_is_none() {
+    fn round_trips_and_rejects_invalid_text() {
         let standing = Standing { led: true, abstains: true };
         let peer_info = PeerInfo {
             first: Version(3),
@@ -94,7 +95,7 @@ mod tests {
         peer_info.put(&mut metadata);
         assert_eq!(PeerInfo::take(&mut metadata), Some(peer_info));
         assert_eq!(metadata.len(), 1);
-        // As it was before it told who led, who abstains, of leases and of packed results.
+        // Older encodings, without the fields for previous leader, abstention, leases and packed results.
         for (text, led) in [("1 3 90 1", false), ("1 3 90 1 1", true)] {
             metadata.insert(KEY.to_owned(), text.to_owned());
             let standing = Standing { led, abstains: false };

@@ -1,4 +1,4 @@
-//! Standing for election, and what to make of others who do.
+//! Sending and handling election proposals.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 
 impl Elector {
-    /// Stands for election. The caller has looked at [`Elector::not_before`] where it may wait.
+    /// Starts an election. A caller that can wait has already checked [`Elector::not_before`].
     pub(crate) fn start(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         self.back_off(cx.now.mono);
         self.stand(cx, input);
@@ -32,14 +32,14 @@ impl Elector {
         self.events.push(ElectionEvent::Called);
         self.deferred = None;
         self.successor = None;
-        // A vote in this epoch binds us: what we stand for is the next one.
+        // A vote in this epoch is binding, so run in the next one.
         let bound = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
         if !self.epoch.is_electing() {
             self.enter(cx, self.epoch.next());
         } else if bound {
             self.enter(cx, self.epoch.next().next());
         } else {
-            // The epoch of a first start is not on disk yet; of later ones it costs little to be sure.
+            // On the first start the epoch is not yet on disk. On later starts, writing it again is cheap.
             self.enter(cx, self.epoch);
         }
         let timeout = self.config.election_timeout.mul_f64(1.0 + 0.25 * f64::from(me.0 % 4));
@@ -58,8 +58,8 @@ impl Elector {
         self.maybe_won(cx, input);
     }
 
-    /// Repeats what we said to a member that may not have taken it: our proposal, if we stand and it has not acknowledged
-    /// that, or our acknowledgement, if it stands.
+    /// Resends a message that a member may have missed: the proposal, if this monitor is a candidate that the
+    /// member has not acked, or the ack, if the member is the candidate.
     pub(crate) fn say_again(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
         let Some(rank) = input.members.rank_of(to) else { return };
         if self.candidacy.as_ref().is_some_and(|candidacy| !candidacy.voters.contains_key(&rank)) {
@@ -80,7 +80,7 @@ impl Elector {
         m
     }
 
-    /// Moves to an odd epoch, whatever was going on.
+    /// Enters an odd (election) epoch, abandoning any candidacy or deferral.
     pub(super) fn enter(&mut self, cx: &mut Cx<'_>, epoch: Epoch) {
         self.disengage();
         self.set_epoch(cx, epoch);
@@ -88,7 +88,7 @@ impl Elector {
         self.events.push(ElectionEvent::Electing);
     }
 
-    /// Somebody stands.
+    /// Handles another monitor's proposal.
     pub(super) fn handle_propose(
         &mut self,
         cx: &mut Cx<'_>,
@@ -110,8 +110,8 @@ impl Elector {
         self.consider(cx, input, from, addrs, &m, peer_info);
     }
 
-    /// The leader has named who is to stand next. We may have heard that one first, and taken it for a peon that lost the
-    /// leader alone.
+    /// Records the successor named by the leader. Its proposal may have arrived first and been ignored, like that
+    /// of a peon that alone has lost the leader.
     pub(crate) fn expect(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, successor: Rank) {
         self.successor = Some((self.epoch, successor));
         let oldest = cx.now.mono.saturating_sub(self.config.election_timeout);
@@ -134,39 +134,39 @@ impl Elector {
     ) {
         if m.epoch < self.epoch {
             let in_quorum = input.quorum.is_some_and(|quorum| quorum.contains(&from));
-            // It has just started. Its proposal is old but its wish is not: take it in by a new election.
-            // Among our own the leader alone does this.
-            let ours_to_do = peer_info.is_none() || input.leader == input.me() || input.leader.is_none();
-            if !self.epoch.is_electing() && !in_quorum && ours_to_do {
+            // The proposer has just started. Its epoch is stale, but it still needs a new election to join. Among
+            // moncluster monitors only the leader calls that election.
+            let is_responsible = peer_info.is_none() || input.leader == input.me() || input.leader.is_none();
+            if !self.epoch.is_electing() && !in_quorum && is_responsible {
                 self.events.push(ElectionEvent::StartWanted);
             }
             return;
         }
         self.note_leadership(input);
         self.suspect_silent_leader(input, from);
-        // What we acknowledge in an epoch binds us after a restart too, so the epoch must be on disk.
+        // An ack stays binding across a restart, so the epoch must be on disk.
         let entered = m.epoch > self.epoch || self.unwritten;
         if entered {
             self.enter(cx, m.epoch);
         }
         if peer_info.is_some_and(|peer_info| peer_info.first > input.last.next() && peer_info.first.0 > 1) {
-            // We are the one that must sync first.
-            self.fail(format!("rank {from} no longer keeps what we lack"));
+            // This monitor must sync first.
+            self.fail(format!("rank {from} has trimmed versions that this monitor lacks"));
             return;
         }
         if peer_info.is_none_or(|peer_info| input.first <= peer_info.last.next() || input.first.0 <= 1) {
             self.react(cx, input, from, addrs, m, peer_info);
         }
-        // Nobody else ends an election in which we neither stand nor wait for a victory.
+        // Nothing else would end an election in which this monitor is neither a candidate nor awaiting a victory.
         let engaged = self.candidacy.is_some() || self.deferred.is_some();
         let failed = matches!(self.events.last(), Some(ElectionEvent::Failed(_)));
         if entered && !engaged && !failed {
-            self.fail(format!("rank {from} is a candidate, but cannot lead us"));
+            self.fail(format!("rank {from} is a candidate, but cannot lead this monitor"));
         }
     }
 
-    /// Another peon was quicker to find the leader silent. Our own timer does not run out any more in the election that
-    /// follows, which must not wait for the leader's vote.
+    /// Marks a silent leader as suspect when another peon detected it first. The local leader timeout no longer
+    /// fires during the election, which must not wait for the leader's vote.
     fn suspect_silent_leader(&self, input: &mut ElectionInput<'_>, from: Rank) {
         let is_silent = |leader: &Rank| Some(*leader) != input.me() && *leader != from && !input.leader_lives;
         if let Some(addrs) = input.leader.filter(is_silent).and_then(|leader| input.members.addrs_of(leader))
@@ -175,7 +175,7 @@ impl Elector {
         }
     }
 
-    /// Whether a proposal must not disturb the quorum that stands.
+    /// Whether to ignore a proposal to protect the current quorum.
     fn should_ignore(
         &self,
         input: &ElectionInput<'_>,
@@ -185,14 +185,14 @@ impl Elector {
     ) -> bool {
         let Some(quorum) = input.quorum else { return false };
         let we_lead = input.leader == input.me();
-        // It must sync first. It will find that out by probing, and what stands must not wait for it.
+        // The proposer must sync first. It finds that out by probing, and the quorum must not wait for it.
         if peer_info.is_some_and(|peer_info| input.has_trimmed_past(peer_info.last))
             && (we_lead || input.leader_lives)
         {
             return true;
         }
-        // A peon that lost the leader alone: the leader and its other peons go on. A returning member is let in by the
-        // leader, which stays what it is; by rank alone nobody needs to be asked for that.
+        // If only one peon has lost the leader, the leader and the other peons continue. A returning member is
+        // admitted by the leader, which stays leader. With rank-based strategies the peons need not react.
         let by_rank = input.all_ours && m.strategy != ElectionStrategy::Connectivity as u8;
         if peer_info.is_some()
             && (by_rank || quorum.contains(&from))
@@ -243,10 +243,10 @@ impl Elector {
             }
             ElectionStrategy::Connectivity => {
                 let may = |rank| may_lead(input, rank);
-                // Everybody must compare alike, or each is better than the next in a ring, and nobody is elected. One that
-                // has just started may not know yet who takes part.
-                let says_so = peer_info.is_none_or(|peer_info| !peer_info.all_ours);
-                let with_stock = self.config.stock_rule || says_so || input.has_stock(now);
+                // All monitors must compare scores the same way, or the preferences can form a cycle and no leader
+                // is elected. A monitor that has just started may not yet know which peers take part.
+                let peer_sees_ceph_mon = peer_info.is_none_or(|peer_info| !peer_info.all_ours);
+                let with_stock = self.config.stock_rule || peer_sees_ceph_mon || input.has_stock(now);
                 let compare = Compare { with_stock, may_lead: &may };
                 let stands = |rank, standing| Candidate { rank, standing };
                 let acked = self.deferred.map(|acked| stands(acked.to, acked.standing));
@@ -255,8 +255,8 @@ impl Elector {
             }
         };
         match reaction {
-            // It may have missed our proposal: it was not listening yet, or its session was reset. Once must do: two that
-            // both took themselves for the better one would answer each other without end.
+            // The peer may have missed the proposal: it was not listening yet, or its session was reset. Resend
+            // only once, or two candidates that each rank themselves higher would reply to each other forever.
             Reaction::Ignore => {
                 if self.candidacy.as_mut().is_none_or(|candidacy| candidacy.reminded.insert(from)) {
                     self.say_again(cx, input, addrs);
@@ -269,7 +269,7 @@ impl Elector {
                 }
                 self.back_off(now);
                 self.enter(cx, self.epoch.next().next());
-                self.fail(format!("rank {from} and we score the connections differently"));
+                self.fail(format!("rank {from} and this monitor have different connection scores"));
             }
             Reaction::Defer => {
                 self.scores.keep_leader_view(view);
@@ -286,18 +286,19 @@ impl Elector {
         addrs: &AddrVec,
         peer_info: Option<PeerInfo>,
     ) {
-        let (ours, standing) =
+        let (is_moncluster, standing) =
             (peer_info.is_some(), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
         let bound = self.voted.as_ref().is_some_and(|(epoch, voted)| *epoch == self.epoch && voted != addrs);
-        let timeout = if ours {
+        let timeout = if is_moncluster {
             self.config.election_timeout * 2
         } else {
-            // It waits for the whole of its timer when a member is missing.
+            // ceph-mon waits for its full election timeout when a member is missing.
             self.config.election_timeout_stock + self.config.election_timeout * 2
         };
         let until = cx.now.mono + timeout;
-        if bound && ours && !bug::is_on(Bug::VoteTwice) {
-            // Our word in this epoch is given. Call the better one into the next; the others follow it.
+        if bound && is_moncluster && !bug::is_on(Bug::VoteTwice) {
+            // The vote for this epoch is already cast. Move the better candidate to the next epoch, and the others
+            // follow.
             self.enter(cx, self.epoch.next().next());
             self.deferred = Some(Deferred { to, standing, until });
             send(cx, addrs, self.proposal(cx.now.mono, input), self.epoch_write);

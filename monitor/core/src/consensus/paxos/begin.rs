@@ -1,4 +1,4 @@
-//! Phase 2: a value is offered to the quorum and accepted.
+//! Paxos phase 2: proposing and accepting a value.
 
 use bytes::Bytes;
 use mon_types::addr::AddrVec;
@@ -15,10 +15,10 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
 impl Paxos {
-    /// Offers the services' changes as the next value. Only while [`Paxos::can_propose`].
+    /// Proposes the services' changes as the next value. Requires [`Paxos::can_propose`].
     pub(crate) fn propose(&mut self, cx: &mut Cx<'_>, changes: Transaction) -> Result<(), Halt> {
         if !self.can_propose() {
-            return Err(Halt::Invariant("a value was proposed while none may be".into()));
+            return Err(Halt::Invariant("a value was proposed while Paxos was not ready".into()));
         }
         let mut value = Transaction::new();
         if self.log.last() == Version(0) {
@@ -35,12 +35,12 @@ impl Paxos {
         self.begin(cx, self.log.accepted_pn(), value.to_bytes(), Some(value))
     }
 
-    /// What goes into the first value of this term, if it has not gone yet.
+    /// Whether the extra changes for the first value of this term are still pending.
     pub(crate) fn has_first_value_extra(&self) -> bool {
         self.first_value_extra.is_some()
     }
 
-    /// `changes` is what the value decodes to, if it does.
+    /// Starts phase 2 for `value`. `changes` is the decoded value, if it can be decoded.
     pub(super) fn begin(
         &mut self,
         cx: &mut Cx<'_>,
@@ -68,7 +68,7 @@ impl Paxos {
         Ok(())
     }
 
-    /// Sends begin to those that have not accepted, or to one of them.
+    /// Sends BEGIN to the peons that have not accepted, or only to `only`.
     pub(super) fn resend_begin(&mut self, cx: &mut Cx<'_>, only: Option<Rank>) {
         let Some(mut m) = self.message(cx, PaxosOp::Begin) else { return };
         let (Phase::Proposing(proposal), Some(term)) = (&mut self.phase, &self.term) else { return };
@@ -82,7 +82,7 @@ impl Paxos {
         }
     }
 
-    /// A peon's side: put the value on disk, then say so.
+    /// Handles BEGIN on a peon: persists the value, then sends ACCEPT.
     pub(super) fn handle_begin(
         &mut self,
         cx: &mut Cx<'_>,
@@ -92,22 +92,23 @@ impl Paxos {
         let (Some(term), Some((version, value))) = (&self.term, m.values.iter().next()) else {
             return Ok(());
         };
-        // A learner has no vote: its acceptance would count for nothing.
+        // A learner has no vote, so its accept would not count.
         if term.me.is_none() || m.pn < self.log.accepted_pn() && !bug::is_on(Bug::AcceptLowerNumber) {
             return Ok(());
         }
         let gap = m.last_committed > self.log.last() && bug::is_on(Bug::AcceptWithGap);
         if !gap && (m.last_committed != self.log.last() || *version != self.log.last().next()) {
-            // Behind: the leader sees it in our answer to its heartbeat. Ahead: the message is old.
+            // If this peon is behind, the leader sees that in the heartbeat reply. If it is ahead, the message is
+            // stale.
             if term.rule == Rule::Stock && m.last_committed > self.log.last() {
-                self.bootstrap("the leader is ahead of us");
+                self.bootstrap("the leader is ahead of this monitor");
             }
             return Ok(());
         }
         let changes = match Transaction::within(value) {
             Ok(changes) => changes,
             Err(error) => {
-                cx.out.log(Level::Error, format!("the leader proposes what is no transaction: {error}"));
+                cx.out.log(Level::Error, format!("cannot decode the leader's proposal: {error}"));
                 return Ok(());
             }
         };
@@ -120,7 +121,7 @@ impl Paxos {
                 self.promise_write = Some(id);
             }
         }
-        // From here on the value may be chosen without our knowing: under leases, no more reads.
+        // From here on the value may be chosen without this peon knowing, so stop serving reads under the lease.
         self.lease.revoke();
         if let Some(mut accept) = self.message(cx, PaxosOp::Accept) {
             if self.term.as_ref().is_some_and(|term| term.rule == Rule::Majority) {
@@ -159,8 +160,8 @@ impl Paxos {
         }
     }
 
-    /// A late promise can bring the news that what we propose again was committed long ago: then nobody accepts it
-    /// any more, and nobody needs to.
+    /// Finishes the proposal if a late promise has shown that the re-proposed value is already committed. No peon
+    /// accepts it any more, and none needs to.
     pub(super) fn note_overtaken(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Phase::Proposing(proposal) = &self.phase else { return Ok(()) };
         if self.log.last() < proposal.version {
@@ -191,14 +192,14 @@ impl Paxos {
     }
 }
 
-/// What a new monmap means for the members of this term.
+/// Returns how a new monmap affects the members of this term.
 fn map_change(term: &Term, map: &MonMap) -> MapChange {
     let stays = |name: &str| map.rank_of(name).is_some();
     let staying = term.names.iter().filter(|(_, name)| stays(name)).map(|(rank, _)| *rank).collect();
     MapChange { size: map.size(), staying }
 }
 
-/// The monmap in a value's changes.
+/// Returns the monmap in a value's changes, if any.
 pub(super) fn map_in(changes: &Transaction) -> Option<MonMap> {
     changes.ops().iter().rev().find_map(|op| match op {
         Op::Put { prefix, key, value } if prefix == "monmap" && key.parse::<u64>().is_ok() => {

@@ -1,4 +1,4 @@
-//! Phase 1: a new leader learns what its peons have and makes them promise to hear no older one.
+//! Paxos phase 1: a new leader learns its peons' values and has them promise to ignore older leaders.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,13 +17,13 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
 
-/// Phase 1 under way.
+/// State of phase 1 while it is in progress.
 #[derive(Debug, Clone)]
 pub(super) struct Collect {
     pub(super) pn: Pn,
-    /// Members that promised, with what they have committed; us once the disk has it.
+    /// Members that promised, with their committed ranges. The leader is added once its promise is on disk.
     promised: BTreeMap<Rank, (Version, Version)>,
-    /// The value after the last committed one that was accepted under the highest number.
+    /// The uncommitted value that was accepted with the highest proposal number.
     best: Option<Uncommitted>,
     write: WriteId,
     pub(super) since: Duration,
@@ -31,7 +31,7 @@ pub(super) struct Collect {
 }
 
 impl Paxos {
-    /// Starts over under a number above `above`.
+    /// Starts phase 1 with a proposal number greater than `above`.
     pub(super) fn collect(&mut self, cx: &mut Cx<'_>, above: Pn) -> Result<(), Halt> {
         let Some(me) = self.term.as_ref().and_then(|term| term.me) else { return Ok(()) };
         let (pn, write) = self.log.new_pn(me, above);
@@ -49,14 +49,15 @@ impl Paxos {
         Ok(())
     }
 
-    /// Says that we lack our last value: who has it sends it along, and shows by it that we have the same past.
+    /// Builds a COLLECT that understates `last_committed` by one. Peons then send that value too, which reveals a
+    /// diverged history.
     fn question(&self, cx: &Cx<'_>) -> Option<MMonPaxos> {
         let mut m = self.message(cx, PaxosOp::Collect)?;
         m.last_committed = m.last_committed.previous();
         Some(m)
     }
 
-    /// Asks again those of our kind that have not answered (their session may have lost the question).
+    /// Resends COLLECT to the moncluster peons that have not replied, in case their session lost it.
     pub(super) fn resend_collect(&mut self, cx: &mut Cx<'_>, only: Option<Rank>) {
         let Some(m) = self.question(cx) else { return };
         let (Phase::Recovering(collect), Some(term)) = (&mut self.phase, &self.term) else { return };
@@ -68,7 +69,7 @@ impl Paxos {
         }
     }
 
-    /// Asks one more time a peon that says, after phase 1, that it has not promised.
+    /// Resends COLLECT to a peon that reports, after phase 1, that it has not promised.
     pub(super) fn ask_promise(&self, cx: &mut Cx<'_>, addrs: &AddrVec) {
         match &self.phase {
             Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active => {
@@ -76,7 +77,7 @@ impl Paxos {
                     cx.out.send(addrs, m, None);
                 }
             }
-            // Phase 1 asks again by itself.
+            // Phase 1 has its own retries.
             Phase::Recovering(_) | Phase::Idle | Phase::Following => {}
         }
     }
@@ -93,7 +94,7 @@ impl Paxos {
         }
     }
 
-    /// A peon's side: promise, and tell what we have.
+    /// Handles COLLECT on a peon: promises, and replies with its values.
     pub(super) fn handle_collect(
         &mut self,
         cx: &mut Cx<'_>,
@@ -102,7 +103,7 @@ impl Paxos {
     ) -> Result<(), Halt> {
         let Some(epoch) = self.term.as_ref().map(|term| term.epoch) else { return Ok(()) };
         if m.first_committed > self.log.last().next() {
-            self.bootstrap("the leader no longer keeps what we lack");
+            self.bootstrap("the leader has trimmed versions that this monitor lacks");
             return Ok(());
         }
         let mut answered_pn = self.log.accepted_pn();
@@ -116,8 +117,8 @@ impl Paxos {
             && self.promised_in != Some((epoch, m.pn))
             && !bug::is_on(Bug::PromisedTwice)
         {
-            // The number was promised to another (a rank can change hands with the monmap): the leader must
-            // take a higher one, and a stock leader only does when it hears of one.
+            // This number was promised to another leader (a monmap change can reassign ranks). The leader must pick
+            // a higher one, and ceph-mon does so only if the reply contains a higher one.
             answered_pn = Pn(m.pn.0 + 100);
         }
         self.lease.revoke();
@@ -135,14 +136,15 @@ impl Paxos {
         Ok(())
     }
 
-    /// The leader's side: learn what a peon has, count its promise.
+    /// Handles LAST on the leader: stores the peon's values and counts its promise.
     pub(super) fn handle_last(&mut self, cx: &mut Cx<'_>, from: Rank, mut m: MMonPaxos) -> Result<(), Halt> {
         if m.first_committed > self.log.last().next() {
-            self.bootstrap(format!("peon {from} no longer keeps what we lack"));
+            self.bootstrap(format!("peon {from} has trimmed versions that this monitor lacks"));
             return Ok(());
         }
         let after = m.values.split_off(&m.last_committed.next());
-        // What we propose may be chosen by now, and then that one has parted from us: it sees it by our commit.
+        // The proposed value may be chosen by now. In that case the peon has diverged, and detects it from the
+        // commit.
         if self.has_parted(cx, &m.values)? || self.proposes_other(&m.values) {
             return Ok(());
         }
@@ -151,8 +153,8 @@ impl Paxos {
         let (have, last) = ((m.first_committed, m.last_committed), self.log.last());
         match &mut self.phase {
             Phase::Recovering(collect) if m.pn > collect.pn => self.collect(cx, m.pn),
-            // A majority had promised, this one cannot: it promised a higher number to a leader whose term never
-            // came about. Without it we would lead a majority that has no member to spare.
+            // A majority has promised, but this peon cannot: it promised a higher number to a leader that never
+            // took office. Without it the quorum could not tolerate another failure.
             Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active
                 if m.pn > self.log.accepted_pn() =>
             {
@@ -180,7 +182,7 @@ impl Paxos {
             Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active
                 if m.pn == self.log.accepted_pn() =>
             {
-                // Phase 1 went on without this one; let it catch up.
+                // Phase 1 finished without this peon. Let it catch up.
                 self.share(cx, from, m.last_committed)?;
                 self.resend_begin(cx, Some(from));
                 Ok(())
@@ -194,21 +196,21 @@ impl Paxos {
         }
     }
 
-    /// Whether a peon has committed another value than the one that we propose. No majority knows of that: those who promised
-    /// came back from a backup.
+    /// Whether a peon has committed a different value for the version being proposed. The majority that promised
+    /// can only be unaware of it if it was restored from a backup.
     fn proposes_other(&self, theirs: &BTreeMap<Version, Bytes>) -> bool {
         let Phase::Proposing(proposal) = &self.phase else { return false };
         theirs.get(&proposal.version).is_some_and(|value| *value != proposal.value)
     }
 
-    /// Ends phase 1 when enough have promised.
+    /// Finishes phase 1 once enough members have promised.
     pub(super) fn maybe_recovered(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let (Phase::Recovering(collect), Some(term)) = (&mut self.phase, &self.term) else { return Ok(()) };
         let promised: BTreeSet<Rank> = collect.promised.keys().copied().collect();
         let enough = match term.rule {
             Rule::Majority => {
-                // What a majority does not know of was never chosen, unless that came back from a backup. A member that still has
-                // it is waited for, so that we go on from there.
+                // A value unknown to a majority was never chosen, unless that majority was restored from a backup.
+                // Wait for a member that still has it, and continue from there.
                 let newest = self.log.last().next();
                 let knows_more = |rank: &Rank| term.lasts.get(rank).is_some_and(|last| *last > newest);
                 promised.len() + usize::from(bug::is_on(Bug::CollectFromMinority)) >= term.majority()
@@ -216,19 +218,19 @@ impl Paxos {
             }
             Rule::Stock => promised == term.quorum,
         };
-        // Our own promise must be on disk like any other: the number must not be used twice.
+        // The leader's own promise must be on disk too, so that the number is never reused.
         if !enough || term.me.is_none_or(|me| !promised.contains(&me)) {
             return Ok(());
         }
         let first = self.log.first();
         let too_far = |(_, last): &(Version, Version)| last.next() < first && first.0 > 1;
         if term.rule == Rule::Stock && collect.promised.values().any(too_far) {
-            self.bootstrap("a peon lacks values that nobody keeps");
+            self.bootstrap("a peon lacks versions that have been trimmed");
             return Ok(());
         }
         let pn = collect.pn;
         let best = collect.best.take();
-        // We have caught up meanwhile with whoever was ahead of us.
+        // By now the leader has caught up with any peon that was ahead.
         let others = collect.promised.iter().filter(|(rank, _)| term.me != Some(**rank));
         let behind: Vec<(Rank, Version)> = others.map(|(rank, (_, last))| (*rank, *last)).collect();
         for (rank, last) in behind {
@@ -237,7 +239,7 @@ impl Paxos {
         self.await_leases(cx, Phase1Result { pn, best })
     }
 
-    /// Phase 1 is over, and nobody reads by an old lease.
+    /// Continues after phase 1 and the lease wait: re-proposes the uncommitted value, if any.
     pub(super) fn go_on(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         match found.best.filter(|best| best.version == self.log.last().next()) {
             Some(best) => {

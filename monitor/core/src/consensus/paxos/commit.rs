@@ -1,4 +1,4 @@
-//! A value is chosen: everybody writes it into the store, and those who lack values get them.
+//! Committing: every member writes a chosen value to its store, and lagging members are sent what they lack.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,15 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
-/// No answer to a write waits for the other monitors to hear of its commit, and an answer to a read follows a message that
-/// takes the commit along. While clients write, the next value does: that saves a packet, and waking its receiver.
+/// How long a COMMIT may wait to share a packet with the next message. No write reply waits for the peers to
+/// receive the commit, and a read reply follows a message that flushes it. Under write load the next BEGIN flushes
+/// it, which saves a packet and a wakeup of the receiver.
 const COMMIT_LINGER: Duration = Duration::from_millis(2);
 
 impl Paxos {
-    /// Tells peons and learners of newly chosen values, before our own store has them: they are chosen
-    /// because a majority's disks have them. `as_proposed`: it is the one value that was offered under our promise.
+    /// Sends newly chosen values to peons and learners. This precedes the local commit: the values are chosen
+    /// because a majority has them on disk. `as_proposed` means that `values` is the one value proposed under the
+    /// current promise.
     pub(super) fn announce_commit(
         &mut self,
         cx: &mut Cx<'_>,
@@ -43,7 +45,7 @@ impl Paxos {
         }
     }
 
-    /// Sends a peon what it lacks, if anything and if we still keep it.
+    /// Sends a peon the committed values that it lacks, unless they have been trimmed.
     pub(super) fn share(&mut self, cx: &mut Cx<'_>, to: Rank, have: Version) -> Result<(), Halt> {
         let Some(addrs) = self.term.as_ref().and_then(|term| term.addrs.get(&to)).cloned() else {
             return Ok(());
@@ -53,7 +55,7 @@ impl Paxos {
         Ok(())
     }
 
-    /// Returns up to where.
+    /// Sends a peer the committed values after `have`. Returns the last version sent.
     pub(super) fn share_with(
         &mut self,
         cx: &mut Cx<'_>,
@@ -63,19 +65,19 @@ impl Paxos {
         if have >= self.log.last() || (have.next() < self.log.first() && self.log.first().0 > 1) {
             return Ok(have);
         }
-        // A stock peon expects everything at once; one of ours asks for more by what it reports.
-        let stock = self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock);
-        let bytes_max = if stock { usize::MAX } else { self.config.share_bytes_max };
+        // A ceph-mon peon expects everything at once. A moncluster peon requests more by reporting its version.
+        let has_ceph_mon = self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock);
+        let bytes_max = if has_ceph_mon { usize::MAX } else { self.config.share_bytes_max };
         let Some(mut m) = self.message(cx, PaxosOp::Commit) else { return Ok(have) };
         m.values = self.log.values(cx.store, have.next(), bytes_max)?;
         if let Some((last, _)) = m.values.last_key_value() {
             m.last_committed = *last;
         }
-        if !stock && have >= self.log.first() {
-            // What it has already shows it whether we have the same past.
+        if !has_ceph_mon && have >= self.log.first() {
+            // Include a value that the peer already has, so that it can detect a diverged history.
             m.values.extend(self.log.values(cx.store, have, 1)?);
         }
-        // It has ignored the value in flight, and would be behind again when that is committed.
+        // The peer has ignored the value in flight, so a commit without the value would leave it behind again.
         if let Some(rank) = self.term.as_ref().and_then(|term| term.rank_of(to)) {
             self.takes_short.remove(&rank);
         }
@@ -93,7 +95,8 @@ impl Paxos {
         if self.has_parted(cx, &m.values)? {
             return Ok(());
         }
-        // A number stands for one value of a version. A peon that has missed it is sent it when it stays behind.
+        // A proposal number identifies one value per version. A peon that missed the value receives it once it is
+        // seen to lag.
         let is_meant = |u: &&Uncommitted| u.version == m.last_committed && u.pn == m.pn;
         match self.log.uncommitted().filter(|_| m.values.is_empty()).filter(is_meant) {
             Some(u) => self.store_values(cx, &[(u.version, u.value.clone())].into())?,
@@ -103,8 +106,8 @@ impl Paxos {
         Ok(())
     }
 
-    /// Whether a member's committed values are others than ours. Then nothing of it may be stored, and probing finds out
-    /// who is right.
+    /// Whether a member's committed values differ from the local ones. If so, none of them may be stored, and a
+    /// bootstrap decides which history wins.
     pub(super) fn has_parted(
         &mut self,
         cx: &Cx<'_>,
@@ -112,13 +115,13 @@ impl Paxos {
     ) -> Result<bool, StoreError> {
         let other = self.log.first_other(cx.store, theirs)?;
         if let Some(version) = other {
-            self.bootstrap(format!("a member of this quorum has another version {version} than we"));
+            self.bootstrap(format!("a member of this quorum has a different value at version {version}"));
         }
         Ok(other.is_some())
     }
 
-    /// Writes committed values that follow ours. The record is not synced: until the next synced write a
-    /// power cut may undo it, and phase 1 finds the accepted value again.
+    /// Writes the committed values that follow the last local one. The write is not fsynced. Until the next fsync a
+    /// power loss may undo it, and phase 1 then recovers the accepted value.
     pub(super) fn store_values(
         &mut self,
         cx: &mut Cx<'_>,
@@ -148,7 +151,7 @@ impl Paxos {
         self.maybe_active(cx)
     }
 
-    /// A leader with nothing in flight and nothing on its way into the store is active.
+    /// Makes the leader active once nothing is in flight and all commits are in the store.
     pub(super) fn maybe_active(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         if !matches!(self.phase, Phase::Applying) || self.log.applied() < self.log.last() {
             return Ok(());

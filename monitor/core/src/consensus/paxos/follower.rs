@@ -1,4 +1,4 @@
-//! Learners: members that are sent every committed value, and have no vote.
+//! The leader's tracking of learners, which receive every committed value but do not vote.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,23 +37,23 @@ impl Followers {
         self.0.keys()
     }
 
-    /// Notes what a learner has; whether it is stuck there.
+    /// Records a learner's last committed version. Returns whether it needs to be sent more values.
     pub(super) fn heard(
         &mut self,
         from: &AddrVec,
         have: Version,
         last: Version,
         now: Duration,
-        patience: Duration,
+        timeout: Duration,
     ) -> bool {
         self.0.get_mut(from).is_some_and(|follower| {
             follower.last = have;
             follower.heard = now;
-            follower.lag.is_stuck(have, last, now, patience)
+            follower.lag.is_stuck(have, last, now, timeout)
         })
     }
 
-    /// What it lacks is on its way, up to this version.
+    /// Records that values up to `up_to` have been sent to the learner.
     pub(super) fn sent(&mut self, to: &AddrVec, up_to: Version) {
         if let Some(follower) = self.0.get_mut(to) {
             follower.lag.sent(up_to);
@@ -66,7 +66,7 @@ impl Followers {
 }
 
 impl Paxos {
-    /// Leader: a learner asks to be kept up to date.
+    /// Handles a learner's subscription on the leader.
     pub(crate) fn handle_follow(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &Follow) -> Result<(), Halt> {
         let leads = self.term.as_ref().is_some_and(|term| term.is_leader() && term.rule == Rule::Majority);
         if !leads {
@@ -82,7 +82,7 @@ impl Paxos {
         Ok(())
     }
 
-    /// The learners that follow, with what they have.
+    /// Returns the subscribed learners, each with its last committed version.
     pub(crate) fn learners(&self) -> impl Iterator<Item = (&str, Version)> {
         self.followers.0.values().map(|follower| (follower.name.as_str(), follower.last))
     }

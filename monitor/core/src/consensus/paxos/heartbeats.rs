@@ -1,4 +1,4 @@
-//! Signs of life among our own: the leader's heartbeats, and what silence means.
+//! Leader heartbeats and failure detection in moncluster-only quorums.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,26 +13,27 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 
-/// When each member was last heard.
+/// Heartbeat state of the leader or a peon.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Heartbeats {
-    /// The leader's last heartbeat; never goes back while the process lives.
+    /// The round of the last heartbeat sent. It never decreases within a process.
     round: u64,
     next_heartbeat: Duration,
-    /// Leader: by peon, when it was heard and the last round that it acknowledged.
+    /// On the leader: the state of each peon.
     peons: BTreeMap<Rank, Peon>,
-    /// When the leader was heard, and its last heartbeat that we acknowledged; as a peon, with our promise.
+    /// When the leader's last message arrived, and its last acked heartbeat (on a peon, only if the promise
+    /// matched).
     leader_heard: Duration,
     answered: Option<Answered>,
     punctuality: Punctuality,
-    /// When we last looked: a long gap means that we were not running.
+    /// Time of the last tick. A long gap means that the process was paused.
     last_tick: Duration,
-    /// When the term began, and what slow disks add to the silence that is tolerated soon after.
+    /// When the term began, and the timeout extension for slow disks that applies early in the term.
     started: Duration,
     slack: Duration,
 }
 
-/// Heartbeats and their acknowledgements wait for the syncs of phase 1, and for none after this time.
+/// Heartbeats and their acks wait for the fsyncs of phase 1, which are assumed to finish within this time.
 const PHASE_ONE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
@@ -50,24 +51,24 @@ struct Answered {
     last_committed: Version,
 }
 
-/// Tells a member that is behind from one whose report is merely older than what we sent it.
+/// Distinguishes a lagging member from one whose report merely predates the values sent to it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Lag {
-    /// What the member has, and since when.
+    /// The version at which the member is behind, and since when.
     stands: Option<(Version, Duration)>,
-    /// How far what we sent it goes, where that was not all.
+    /// The last version of a partial batch sent to the member.
     shared: Option<Version>,
 }
 
 impl Lag {
-    /// Whether the member needs more: it has taken what we sent it, which was not all, or it has been stuck at `have` for
-    /// `patience`, and then the wait starts anew.
+    /// Whether the member needs more values: it has applied a partial batch, or has been stuck at `have` for
+    /// `timeout`. In the latter case the timer restarts.
     pub(super) fn is_stuck(
         &mut self,
         have: Version,
         last: Version,
         now: Duration,
-        patience: Duration,
+        timeout: Duration,
     ) -> bool {
         if have >= last {
             *self = Self::default();
@@ -75,7 +76,7 @@ impl Lag {
         }
         let took = self.shared.take_if(|shared| have >= *shared).is_some();
         match self.stands {
-            Some((version, since)) if version == have && now < since + patience => false,
+            Some((version, since)) if version == have && now < since + timeout => false,
             Some((version, _)) if version == have => {
                 self.stands = Some((have, now));
                 true
@@ -87,7 +88,7 @@ impl Lag {
         }
     }
 
-    /// What it lacks is on its way, up to this version.
+    /// Records that values up to `up_to` have been sent.
     pub(super) fn sent(&mut self, up_to: Version) {
         self.shared = Some(up_to);
     }
@@ -112,17 +113,17 @@ impl Heartbeats {
         self.leader_heard
     }
 
-    /// When the silence of a member begins to count that was last heard then.
+    /// Returns when the silence timeout starts for a member whose last message arrived at `heard`.
     fn silent_from(&self, heard: Duration) -> Duration {
         if heard < self.started + PHASE_ONE_MAX { heard + self.slack } else { heard }
     }
 
-    /// How many peons have acknowledged this round.
+    /// Returns the number of peons that have acked `round`.
     pub(super) fn acknowledged(&self, round: u64) -> usize {
         self.peons.values().filter(|peon| peon.acknowledged >= round).count()
     }
 
-    /// What this peon lacks is on its way, up to this version.
+    /// Records that values up to `up_to` have been sent to the peon.
     pub(super) fn sent(&mut self, to: Rank, up_to: Version) {
         if let Some(peon) = self.peons.get_mut(&to) {
             peon.lag.sent(up_to);
@@ -133,7 +134,7 @@ impl Heartbeats {
         self.peons.remove(&rank);
     }
 
-    /// How long we were not running beyond what is normal.
+    /// Records a tick, and returns the gap since the last one if it was abnormally long.
     fn pause(&mut self, now: Duration, interval: Duration) -> Option<Duration> {
         let gap = now.saturating_sub(std::mem::replace(&mut self.last_tick, now));
         (gap > interval * 3).then_some(gap)
@@ -146,7 +147,7 @@ impl Paxos {
         Some(self.heartbeats.peons.get(&rank)?.lag.stands?.0)
     }
 
-    /// Leader: a sign of life to peons and learners. Returns its round.
+    /// Sends a heartbeat to peons and learners. Returns its round.
     pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) -> u64 {
         self.heartbeats.round += 1;
         self.heartbeats.next_heartbeat = cx.now.mono + self.config.heartbeat_interval;
@@ -167,7 +168,7 @@ impl Paxos {
         self.heartbeats.round
     }
 
-    /// Peon or learner: the leader lives.
+    /// Handles the leader's heartbeat on a peon or learner.
     pub(crate) fn handle_heartbeat(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &Heartbeat) {
         let Some(term) = &self.term else { return };
         if term.leader_addrs() != Some(from) || term.is_leader() {
@@ -182,10 +183,10 @@ impl Paxos {
             return;
         }
         if m.first_committed > self.log.last().next() {
-            self.bootstrap("the leader no longer keeps what we lack");
+            self.bootstrap("the leader has trimmed versions that this monitor lacks");
             return;
         }
-        // Round 0 says no more than that we live. A learner's promise means nothing and is not counted.
+        // Round 0 only signals liveness. A learner's promise has no meaning and is not counted.
         let promised = m.pn == self.log.accepted_pn() || bug::is_on(Bug::AcknowledgeWithoutPromise);
         let (round, pn) = (if promised { m.round } else { 0 }, self.log.accepted_pn());
         let answered = Answered { round, pn, last_committed: m.last_committed };
@@ -196,11 +197,11 @@ impl Paxos {
         }
     }
 
-    /// Peon or learner: asks for the rest, when what the leader sent was not all that it has. A member that is far behind
-    /// would otherwise take one part per heartbeat.
+    /// Requests the next batch on a peon or learner, if the leader sent only part of its values. A member that is
+    /// far behind would otherwise get one batch per heartbeat.
     pub(super) fn ask_for_more(&self, cx: &mut Cx<'_>, from: &AddrVec) {
         let (Some(term), Some(answered)) = (&self.term, &self.heartbeats.answered) else { return };
-        // Once more, and so only while the promise is the same.
+        // This repeats the last ack, so it is valid only while the promise is unchanged.
         if answered.pn == self.log.accepted_pn() && self.log.last() < answered.last_committed {
             self.acknowledge(cx, from, term.epoch, answered.round);
         }
@@ -208,11 +209,11 @@ impl Paxos {
 
     fn acknowledge(&self, cx: &mut Cx<'_>, leader: &AddrVec, epoch: Epoch, round: u64) {
         let ack = HeartbeatAck { epoch, round, last_committed: self.log.last() };
-        // After it is on disk: the promise that this speaks of must outlive us.
+        // The ack implies a promise, which must be on disk first.
         cx.out.send(leader, ack, self.promise_write);
     }
 
-    /// Leader: a peon or learner lives.
+    /// Handles a heartbeat ack from a peon or learner on the leader.
     pub(crate) fn handle_heartbeat_ack(
         &mut self,
         cx: &mut Cx<'_>,
@@ -220,11 +221,11 @@ impl Paxos {
         m: &HeartbeatAck,
     ) -> Result<(), Halt> {
         let (now, last) = (cx.now.mono, self.log.last());
-        let patience = self.config.heartbeat_interval.max(self.config.resend_interval / 2);
+        let timeout = self.config.heartbeat_interval.max(self.config.resend_interval / 2);
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
         let Some(peon) = rank.and_then(|rank| self.heartbeats.peons.get_mut(&rank)) else {
-            if self.followers.heard(from, m.last_committed, last, now, patience) {
+            if self.followers.heard(from, m.last_committed, last, now, timeout) {
                 let up_to = self.share_with(cx, from, m.last_committed)?;
                 self.followers.sent(from, up_to);
             }
@@ -232,7 +233,7 @@ impl Paxos {
         };
         peon.heard = now;
         peon.acknowledged = peon.acknowledged.max(m.round);
-        if peon.lag.is_stuck(m.last_committed, last, now, patience) {
+        if peon.lag.is_stuck(m.last_committed, last, now, timeout) {
             let up_to = self.share_with(cx, from, m.last_committed)?;
             rank.into_iter().for_each(|rank| self.heartbeats.sent(rank, up_to));
         }
@@ -243,7 +244,7 @@ impl Paxos {
         Ok(())
     }
 
-    /// Leader: goes on without a peon that died. The caller has made sure that enough are left.
+    /// Removes a dead peon from the leader's quorum. The caller has checked that a majority remains.
     pub(crate) fn remove_peon(&mut self, cx: &mut Cx<'_>, rank: Rank) {
         if let Some(term) = &mut self.term {
             term.quorum.remove(&rank);
@@ -252,14 +253,14 @@ impl Paxos {
         self.send_heartbeat(cx);
     }
 
-    /// Peon: the quorum shrank.
+    /// Updates the quorum on a peon after it has shrunk.
     pub(crate) fn set_quorum(&mut self, quorum: std::collections::BTreeSet<Rank>) {
         if let Some(term) = &mut self.term {
             term.quorum = quorum;
         }
     }
 
-    /// Whether this peon or learner has heard its leader lately.
+    /// Whether this peon or learner has received a message from its leader recently.
     pub(crate) fn has_live_leader(&self, now: Duration) -> bool {
         self.term.as_ref().is_some_and(|term| !term.is_leader()) && now < self.leader_deadline()
     }
@@ -281,7 +282,8 @@ impl Paxos {
             && gap >= self.config.leader_silence_max
             && !alone
         {
-            // The others have given up on us by now. Reads were never in danger; this saves the clients time.
+            // The peons have timed this leader out by now. Reads were safe regardless; this only saves the clients
+            // time.
             self.bootstrap(format!("this leader was paused for {} ms", gap.as_millis()));
             return Ok(());
         }
@@ -298,7 +300,7 @@ impl Paxos {
         match &self.phase {
             Phase::Recovering(collect) if now >= collect.sent + again => self.resend_collect(cx, None),
             Phase::Proposing(proposal) if now >= proposal.sent + again => self.resend_begin(cx, None),
-            // Somebody who was waited for may be gone.
+            // A member that phase 1 was waiting for may have left the quorum.
             Phase::Recovering(_) => self.maybe_recovered(cx)?,
             Phase::AwaitingLeases(_) => {}
             Phase::Proposing(_) | Phase::Applying | Phase::Active => {}
@@ -315,7 +317,7 @@ impl Paxos {
             self.heartbeats.punctuality.note_silence(now);
         }
         if was_paused {
-            // What the leader sent meanwhile is still to be read: judge it from here on.
+            // Messages that the leader sent during the pause are still unread, so restart the timeout.
             self.heartbeats
                 .leader_heard(now.saturating_sub(self.heartbeats.punctuality.silence_max(&self.config) / 2));
         }
@@ -353,16 +355,16 @@ mod tests {
         assert!(!lag.is_stuck(Version(5), Version(7), ms(50), ms(100)));
         assert!(lag.is_stuck(Version(5), Version(7), ms(110), ms(100)));
         assert!(!lag.is_stuck(Version(5), Version(7), ms(120), ms(100)), "give the answer time");
-        assert!(!lag.is_stuck(Version(6), Version(7), ms(900), ms(100)), "it moves");
+        assert!(!lag.is_stuck(Version(6), Version(7), ms(900), ms(100)), "the member is making progress");
     }
 
     #[test]
-    fn a_member_that_took_a_part_needs_the_next() {
+    fn a_member_that_applied_a_batch_needs_the_next() {
         let (mut lag, ms) = (Lag::default(), Duration::from_millis);
         assert!(!lag.is_stuck(Version(5), Version(9), ms(0), ms(100)));
         assert!(lag.is_stuck(Version(5), Version(9), ms(100), ms(100)));
         lag.sent(Version(7));
-        assert!(!lag.is_stuck(Version(6), Version(9), ms(110), ms(100)), "a report of before");
+        assert!(!lag.is_stuck(Version(6), Version(9), ms(110), ms(100)), "stale report");
         assert!(lag.is_stuck(Version(7), Version(9), ms(120), ms(100)));
         assert!(!lag.is_stuck(Version(7), Version(9), ms(130), ms(100)), "once");
     }

@@ -1,9 +1,9 @@
-//! Beside stock monitors: reads under leases with a wall-clock end, as Ceph has them.
+//! Reads under wall-clock leases, as in Ceph. Used in quorums with a ceph-mon.
 //!
-//! Leases are renewed by the leader while it is active, end at a peon with the next begin, and are why every
-//! member of such a quorum must accept before a value is chosen. A leader of ours reads by a lease that all
-//! its peons have acknowledged (a stock leader trusts its own), and a new leader of ours commits nothing
-//! while somebody whom the election left out may still read: see [`super::hold`].
+//! The leader renews leases while it is active, and the next BEGIN revokes a peon's lease. That is why every member
+//! of such a quorum must accept before a value is chosen. A moncluster leader reads only under a lease that all its
+//! peons have acked (a ceph-mon leader trusts its own). A new moncluster leader commits nothing while a monitor
+//! left out of the election may still serve reads: see [`super::lease_wait`].
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,20 +19,21 @@ use crate::config::Config;
 use crate::cx::Cx;
 use crate::effect::Halt;
 
-/// The lease, on whichever side we are.
+/// Lease state of the leader or a peon.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Lease {
-    /// Until when we may read: on the leader's wall clock (as a peon), and never longer than this on our
-    /// own monotonic clock, so that a wall clock that is set back does not stretch it.
+    /// Lease expiry. A peon uses the leader's wall-clock time, capped by `end` on the local monotonic clock so that
+    /// setting the wall clock back does not extend the lease.
     wall_end: Option<UTime>,
     end: Duration,
-    /// Leader: when leases were last given out, when to renew them, who has acknowledged, and by when all must.
+    /// On the leader: when leases were last granted, when to renew them, which members have acked, and the ack
+    /// deadline.
     given_at: Duration,
     overlaps: bool,
     renew_at: Duration,
     acked: BTreeSet<Rank>,
     ack_deadline: Option<Duration>,
-    /// Peon: when it gives the leader up.
+    /// On a peon: when the leader times out.
     leader_deadline: Duration,
 }
 
@@ -51,10 +52,10 @@ impl Lease {
 }
 
 impl Paxos {
-    /// Whether the stock rule lets us answer reads now.
+    /// Whether the lease allows serving reads now.
     pub(super) fn is_leased(&self, cx: &Cx<'_>) -> bool {
         let Some(term) = &self.term else { return false };
-        // What is committed must also be in the store view that the answer is made from.
+        // All commits must also be visible in the store view that the reply is built from.
         if self.log.last() == Version(0) || self.log.applied() < self.log.last() {
             return false;
         }
@@ -68,7 +69,7 @@ impl Paxos {
         by_wall && (cx.now.mono < self.lease.end || bug::is_on(Bug::LeaseByWallClock))
     }
 
-    /// Leader: lets the peons read on.
+    /// Renews the peons' leases.
     pub(super) fn extend_lease(&mut self, cx: &mut Cx<'_>) {
         let Some(mut m) = self.message(cx, PaxosOp::Lease) else { return };
         let now = cx.now.mono;
@@ -81,12 +82,12 @@ impl Paxos {
         }
         self.lease.acked = self.term.iter().filter_map(|term| term.me).collect();
         self.broadcast(cx, &m, None);
-        // Alone, nobody else will acknowledge it.
+        // A lone leader receives no other acks.
         self.note_acked(cx);
         self.release_leased_reads(cx);
     }
 
-    /// Leader: a peon has the lease. Once all have, we may read for as long as they may.
+    /// Handles a lease ack on the leader. Once all peons have acked, the leader may read for as long as they may.
     pub(super) fn handle_lease_ack(&mut self, cx: &mut Cx<'_>, from: Rank, m: &MMonPaxos) {
         if m.last_committed != self.log.last() || !matches!(self.phase, Phase::Active) {
             return;
@@ -98,8 +99,8 @@ impl Paxos {
     fn note_acked(&mut self, cx: &mut Cx<'_>) {
         if self.term.as_ref().is_some_and(|term| self.lease.acked.is_superset(&term.quorum)) {
             self.lease.ack_deadline = None;
-            // An acknowledgement does not say of which lease: after a renewal before all had answered, it may
-            // be of the one before.
+            // An ack does not identify its lease. If the lease was renewed before all peons had replied, the ack
+            // may be for the previous one.
             let doubt = if self.lease.overlaps { self.config.lease_renew_interval } else { Duration::ZERO };
             self.lease.end =
                 self.lease.end.max((self.lease.given_at + self.config.lease).saturating_sub(doubt));
@@ -107,7 +108,7 @@ impl Paxos {
         }
     }
 
-    /// Peon: may read until the stamp, if nothing has been committed that we lack.
+    /// Handles a lease on a peon. It may read until the lease timestamp, provided that it has every commit.
     pub(super) fn handle_lease(
         &mut self,
         cx: &mut Cx<'_>,
@@ -132,14 +133,14 @@ impl Paxos {
         let now = cx.now.mono;
         match &self.phase {
             Phase::Recovering(c) if now >= c.since + self.config.accept_timeout => {
-                self.bootstrap("a peon does not answer collect");
+                self.bootstrap("timed out waiting for a peon's reply to collect");
             }
             Phase::Proposing(p) if now >= p.since + self.config.accept_timeout => {
-                self.bootstrap("a peon does not accept");
+                self.bootstrap("timed out waiting for a peon's accept");
             }
             Phase::Active => self.check_lease(cx),
             Phase::Recovering(_) | Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying => {
-                // Leases rest while a value is in flight, and start anew after it.
+                // Leases are suspended while a value is in flight, and restart afterwards.
                 self.lease.ack_deadline = None;
             }
             Phase::Idle | Phase::Following => {}
@@ -150,7 +151,7 @@ impl Paxos {
     fn check_lease(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.mono;
         if self.lease.ack_deadline.is_some_and(|deadline| now >= deadline) {
-            self.bootstrap("a peon does not acknowledge the lease");
+            self.bootstrap("timed out waiting for a peon's lease ack");
             return;
         }
         if now >= self.lease.renew_at {

@@ -1,8 +1,8 @@
-//! A new leader's wait for the leases of quorums before its own: until they have ended it commits nothing, as whoever has
-//! one answers reads with what was before.
+//! A new leader's wait for the leases of earlier quorums. It commits nothing until they have expired, because a
+//! lease holder would serve stale reads.
 //!
-//! The wait begins when phase 1 is over. From then on no other quorum can give leases, since enough of those that it would
-//! need are here. A reader whose process has ended meanwhile is not waited for.
+//! The wait starts after phase 1. From then on no other quorum can grant leases, because it would need members of
+//! this one. A lease holder whose process has exited in the meantime is not waited for.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,17 +21,17 @@ use crate::effect::{Halt, Level};
 #[derive(Debug, Clone, Default)]
 pub(super) struct LeaseHolders {
     who: BTreeSet<AddrVec>,
-    /// When phase 1 was over for the first time in this term.
+    /// When phase 1 first finished in this term.
     since: Option<Duration>,
-    /// When stock peons must hear of us next.
+    /// When the next keepalive to ceph-mon peons is due.
     sign_at: Duration,
 }
 
-/// What phase 1 found.
+/// The result of phase 1.
 #[derive(Debug, Clone)]
 pub(super) struct Phase1Result {
     pub(super) pn: Pn,
-    /// A value that may have been chosen: it must be before anything else is.
+    /// A value that may have been chosen. It must be committed before any other.
     pub(super) best: Option<Uncommitted>,
 }
 
@@ -42,7 +42,7 @@ impl LeaseHolders {
 }
 
 impl Paxos {
-    /// Goes on with what phase 1 found, now or when old leases have ended.
+    /// Continues with the result of phase 1, now or once the old leases have expired.
     pub(super) fn await_leases(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         let now = cx.now.mono;
         if self.lease_holders.who.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
@@ -50,7 +50,7 @@ impl Paxos {
         }
         if self.lease_holders.since.is_none() {
             let who: Vec<String> = self.lease_holders.who.iter().map(ToString::to_string).collect();
-            let text = format!("commits nothing until the leases of {} have ended", who.join(" "));
+            let text = format!("delaying commits until the leases of {} have expired", who.join(" "));
             cx.out.log(Level::Info, text);
         }
         self.lease_holders.since.get_or_insert(now);
@@ -59,12 +59,12 @@ impl Paxos {
         self.tick_lease_wait(cx)
     }
 
-    /// Since when we wait.
+    /// Returns when the lease wait started, if it is in progress.
     pub(crate) fn lease_wait_since(&self) -> Option<Duration> {
         self.lease_holders.since.filter(|_| matches!(self.phase, Phase::AwaitingLeases(_)))
     }
 
-    /// A reader's process has ended since.
+    /// Stops waiting for a lease holder whose process has exited.
     pub(crate) fn lease_holder_ended(&mut self, cx: &mut Cx<'_>, reader: &AddrVec) -> Result<(), Halt> {
         self.lease_holders.who.remove(reader);
         self.tick_lease_wait(cx)
@@ -84,8 +84,8 @@ impl Paxos {
             && self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock)
         {
             self.lease_holders.sign_at = now + self.config.lease_renew_interval;
-            // A stock peon gives us up unless it is given leases. One that ended long ago lets nobody read, and counts
-            // (Paxos::handle_lease: the timeout begins anew whatever the stamp).
+            // A ceph-mon peon times the leader out unless it receives leases. An expired lease allows no reads but
+            // still counts (`Paxos::handle_lease` resets the timeout regardless of the timestamp).
             if let Some(ended) = self.message(cx, PaxosOp::Lease) {
                 self.broadcast(cx, &ended, None);
             }

@@ -30,17 +30,17 @@ const ACCEPTED_PN: &str = "accepted_pn";
 const PENDING_V: &str = "pending_v";
 const PENDING_PN: &str = "pending_pn";
 
-/// The log and the promises. Holds what has been decided to write; the store follows.
+/// The log and the promises. The in-memory state includes pending writes, so it can be ahead of the store.
 #[derive(Debug, Clone)]
 pub(crate) struct Log {
     first: Version,
     last: Version,
-    /// The newest version whose changes the store view shows.
+    /// The newest version visible in the store view.
     applied: Version,
     last_pn: Pn,
     accepted_pn: Pn,
     uncommitted: Option<Uncommitted>,
-    /// What `uncommitted` changes, if that was decoded already.
+    /// The changes in `uncommitted`, if already decoded.
     decoded: Decoded,
     /// Committed values that the store view may not show yet.
     unapplied: BTreeMap<Version, Bytes>,
@@ -54,8 +54,8 @@ pub(crate) struct Uncommitted {
     pub(crate) value: Bytes,
 }
 
-/// The changes in a value that was accepted, for when it is committed. It says nothing that the value does not, so it has
-/// no part in the text by which the model tells states apart.
+/// The decoded changes of an accepted value, cached for its commit. They duplicate the value, so they are omitted
+/// from the `Debug` text that the model checker uses to compare states.
 #[derive(Clone, Default)]
 struct Decoded(Option<Transaction>);
 
@@ -66,7 +66,7 @@ impl std::fmt::Debug for Decoded {
 }
 
 impl Log {
-    /// Reads what the store holds and checks that it makes sense.
+    /// Loads the log from the store and checks its consistency.
     pub(crate) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
         let first = store.read_version(PREFIX, FIRST_COMMITTED)?;
         let last = store.read_version(PREFIX, LAST_COMMITTED)?;
@@ -92,7 +92,7 @@ impl Log {
         })
     }
 
-    /// What was promised, of a store whose values cannot be trusted.
+    /// Loads only the promises, from a store whose values cannot be trusted.
     pub(crate) fn load_promises(store: &dyn KvRead) -> Result<Self, StoreError> {
         Ok(Self {
             first: Version(0),
@@ -106,8 +106,8 @@ impl Log {
         })
     }
 
-    /// Forgets all values. Returns the promises, to be written again after the prefix was erased: they hold
-    /// whatever happens to the values.
+    /// Clears all values. Returns the promises, to be rewritten after the prefix is erased: they stay binding
+    /// without the values.
     pub(crate) fn wipe(&mut self) -> Transaction {
         *self = Self {
             first: Version(0),
@@ -133,7 +133,7 @@ impl Log {
         accepted_pn: Pn,
     ) -> Result<Option<Uncommitted>, StoreError> {
         let Some(value) = store.read(PREFIX, &version.to_string())? else { return Ok(None) };
-        // Stores of old releases lack the pending keys; the promise is the best that is known then.
+        // Stores of old releases lack the pending keys. The promised number is the best substitute.
         let pn = match store.read_version(PREFIX, PENDING_V)? {
             pending if pending == version => Pn(store.read_u64(PREFIX, PENDING_PN)?.unwrap_or(accepted_pn.0)),
             _ => accepted_pn,
@@ -157,13 +157,13 @@ impl Log {
         self.accepted_pn
     }
 
-    /// What we accepted after the last committed value.
+    /// Returns the value accepted after the last committed one.
     pub(crate) fn uncommitted(&self) -> Option<&Uncommitted> {
         self.uncommitted.as_ref().filter(|u| u.version == self.last.next())
     }
 
-    /// Chooses a number to propose under, above everything that we have seen and `above`, and promises to
-    /// it ourselves. It must not be used before the write is on disk.
+    /// Picks a proposal number greater than `above` and every number seen, and promises it locally. It must not be
+    /// used before the write is on disk.
     pub(crate) fn new_pn(&mut self, me: Rank, above: Pn) -> (Pn, Transaction) {
         let floor = self.last_pn.max(self.accepted_pn).max(above);
         let pn = Pn((floor.0 / 100 + 1) * 100 + u64::from(me.0));
@@ -177,7 +177,7 @@ impl Log {
         (pn, write)
     }
 
-    /// Promises to take nothing under a lower number.
+    /// Promises to accept no proposal with a lower number.
     pub(crate) fn promise(&mut self, pn: Pn) -> Transaction {
         self.accepted_pn = pn;
         let mut write = Transaction::new();
@@ -185,7 +185,7 @@ impl Log {
         write
     }
 
-    /// Accepts a value for the next version. `changes` is what it decodes to, if it does.
+    /// Accepts a value for the next version. `changes` is the decoded value, if it can be decoded.
     pub(crate) fn accept(&mut self, pn: Pn, value: Bytes, changes: Option<Transaction>) -> Transaction {
         let version = self.last.next();
         let mut write = Transaction::new();
@@ -200,8 +200,8 @@ impl Log {
         write
     }
 
-    /// Commits the values that follow the last one; others are ignored. Returns the write, none when no
-    /// value follows.
+    /// Commits the values that directly follow the last one, and ignores the others. Returns the write, or `None`
+    /// if no value follows.
     pub(crate) fn commit(
         &mut self,
         values: &BTreeMap<Version, Bytes>,
@@ -241,13 +241,13 @@ impl Log {
         Ok(Some(write))
     }
 
-    /// The store view shows everything up to `version`.
+    /// Records that the store view contains everything up to `version`.
     pub(crate) fn note_applied(&mut self, version: Version) {
         self.applied = self.applied.max(version);
         self.unapplied = self.unapplied.split_off(&self.applied.next());
     }
 
-    /// Committed values from `from` on, as many as fit into `bytes_max` but at least one.
+    /// Returns committed values starting at `from`: as many as fit into `bytes_max`, but at least one.
     pub(crate) fn values(
         &self,
         store: &dyn KvRead,
@@ -274,7 +274,8 @@ impl Log {
         Ok(found)
     }
 
-    /// The first of these committed values that is another one here: one of the two stores went on from a backup.
+    /// Returns the first version at which `theirs` differs from the local log. That means that one store was
+    /// restored from a backup.
     pub(crate) fn first_other(
         &self,
         store: &dyn KvRead,
@@ -289,7 +290,7 @@ impl Log {
         Ok(None)
     }
 
-    /// The changes that remove values that are no longer needed, as part of the next value.
+    /// Returns the changes that trim old values, to be included in the next value.
     pub(crate) fn trim(&self, min: u64, trim_min: u64, trim_max: u64) -> Option<Transaction> {
         if self.last.0 - self.first.0 <= min + trim_min {
             return None;
@@ -306,19 +307,19 @@ impl Log {
     }
 }
 
-/// The changes that the very first value starts with.
+/// Returns the changes that the very first value starts with.
 pub(crate) fn founding_changes() -> Transaction {
     let mut founding = Transaction::new();
     founding.put_u64(PREFIX, FIRST_COMMITTED, 1);
     founding
 }
 
-/// The record that a store was filled up to `last` by other means than Paxos (a sync).
+/// Sets `last_committed` in a store that was filled by a sync instead of by Paxos.
 pub(crate) fn put_last_committed(write: &mut Transaction, last: Version) {
     write.put_u64(PREFIX, LAST_COMMITTED, last.0);
 }
 
-/// The record of one more value that is known to be committed.
+/// Adds the commit of one more value that is known to be chosen.
 pub(crate) fn put_committed(
     write: &mut Transaction,
     version: Version,
@@ -332,20 +333,20 @@ pub(crate) fn put_committed(
     Ok(())
 }
 
-/// The record of a value that was accepted.
+/// Adds an accepted, uncommitted value.
 pub(crate) fn put_accepted(write: &mut Transaction, accepted: &Uncommitted) {
     write.put_version(PREFIX, accepted.version, accepted.value.clone());
     write.put_u64(PREFIX, PENDING_V, accepted.version.0);
     write.put_u64(PREFIX, PENDING_PN, accepted.pn.0);
 }
 
-/// Whether a key of the prefix is this member's own business, which a copy of another's store must not touch.
+/// Whether a Paxos key is local to this monitor, so that a store sync must not overwrite it.
 pub(crate) fn is_private(key: &str) -> bool {
     let copied = bug::is_on(Bug::SyncCopiesPromises) && matches!(key, LAST_PN | ACCEPTED_PN);
     !copied && matches!(key, LAST_PN | ACCEPTED_PN | PENDING_V | PENDING_PN | LAST_COMMITTED)
 }
 
-/// A committed value that is not a transaction: nobody can go on from there.
+/// A committed value that does not decode as a transaction. No monitor can proceed past it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("committed value {version} does not decode: {error}")]
 pub(crate) struct BadValue {
@@ -461,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_in_the_store_is_refused() {
+    fn inconsistent_store_is_rejected() {
         let store = MemoryStore::new();
         let mut bad = Transaction::new();
         bad.put_u64(PREFIX, FIRST_COMMITTED, 7);

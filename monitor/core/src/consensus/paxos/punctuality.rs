@@ -1,13 +1,13 @@
-//! How long a peon waits for a silent leader: briefly where heartbeats come on time, longer where they have been late.
+//! Adaptive leader timeout on a peon: short while heartbeats arrive on time, longer after they have been late.
 
 use std::time::Duration;
 
 use crate::config::Config;
 
-/// The longest gaps between heartbeats. They outlast a term, so that a false election is not repeated.
+/// The longest gaps between heartbeats. They are kept across terms, so that a spurious election is not repeated.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Punctuality {
-    /// In the present period, and in the one before it.
+    /// The longest gap in the current period and in the previous one.
     longest: [Duration; 2],
     period_end: Duration,
     last_heartbeat: Option<Duration>,
@@ -16,13 +16,14 @@ pub(super) struct Punctuality {
 }
 
 const PERIOD: Duration = Duration::from_secs(30);
-/// A new leader has much to do, and nothing is known of it yet.
+/// Heartbeats required before the timeout is shortened. A new leader is busy, and its timing is not yet known.
 const HEARTBEATS_MIN: u8 = 10;
-/// The wait where no heartbeat was late.
+/// The timeout when no heartbeat was late.
 const SILENCE_MIN: Duration = Duration::from_millis(400);
-/// It grows by so many times the greatest delay.
+/// The timeout grows by this multiple of the largest delay.
 const DELAYS_BORNE: u32 = 4;
-/// A limit above this, the default, is never shortened: people raise it for pauses that no late heartbeat announces.
+/// A timeout above this value, the default, is never shortened: administrators raise it for pauses that come
+/// without late heartbeats.
 const SHORTENED_MAX: Duration = Duration::from_secs(1);
 
 impl Punctuality {
@@ -55,7 +56,7 @@ impl Punctuality {
     }
 }
 
-/// Whether the wait is ever shortened with these settings.
+/// Whether these settings allow the timeout to be shortened.
 pub(super) fn matters(config: &Config) -> bool {
     config.leader_silence_max <= SHORTENED_MAX && config.heartbeat_interval < config.leader_silence_max / 4
 }
@@ -66,17 +67,17 @@ mod tests {
 
     #[test]
     fn late_heartbeats_lengthen_the_wait_for_a_while() {
-        let (mut punctuality, mut now) = (Punctuality::default(), Duration::ZERO);
+        let (mut jitter, mut now) = (Punctuality::default(), Duration::ZERO);
         let mut after = |count, gap_ms| {
             for _ in 0..count {
                 now += Duration::from_millis(gap_ms);
-                punctuality.heartbeat(now);
+                jitter.heartbeat(now);
             }
-            punctuality.silence_max(&Config::default()).as_millis()
+            jitter.silence_max(&Config::default()).as_millis()
         };
         assert_eq!([after(9, 150), after(1, 150), after(1, 200), after(1, 500)], [1000, 400, 600, 1000]);
         assert_eq!([after(200, 150), after(200, 150)], [1000, 400]);
         let raised = Config { leader_silence_max: Duration::from_secs(10), ..Config::default() };
-        assert_eq!(punctuality.silence_max(&raised), raised.leader_silence_max);
+        assert_eq!(jitter.silence_max(&raised), raised.leader_silence_max);
     }
 }

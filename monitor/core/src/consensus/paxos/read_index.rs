@@ -1,4 +1,4 @@
-//! Reads that are current without leases.
+//! Read index: linearizable reads without leases.
 //!
 //! ```text
 //! peon    read --> Request ----.                                   .--> reach the index, then answer
@@ -6,10 +6,10 @@
 //! leader  read --> index = last_committed, Heartbeat(round) ... majority acknowledged --> Index
 //! ```
 //!
-//! A peon acknowledges a heartbeat only while its promise is to the number in it. So when a majority has
-//! acknowledged a round that started after the read came in, no later leader had finished phase 1 when
-//! the read came in, and no value that the read must see is above the index. Clocks play no part: a leader
-//! that was paused gets no acknowledgements and answers nothing.
+//! A peon acks a heartbeat only while it has promised the heartbeat's proposal number. Suppose a majority has acked
+//! a round that started after the read arrived. Then no later leader had finished phase 1 when the read arrived,
+//! and every value that the read must see is at or below the index. No clocks are involved: a leader that was
+//! paused receives no acks and serves no reads.
 
 use std::time::Duration;
 
@@ -22,17 +22,17 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::quorum::ReadId;
 
-/// Reads that are not answered yet.
+/// Pending reads.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reads {
-    /// Not part of a round yet.
+    /// Reads not yet assigned to a round.
     waiting: Vec<Reader>,
-    /// The leader's round under way.
+    /// On the leader: the round in progress.
     running: Option<Round>,
-    /// The peon's question under way.
+    /// On a peon: the outstanding read index request.
     asked: Option<Asked>,
     questions: u64,
-    /// Confirmed, once the store shows the version.
+    /// Confirmed reads, each waiting for the store to reach its version.
     confirmed: Vec<(Version, ReadId)>,
 }
 
@@ -68,7 +68,7 @@ impl Reads {
 }
 
 impl Paxos {
-    /// Asks for a current view; answered by [`PaxosEvent::ReadReady`] or dropped with the term.
+    /// Requests an up-to-date view. [`PaxosEvent::ReadReady`] follows, unless the term ends first.
     pub(crate) fn request_read(&mut self, cx: &mut Cx<'_>, id: ReadId) {
         let Some(term) = &self.term else { return };
         let (rule, leader) = (term.rule, term.is_leader());
@@ -80,7 +80,7 @@ impl Paxos {
         }
     }
 
-    /// Leader: opens a round for what waits, unless one is under way (they go into the next).
+    /// Starts a round for the waiting reads on the leader. If one is in progress, they join the next.
     pub(super) fn start_read_round(&mut self, cx: &mut Cx<'_>) {
         if let Some(running) = self.reads.running.as_mut().filter(|_| bug::is_on(Bug::ReadJoinsRound)) {
             running.readers.append(&mut self.reads.waiting);
@@ -98,7 +98,7 @@ impl Paxos {
         self.check_read_round(cx);
     }
 
-    /// Leader: ends the round once a majority has acknowledged it, we included.
+    /// Finishes the round once a majority, including the leader, has acked it.
     pub(super) fn check_read_round(&mut self, cx: &mut Cx<'_>) {
         let (Some(term), Some(running)) = (&self.term, &self.reads.running) else { return };
         let acknowledged = self.heartbeats.acknowledged(running.round) + 1;
@@ -119,7 +119,7 @@ impl Paxos {
         self.start_read_round(cx);
     }
 
-    /// Peon: asks the leader for what waits, unless a question is under way.
+    /// Requests a read index from the leader for the waiting reads, unless a request is outstanding.
     fn ask_index(&mut self, cx: &mut Cx<'_>) {
         if self.reads.asked.is_some() || self.reads.waiting.is_empty() {
             return;
@@ -134,7 +134,7 @@ impl Paxos {
         self.resend_ask(cx);
     }
 
-    /// Peon: sends the question under way (again).
+    /// Sends or resends the outstanding read index request.
     pub(super) fn resend_ask(&mut self, cx: &mut Cx<'_>) {
         let (Some(term), Some(asked)) = (&self.term, &mut self.reads.asked) else { return };
         let Some(leader) = term.leader_addrs() else { return };
@@ -143,7 +143,7 @@ impl Paxos {
         cx.out.send(leader, ReadIndex { epoch, op: ReadIndexOp::Request, round, index: Version(0) }, None);
     }
 
-    /// A read-index message of this term.
+    /// Handles a read index message of this term.
     pub(crate) fn handle_read_index(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &ReadIndex) {
         let Some(term) = &self.term else { return };
         match m.op {
@@ -165,7 +165,7 @@ impl Paxos {
         }
     }
 
-    /// Answers confirmed reads whose version the store shows.
+    /// Releases the confirmed reads whose version the store has reached.
     pub(super) fn release_reads(&mut self, cx: &mut Cx<'_>) {
         let unawaited = bug::is_on(Bug::ReadNotAwaitingIndex);
         let applied = if unawaited { Version(u64::MAX) } else { self.log.applied() };
@@ -177,7 +177,7 @@ impl Paxos {
         }
     }
 
-    /// Answers everything that waits while the lease allows.
+    /// Releases all waiting reads if the lease is valid.
     pub(super) fn release_leased_reads(&mut self, cx: &mut Cx<'_>) {
         if !self.is_leased(cx) {
             return;
@@ -190,7 +190,7 @@ impl Paxos {
         }
     }
 
-    /// A peon lost its session: questions may be lost with it.
+    /// Resends pending messages to a peer that has reconnected, because they may have been lost.
     pub(crate) fn peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let Some(term) = &self.term else { return };
         if term.rule == Rule::Stock {

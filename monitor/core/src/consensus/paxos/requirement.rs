@@ -1,9 +1,9 @@
-//! When a value is chosen.
+//! The accepts required for a value to be chosen.
 //!
-//! A majority of the monmap must have accepted it. Where the value itself changes the monmap, the next leader is
-//! chosen by a majority of the *new* map, which must not be able to miss the value: so among the members that
-//! stay, so many must have accepted that no majority of the new map can do without one of them. Adding or
-//! removing one member satisfies this by itself; replacing one does not (docs/internals/paxos.md has the argument).
+//! A majority of the monmap must accept the value. If the value changes the monmap, the next leader is elected by a
+//! majority of the *new* monmap, which must not miss the value. So enough of the remaining members must accept that
+//! every majority of the new monmap includes one of them. Adding or removing one member satisfies this
+//! automatically, but replacing one does not (see docs/internals/paxos.md for the proof).
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,9 @@ use crate::bug::{self, Bug};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Requirement {
     majority: usize,
-    /// Everybody, beside stock monitors.
+    /// Members that must all accept: the whole quorum if it includes a ceph-mon.
     all: BTreeSet<Rank>,
-    /// Of these, at least so many.
+    /// For a monmap change: the remaining members, and how many of them must accept.
     of_staying: Option<(BTreeSet<Rank>, usize)>,
 }
 
@@ -35,7 +35,7 @@ impl Requirement {
             },
             of_staying: change.filter(|_| !bug::is_on(Bug::ReplaceByOldMajority)).map(|change| {
                 let majority = change.size / 2 + 1;
-                // A change that keeps too few cannot be made safe; services refuse to propose one.
+                // A change that keeps too few members cannot be made safe. The services never propose one.
                 let wanted = (change.size + 1 - majority).min(change.staying.len());
                 (change.staying, wanted)
             }),
@@ -52,12 +52,12 @@ impl Requirement {
     }
 }
 
-/// What a value makes of the monmap.
+/// The effect of a value on the monmap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MapChange {
-    /// How many members the new map has.
+    /// Number of members in the new monmap.
     pub(crate) size: usize,
-    /// Which of the old map's ranks are still in it.
+    /// Ranks of the old monmap that remain in the new one.
     pub(crate) staying: BTreeSet<Rank>,
 }
 
@@ -90,13 +90,13 @@ mod tests {
     }
 
     #[test]
-    fn our_own_need_a_majority_of_the_monmap_and_stock_all_of_the_quorum() {
+    fn moncluster_needs_a_majority_and_ceph_mon_the_whole_quorum() {
         let own = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::Majority), None);
         assert!(!own.is_met_by(&ranks(&[0, 1])));
         assert!(own.is_met_by(&ranks(&[1, 2, 3])));
-        let stock = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::Stock), None);
-        assert!(!stock.is_met_by(&ranks(&[0, 1, 2])));
-        assert!(stock.is_met_by(&ranks(&[0, 1, 2, 3])));
+        let mixed = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::Stock), None);
+        assert!(!mixed.is_met_by(&ranks(&[0, 1, 2])));
+        assert!(mixed.is_met_by(&ranks(&[0, 1, 2, 3])));
     }
 
     #[test]
@@ -108,14 +108,14 @@ mod tests {
     }
 
     #[test]
-    fn one_member_more_or_less_needs_nothing_special() {
+    fn adding_or_removing_one_member_needs_only_a_majority() {
         for size in [2u32, 3, 4, 5, 6, 7] {
             let term = term(size, &(0..size).collect::<Vec<_>>(), Rule::Majority);
             let all: Vec<u32> = (0..size).collect();
             let majority = ranks(&all[..term.majority()]);
             let more = MapChange { size: size as usize + 1, staying: ranks(&all) };
             assert!(Requirement::new(&term, Some(more)).is_met_by(&majority), "{size} + 1");
-            // The worst case: the one that goes is among those that accepted.
+            // Worst case: the removed member is among those that accepted.
             let less = MapChange { size: size as usize - 1, staying: ranks(&all[1..]) };
             assert!(Requirement::new(&term, Some(less)).is_met_by(&majority), "{size} - 1");
         }

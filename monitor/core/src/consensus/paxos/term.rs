@@ -1,39 +1,39 @@
-//! One quorum's reign: what an election settled and Paxos works under until the next one.
+//! A term: the leader, quorum and rule that Paxos uses from one election to the next.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mon_types::addr::AddrVec;
 use mon_types::id::{Epoch, Rank, Version};
 
-/// When a value counts as chosen, and who may answer reads.
+/// The rule for choosing values and serving reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// Among our own: a majority of the monmap accepts; reads are confirmed by a majority each time.
+    /// Only moncluster members: a majority of the monmap accepts, and a majority confirms each read.
     Majority,
-    /// Beside a stock monitor: the whole quorum accepts; reads under wall-clock leases.
+    /// With a ceph-mon: the whole quorum accepts, and reads use wall-clock leases.
     Stock,
 }
 
-/// What holds from one election to the next.
+/// The parameters that hold from one election to the next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Term {
     /// The election epoch, even.
     pub(crate) epoch: Epoch,
     pub(crate) leader: Rank,
-    /// None for a learner.
+    /// This monitor's rank; `None` on a learner.
     pub(crate) me: Option<Rank>,
-    /// The members, we included. Shrinks under [`Rule::Majority`] when a peon dies.
+    /// The quorum members, including this monitor. Shrinks under [`Rule::Majority`] when a peon dies.
     pub(crate) quorum: BTreeSet<Rank>,
     pub(crate) rule: Rule,
-    /// Everybody in the monmap, by rank.
+    /// Addresses of all monmap members, by rank.
     pub(crate) addrs: BTreeMap<Rank, AddrVec>,
     pub(crate) names: BTreeMap<Rank, String>,
-    /// What members had committed when they voted, as far as the leader knows.
+    /// Each member's last committed version at the time of its vote, if the leader knows it.
     pub(crate) lasts: BTreeMap<Rank, Version>,
 }
 
 impl Term {
-    /// How many of the monmap are more than half.
+    /// Returns the size of a majority of the monmap.
     pub(crate) fn majority(&self) -> usize {
         self.addrs.len() / 2 + 1
     }
@@ -42,7 +42,7 @@ impl Term {
         self.me == Some(self.leader)
     }
 
-    /// The quorum without us, with addresses.
+    /// Returns the other quorum members with their addresses.
     pub(crate) fn others(&self) -> impl Iterator<Item = (Rank, &AddrVec)> {
         self.quorum
             .iter()

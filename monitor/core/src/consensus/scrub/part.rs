@@ -1,4 +1,4 @@
-//! Checksums of a stretch of the store, as stock monitors sum it up.
+//! Checksums of a chunk of the store, computed as ceph-mon does.
 
 use mon_types::checksum::ceph_crc32c;
 use mon_types::kv::{KvRead, StoreError};
@@ -6,33 +6,33 @@ use mon_types::message::ScrubResult;
 
 use crate::consensus::sync::PREFIXES;
 
-/// A stretch of the store.
+/// The checksums of a range of keys.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Part {
     pub(super) result: ScrubResult,
-    /// How many keys it has.
+    /// Number of keys in the chunk.
     pub(super) keys: usize,
-    /// Prefix and key of the last; where it began when it is empty.
+    /// Prefix and key of the last entry, or the start position if the chunk is empty.
     pub(super) last: (String, String),
     /// Whether nothing comes after it.
     pub(super) is_end: bool,
 }
 
-/// Of Paxos itself members keep different numbers of values.
+/// Never scrubbed, because members retain different numbers of Paxos values.
 const OWN: &str = "paxos";
-/// What of it stock monitors leave out (seen with 16.2.15 and 20.2.4).
+/// Prefixes that ceph-mon does not scrub (observed with 16.2.15 and 20.2.4).
 const NEVER_BESIDE_STOCK: &[&str] = &["device", "moncluster", "monitor_store"];
-/// Keys that are read at a time.
+/// Number of keys read per scan.
 const PAGE: usize = 64;
 
-/// Sums up the keys after `from`, at most `keys_max` of them.
+/// Checksums at most `keys_max` keys after `from`.
 pub(super) fn part(
     store: &dyn KvRead,
-    beside_stock: bool,
+    with_ceph_mon: bool,
     from: &(String, String),
     keys_max: usize,
 ) -> Result<Part, StoreError> {
-    let is_left_out = |prefix: &str| prefix == OWN || (beside_stock && NEVER_BESIDE_STOCK.contains(&prefix));
+    let is_left_out = |prefix: &str| prefix == OWN || (with_ceph_mon && NEVER_BESIDE_STOCK.contains(&prefix));
     let mut part = Part { last: from.clone(), ..Part::default() };
     for prefix in PREFIXES.iter().filter(|prefix| **prefix >= from.0.as_str() && !is_left_out(prefix)) {
         // The key right after the last one.
@@ -91,21 +91,21 @@ mod tests {
         sums.map(|((prefix, keys), sum)| (prefix.as_str(), *keys, *sum)).collect()
     }
 
-    /// The sums are those that stock monitors of 16.2.15 and 20.2.4 gave for these keys.
+    /// The expected checksums come from ceph-mon 16.2.15 and 20.2.4.
     #[test]
-    fn sums_are_those_of_stock() {
+    fn checksums_match_ceph_mon() {
         let part = part(&store(), true, &Default::default(), 100).unwrap();
-        let stock = [
+        let expected = [
             ("config", 2, 3_140_514_009),
             ("mon_config_key", 1, 153_784_257),
             ("osd_pg_creating", 1, 2_470_424_306),
         ];
-        assert_eq!(counts(&part), stock);
+        assert_eq!(counts(&part), expected);
         assert_eq!((part.keys, part.is_end), (4, true));
         assert_eq!(part.last, ("osd_pg_creating".into(), "creating".into()));
     }
 
-    /// Where a part ends tells which prefixes are left.
+    /// The end of a chunk determines the remaining prefixes, so they must be sorted.
     #[test]
     fn prefixes_are_in_order() {
         assert!(PREFIXES.is_sorted());

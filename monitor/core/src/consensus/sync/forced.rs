@@ -1,8 +1,8 @@
-//! Peers that refused to be a source, and what becomes of a forced sync when there is none.
+//! Tracks peers that cannot provide a sync, and cancels a forced sync that has no provider.
 //!
-//! Every member may be told to copy everything from the others at its next start. When all are told at once, or when
-//! the one that is told has more than those who are left, each waits for another and nothing serves. A store under
-//! the order is whole, so the order can be dropped, and is: by one after the other, so that the rest still obey.
+//! `sync_force` makes a member copy the whole store from a peer at its next start. If it is set on all members, or
+//! on one that is ahead of the rest, they wait for each other and no quorum forms. The store is still complete, so
+//! the forced sync can be cancelled. Members cancel one at a time, so that the rest still sync.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,39 +15,39 @@ use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Level, WriteId};
 
-/// What came of looking for a source.
+/// State of the search for a provider.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ForcedSync {
-    /// Peers that were of no use, and when last.
+    /// Peers that could not provide a sync, with the time of the last attempt.
     useless: BTreeMap<AddrVec, Duration>,
-    /// Since when so many are of no use that we are missing for a quorum.
+    /// Since when so many peers cannot provide a sync that a quorum needs this monitor.
     needed_since: Option<Duration>,
-    /// The write that takes the order back.
+    /// The write that cancels the forced sync.
     dropping: Option<WriteId>,
 }
 
-/// How long we look for a source before the order is dropped; and how much longer with each rank.
+/// How long to search for a provider before cancelling the forced sync, and the extra time per rank.
 const PATIENCE: Duration = Duration::from_secs(2);
 const PATIENCE_BY_RANK: Duration = Duration::from_millis(700);
 
 impl ForcedSync {
-    /// A peer cannot be a source: it says so, or has less than we.
+    /// Records that a peer cannot provide a sync: it rejected the request, or is behind.
     pub(crate) fn refused(&mut self, peer: &AddrVec, now: Duration) {
         self.useless.insert(peer.clone(), now);
     }
 
-    /// A peer begins to serve us.
+    /// Records that a peer has started to serve a sync.
     pub(super) fn consented(&mut self, peer: &AddrVec) {
         self.useless.remove(peer);
         self.needed_since = None;
     }
 
-    /// Whether a peer refused so lately that asking again would only keep both busy.
+    /// Whether a peer rejected a sync too recently to retry.
     pub(crate) fn is_fresh(&self, peer: &AddrVec, now: Duration, interval: Duration) -> bool {
         self.useless.get(peer).is_some_and(|at| now < *at + interval)
     }
 
-    /// Whether the order is being taken back: there will be no sync.
+    /// Whether the forced sync is being cancelled.
     pub(crate) fn is_being_dropped(&self) -> bool {
         self.dropping.is_some()
     }
@@ -58,7 +58,7 @@ impl ForcedSync {
 }
 
 impl Consensus {
-    /// Drops the order to sync once enough members are there for a quorum with us, and none of them is a source.
+    /// Cancels the forced sync once enough members for a quorum have replied and none of them can provide it.
     pub(crate) fn tick_forced_sync(&mut self, cx: &mut Cx<'_>) {
         if !self.marks.forced || self.marks.in_sync || self.role != Role::Probing {
             return;
@@ -66,7 +66,7 @@ impl Consensus {
         let (now, me) = (cx.now.mono, self.members.me());
         let there = |addrs: &AddrVec| self.forced_sync.useless.contains_key(addrs);
         let count = self.members.others().filter(|(_, info)| there(&info.addrs)).count();
-        // One that is no member may be the only one that has what they need.
+        // A non-member may be the only monitor with the data that the members need.
         if count + usize::from(me.is_some()) < self.members.majority() {
             self.forced_sync.needed_since = None;
             return;
@@ -74,16 +74,16 @@ impl Consensus {
         let since = *self.forced_sync.needed_since.get_or_insert(now);
         let rank = me.map_or(0, |rank| rank.0);
         if now >= since + PATIENCE + PATIENCE_BY_RANK * rank {
-            self.drop_forced_sync(cx, "nobody is there to sync from");
+            self.drop_forced_sync(cx, "no peer can provide a sync");
         }
     }
 
-    /// Takes the order back; what follows waits for the disk.
+    /// Cancels the forced sync. The bootstrap follows once the write is on disk.
     pub(crate) fn drop_forced_sync(&mut self, cx: &mut Cx<'_>, why: &str) {
         if self.forced_sync.dropping.is_some() {
             return;
         }
-        cx.out.log(Level::Warn, format!("the order to sync the whole store is dropped: {why}"));
+        cx.out.log(Level::Warn, format!("cancelling the forced store sync: {why}"));
         let mut write = Transaction::new();
         SyncMarks::erase_force(&mut write);
         self.forced_sync.dropping = Some(cx.out.persist(write, true));

@@ -1,4 +1,4 @@
-//! What a sync leaves in the store so that it survives being cut short at any point.
+//! Store markers that let a sync survive an interruption at any point.
 //!
 //! ```text
 //! mon_sync/in_sync                the store is being filled: worthless until the sync is done
@@ -27,7 +27,7 @@ const ACCEPTED_V: &str = "accepted_v";
 const ACCEPTED_PN: &str = "accepted_pn";
 const ACCEPTED: &str = "accepted_value";
 
-/// The marks as they stand.
+/// The current sync markers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SyncMarks {
     pub(crate) in_sync: bool,
@@ -57,17 +57,17 @@ impl SyncMarks {
         })
     }
 
-    /// Whether the store is half filled.
+    /// Whether a full sync left the store incomplete.
     pub(crate) fn is_half_synced(store: &dyn KvRead) -> Result<bool, StoreError> {
         Ok(store.read(PREFIX, IN_SYNC)?.is_some())
     }
 
-    /// Whether the store must be filled anew before anything else.
+    /// Whether a full sync is required before anything else.
     pub(crate) fn must_sync(&self) -> bool {
         (self.in_sync || self.forced) && !bug::is_on(Bug::UnsyncedVotes)
     }
 
-    /// Whether the store was being filled when we started, or is.
+    /// Whether a full sync is in progress, or was interrupted before this start.
     pub(crate) fn is_half_filled(&self) -> bool {
         self.in_sync
     }
@@ -76,17 +76,17 @@ impl SyncMarks {
         write.put_u64(PREFIX, FORCE, 1);
     }
 
-    /// Takes the order to sync back.
+    /// Erases the `force_sync` marker.
     pub(super) fn erase_force(write: &mut Transaction) {
         write.erase(PREFIX, FORCE);
     }
 
-    /// The least that a source must have: what we know to be committed beyond it is `floor_value`.
+    /// Returns the minimum version that a provider must have. `floor_value` covers the one commit beyond it.
     pub(crate) fn floor_of_source(&self) -> Version {
         if self.floor_value.is_some() { self.floor.previous() } else { self.floor }
     }
 
-    /// What we had is void: no source lacks anything of it.
+    /// Discards the local history, so that any provider is acceptable.
     pub(super) fn give_up(&mut self, write: &mut Transaction) {
         (self.floor, self.floor_value, self.accepted) = (Version(0), None, None);
         for key in [FLOOR, FLOOR_VALUE, ACCEPTED_V, ACCEPTED_PN, ACCEPTED] {
@@ -94,12 +94,12 @@ impl SyncMarks {
         }
     }
 
-    /// A full sync begins.
+    /// Writes the markers for the start of a full sync.
     pub(super) fn begin(&mut self, write: &mut Transaction, monmap: Bytes, kept: Kept) {
         let Kept { last, value, accepted } = kept;
         self.in_sync = true;
         self.latest_monmap = Some(monmap.clone());
-        // A second sync begins where the first was cut short: what was kept then still counts.
+        // After an interrupted sync, the state saved by the first attempt still applies.
         if last > self.floor {
             self.floor = last;
             self.floor_value = value;
@@ -121,21 +121,21 @@ impl SyncMarks {
         }
     }
 
-    /// A map that is newer than the one in our store. Whoever catches up goes through all maps of the past, and in one of
-    /// them may have been the only member: started again there, it must not take that for the present.
+    /// Saves a monmap that is newer than the committed one. Catching up replays old monmaps, and in one of them
+    /// this monitor may be the only member. If it restarts at that point, it must not treat that monmap as current.
     pub(crate) fn note_monmap(&mut self, write: &mut Transaction, monmap: Bytes) {
         write.put(PREFIX, MONMAP, monmap.clone());
         self.latest_monmap = Some(monmap);
     }
 
-    /// The store has caught up with that map.
+    /// Erases the saved monmap once the store has caught up with it.
     pub(crate) fn forget_monmap(&mut self, write: &mut Transaction) {
         write.erase(PREFIX, MONMAP);
         self.latest_monmap = None;
     }
 
-    /// It is done, up to `last`, or one further where we know the value. An accepted value that is not decided yet
-    /// is put back.
+    /// Writes the end of a full sync that reached `last`. Commits one more version if its value was saved, and
+    /// restores an accepted value that is still undecided.
     pub(super) fn end(&mut self, write: &mut Transaction, mut last: Version) -> Result<(), StoreError> {
         if let Some(value) = self
             .floor_value
@@ -151,7 +151,7 @@ impl SyncMarks {
         {
             log::put_accepted(write, &accepted);
         }
-        // The copy may be of before the newest map.
+        // The copy may predate the newest monmap.
         *self = Self { latest_monmap: self.latest_monmap.take(), ..Self::default() };
         for key in [IN_SYNC, FORCE, FLOOR, FLOOR_VALUE, ACCEPTED_V, ACCEPTED_PN, ACCEPTED] {
             write.erase(PREFIX, key);
@@ -160,13 +160,13 @@ impl SyncMarks {
     }
 }
 
-/// What a full sync must not lose of the store that it takes the place of.
+/// State that a full sync must preserve from the store it replaces.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Kept {
     /// The newest committed value.
     pub(super) last: Version,
     pub(super) value: Option<Bytes>,
-    /// What was accepted after it.
+    /// The value accepted after it.
     pub(super) accepted: Option<Uncommitted>,
 }
 
@@ -181,7 +181,8 @@ mod tests {
         Uncommitted { version: Version(version), pn: Pn(301), value: Bytes::from_static(b"value") }
     }
 
-    /// What we accepted may be chosen by our acceptance alone: a sync must not lose it, however often it begins.
+    /// A value may be chosen only because of this monitor's accept, so a sync must not lose it, however often it
+    /// restarts.
     #[test]
     fn an_accepted_value_outlives_a_sync_until_it_is_decided() {
         for (reached, kept) in [(6, false), (7, true), (8, false), (9, false)] {
@@ -206,9 +207,10 @@ mod tests {
         }
     }
 
-    /// The only peer may have lost the record of a commit that we had, while it waits for our vote to find it again.
+    /// The only peer may have lost the record of a commit that this monitor had, and needs its vote to recover the
+    /// value.
     #[test]
-    fn a_source_may_lack_the_record_of_our_last_commit() {
+    fn a_provider_may_lack_the_record_of_the_last_commit() {
         let store = MemoryStore::new();
         let mut value = Transaction::new();
         value.put("kv", "k", "seven");

@@ -1,7 +1,7 @@
-//! Which prefixes of the store a sync copies: those of Paxos and of everything that it agrees on. A member's
-//! own affairs (`monitor`, `mkfs`, `mon_sync`) stay its own.
+//! The store prefixes that a sync copies: Paxos and all replicated state. Local prefixes (`monitor`, `mkfs`,
+//! `mon_sync`) are not copied.
 
-/// In the order in which they are copied.
+/// The synced prefixes, in the order in which they are copied.
 pub(crate) const PREFIXES: &[&str] = &[
     "auth",
     "config",
@@ -28,5 +28,5 @@ pub(crate) const PREFIXES: &[&str] = &[
     "paxos",
 ];
 
-/// After every key that there can be.
+/// Sorts after every possible key.
 pub(super) const KEY_END: &str = "\u{10ffff}";

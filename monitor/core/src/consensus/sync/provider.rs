@@ -1,4 +1,4 @@
-//! The side of a sync that has it: any monitor whose own store is whole.
+//! The provider side of a store sync. Any monitor with a complete store can serve one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::bug::{self, Bug};
 use crate::config::Config;
 use crate::consensus::paxos::{Paxos, log};
 
-/// The syncs that we serve.
+/// The syncs being served.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Provider {
     sessions: BTreeMap<u64, Session>,
@@ -28,7 +28,7 @@ struct Session {
     kind: Kind,
     /// The last value sent.
     sent: Version,
-    /// Where the copying of keys goes on: an index into the prefixes, and the first key.
+    /// Where the key copy resumes: an index into the prefixes, and the first key.
     cursor: Option<(usize, String)>,
     deadline: Duration,
 }
@@ -41,41 +41,40 @@ pub(super) struct Chunk {
     pub(super) bytes: Bytes,
 }
 
-/// What a peer asks for.
+/// A peer's sync request.
 #[derive(Debug)]
 pub(super) struct Wish<'a> {
     pub(super) peer: &'a AddrVec,
     pub(super) kind: Kind,
-    /// The last value that it has.
+    /// The peer's last committed version.
     pub(super) have: Version,
 }
 
-/// At most this many peers at a time.
+/// Maximum number of concurrent sync sessions.
 const SESSIONS_MAX: usize = 16;
 
 impl Provider {
-    /// Serves nobody any longer.
+    /// Closes all sync sessions.
     pub(super) fn close_all(&mut self) {
         self.sessions.clear();
     }
 
-    /// When the last peer that fills its store from ours is given up, unless it asks again before; long ago when there is
-    /// none.
+    /// Returns when the last full sync session times out if it stays idle, or zero if there is none.
     pub(crate) fn serves_until(&self) -> Duration {
         let full = self.sessions.values().filter(|session| session.kind == Kind::Full);
         full.map(|session| session.deadline).max().unwrap_or_default()
     }
 
-    /// Begins to serve a peer. None when it asks for values that we no longer keep.
+    /// Opens a sync session. Returns `None` if the requested values are trimmed or too many sessions are open.
     pub(super) fn open(
         &mut self,
         config: &Config,
         now: Duration,
         epoch: Epoch,
-        wish: &Wish<'_>,
+        request: &Wish<'_>,
         paxos: &Paxos,
     ) -> Option<(u64, Version)> {
-        let Wish { peer, kind, have } = *wish;
+        let Wish { peer, kind, have } = *request;
         self.sessions.retain(|_, session| session.deadline > now && session.peer != *peer);
         if self.sessions.len() >= SESSIONS_MAX
             || (kind == Kind::Recent && have.next() < paxos.first_committed())
@@ -85,7 +84,7 @@ impl Provider {
         self.count += 1;
         let cookie = (u64::from(epoch.0) << 24) + self.count;
         let sent = match kind {
-            // What the store view shows; later values are sent one by one and applied again at the end.
+            // Start at the store view's version. Later values are sent one by one and reapplied at the end.
             Kind::Full => paxos.applied(),
             Kind::Recent => have,
         };
@@ -95,7 +94,7 @@ impl Provider {
         Some((cookie, sent))
     }
 
-    /// The next chunk. None when the session is gone, or what it needs is.
+    /// Returns the next chunk, or `None` if the session is gone or its values are trimmed.
     pub(super) fn chunk(
         &mut self,
         config: &Config,
@@ -112,7 +111,7 @@ impl Provider {
         session.deadline = now + config.sync_timeout * 2;
         let mut budget = Budget { bytes: config.sync_payload_bytes_max, keys: config.sync_payload_keys_max };
         let mut copy = Transaction::new();
-        // Those that came while keys were copied.
+        // Also send the values committed while keys were being copied.
         let last_committed = match session.kind {
             Kind::Full if bug::is_on(Bug::ProviderMovesOn) => session.sent,
             Kind::Full | Kind::Recent => paxos.last_committed(),
@@ -143,7 +142,8 @@ struct Budget {
 }
 
 impl Budget {
-    /// Whether something more fits; the first thing always did, by the limits' being above 0.
+    /// Charges one entry to the budget, and returns whether it fits. The first always does, because the limits are
+    /// positive.
     fn take(&mut self, bytes: usize) -> bool {
         if self.bytes == 0 || self.keys == 0 {
             return false;

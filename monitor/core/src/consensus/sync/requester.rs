@@ -1,13 +1,13 @@
-//! The side of a sync that lacks something.
+//! The requester side of a store sync.
 //!
 //! ```text
 //! full:    cookie --> chunk: mark, wipe, copy --> chunk, ... last --> apply the values since, unmark --> probe again
 //! recent:  cookie --> values, values, ... last ----------------------------------------------> probe again
 //! ```
 //!
-//! A full sync copies keys while the provider goes on, so what was copied may be newer in one place than in
-//! another; applying all values since the start makes it whole. The store says that it is worthless until
-//! then, so a crash anywhere ends in another full sync.
+//! A full sync copies keys while the provider keeps committing, so the copy is not a consistent snapshot. Replaying
+//! all values committed since the start makes it consistent. Until then the store is marked unusable, so a crash at
+//! any point leads to another full sync.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,40 +23,40 @@ use crate::bug::{self, Bug};
 use crate::consensus::paxos::log;
 use crate::effect::WriteId;
 
-/// How much is copied.
+/// The kind of sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Everything.
+    /// Copies the whole store.
     Full,
-    /// The values that we lack.
+    /// Copies only the missing Paxos values.
     Recent,
 }
 
-/// A sync under way.
+/// A sync in progress.
 #[derive(Debug, Clone)]
 pub(crate) struct Requester {
     pub(super) provider: AddrVec,
     pub(super) kind: Kind,
     pub(super) stage: Stage,
-    /// Full: where the provider was when it began to copy.
+    /// Full sync: the provider's version when the copy started.
     pub(super) start: Version,
     pub(super) reached: Version,
-    /// Full: whether our store has made room.
+    /// Full sync: whether the local store has been wiped.
     pub(super) wiped: bool,
-    /// Full: whether what we had is void, because the quorum has another history.
+    /// Full sync: whether the local history is discarded because it diverged from the quorum's.
     pub(crate) gives_up: bool,
     pub(super) deadline: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Asked the provider to begin.
+    /// Waiting for the provider's cookie.
     Asking,
-    /// Chunks come. The next is asked for when the last is `stored`.
+    /// Receiving chunks. The next is requested once the `stored` write has completed.
     Copying { cookie: u64, stored: Option<WriteId> },
-    /// The last chunk is on its way into the store.
+    /// The last chunk is being written.
     Finishing { write: WriteId },
-    /// So is the end mark.
+    /// The completion marker is being written.
     Ending { write: WriteId },
 }
 
@@ -65,7 +65,7 @@ impl Requester {
         &self.provider
     }
 
-    /// Whether the provider has sent everything; the rest is our own disk's.
+    /// Whether the provider has sent everything, so that only local writes remain.
     pub(super) fn has_all(&self) -> bool {
         matches!(self.stage, Stage::Finishing { .. } | Stage::Ending { .. })
     }
@@ -75,7 +75,7 @@ impl Requester {
     }
 }
 
-/// The erasure of everything that a sync copies.
+/// Returns a transaction that erases all synced prefixes.
 pub(super) fn wipe() -> Transaction {
     let mut wipe = Transaction::new();
     for prefix in PREFIXES {
@@ -84,7 +84,7 @@ pub(super) fn wipe() -> Transaction {
     wipe
 }
 
-/// What a chunk of a full sync puts: nothing but copies, and nothing of what is ours alone.
+/// Returns the puts in a chunk of a full sync, without unknown prefixes and local Paxos keys.
 pub(super) fn copies(chunk: &[u8]) -> Result<Transaction, DecodeError> {
     let mut copies = Transaction::new();
     for op in Transaction::from_bytes(chunk)?.ops() {
@@ -101,7 +101,7 @@ pub(super) fn copies(chunk: &[u8]) -> Result<Transaction, DecodeError> {
     Ok(copies)
 }
 
-/// The values in a chunk.
+/// Returns the Paxos values in a chunk.
 pub(crate) fn values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, DecodeError> {
     let mut values = BTreeMap::new();
     for op in Transaction::from_bytes(chunk)?.ops() {
@@ -117,15 +117,15 @@ pub(crate) fn values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, DecodeErr
     Ok(values)
 }
 
-/// The write that makes a copied store whole: the changes of all values since the copying began. None when
-/// the copy lacks one of them.
+/// Returns the write that makes a copied store consistent, by replaying all values since the copy started. Returns
+/// `None` if the copy lacks one of them.
 pub(super) fn completion(
     store: &dyn KvRead,
     start: Version,
     last: Version,
 ) -> Result<Option<Transaction>, StoreError> {
     if store.read(log::PREFIX, log::FIRST_COMMITTED)?.is_none() {
-        // No copy of a store, but an answer to something that we had asked before: values alone.
+        // This is not a store copy but the reply to an earlier request, with values only.
         return Ok(None);
     }
     let mut write = Transaction::new();
@@ -137,7 +137,7 @@ pub(super) fn completion(
             .map_err(|error| StoreError::undecodable(log::PREFIX, &key, &error))?;
         write.append(changes);
     }
-    // What the provider had accepted but not committed is its promise, not ours.
+    // Drop the values that the provider had accepted but not committed. This monitor has not accepted them.
     let mut beyond = last.next();
     while store.read(log::PREFIX, &beyond.to_string())?.is_some() {
         write.erase(log::PREFIX, beyond.to_string());
