@@ -24,7 +24,7 @@ const SENT_ONLY: &str = "MAuthReply MCommandReply MConfig MFSMap MFSMapUser MGet
     MMgrDigest MMgrMap MMgrOpen MMgrReport MMgrUpdate MMonCommandAck MMonGetPurgedSnapsReply MMonGetVersionReply MMonMap \
     MMonSubscribeAck MOSDMap MOSDPGCreate2 MPoolOpReply MServiceMap MStatfsReply";
 
-/// Type numbers from here on are those of our own messages between monitors.
+/// Message types from this number on are moncluster's own, used between monitors.
 const OWN_TYPES: u16 = 0x6d00;
 
 struct Row {
@@ -68,7 +68,7 @@ fn path(relative: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
 }
 
-/// The code in a directory, without tests.
+/// Returns the source code in a directory, without tests.
 fn source(directory: &Path) -> String {
     let mut all = String::new();
     for entry in std::fs::read_dir(directory).unwrap() {

@@ -1,7 +1,7 @@
-//! The world: nodes, links between them, disks, and one queue of events in virtual time.
+//! A simulated cluster: nodes, links, disks, and one event queue in virtual time.
 //!
-//! Links keep order and lose nothing while both ends live, as the messenger's lossless sessions do. They can be
-//! cut (messages wait, nobody is told) and reset (messages are lost, both ends are told).
+//! Links are ordered and lossless while both ends are up, like the messenger's lossless sessions. They can be cut
+//! (messages are held, neither end is notified) or reset (messages are lost, both ends are notified).
 
 mod clients;
 mod faults;
@@ -27,7 +27,7 @@ use rand_chacha::ChaCha12Rng;
 use crate::node::{Node, addrs, fsid, name};
 use crate::oracle::Oracle;
 
-/// How many seeds a test runs; `SIM_SCALE` multiplies them.
+/// Returns the seeds for a test. `SIM_SCALE` multiplies their number.
 pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
     let scale = std::env::var("SIM_SCALE").ok().and_then(|text| text.parse().ok()).unwrap_or(1u64);
     0..count * scale
@@ -58,7 +58,7 @@ enum Item {
         node: usize,
         life: u64,
     },
-    /// A process tries to connect to one that has ended, again after a pause.
+    /// A connection attempt to a dead process, repeated after a pause.
     Dial {
         node: usize,
         life: u64,
@@ -67,7 +67,7 @@ enum Item {
     },
 }
 
-/// How slow things are.
+/// Ranges of network and fsync latency, in microseconds.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Weather {
     pub(crate) delay_us: (u64, u64),
@@ -92,17 +92,17 @@ pub(crate) struct Cluster {
     cut: BTreeSet<(usize, usize)>,
     held: BTreeMap<(usize, usize), VecDeque<Envelope>>,
     last_delivery: BTreeMap<(usize, usize), Duration>,
-    /// Session numbers by unordered pair: a reset makes a new one.
+    /// Session generation per unordered pair of nodes. A reset increments it.
     links: BTreeMap<(usize, usize), u64>,
     pub(crate) serial: u64,
     pub(crate) messages: u64,
     /// Commits that were sent with values, and without.
     pub(crate) commits: [u64; 2],
-    /// Whether acceptances look like those of the first released version.
+    /// Whether accepts are rewritten to look like those of the first release.
     pub(crate) plays_first_release: bool,
-    /// The next value that is offered to this node gets lost.
+    /// The next BEGIN to this node is dropped.
     pub(crate) misses_value: Option<usize>,
-    /// Sessions that were replaced, by the node that asked for it and its peer.
+    /// Sessions that were reopened, as (requesting node, peer).
     pub(crate) renewed: BTreeSet<(usize, usize)>,
 }
 
@@ -111,7 +111,7 @@ fn pair(a: usize, b: usize) -> (usize, usize) {
 }
 
 impl Cluster {
-    /// `count` nodes whose mkfs map holds the first `members` of them.
+    /// Creates `count` nodes whose mkfs monmap contains the first `members` of them.
     pub(crate) fn new(seed: u64, count: usize, members: usize, config: &Config) -> Self {
         let map = monmap(0, &(0..members).collect::<Vec<_>>());
         let nodes = (0..count).map(|index| Node::new(index, config.clone(), &map)).collect();
@@ -136,7 +136,7 @@ impl Cluster {
         }
     }
 
-    /// All up, with a quorum of all members.
+    /// Creates and starts a cluster, and waits for a full quorum.
     pub(crate) fn up(seed: u64, count: usize) -> Self {
         let mut cluster = Self::new(seed, count, count, &Config::default());
         for node in 0..count {
@@ -172,12 +172,12 @@ impl Cluster {
         }
     }
 
-    /// A session between two is made anew; what was under way in it is lost.
+    /// Resets the session between two nodes. Messages in flight are lost.
     pub(crate) fn connect(&mut self, a: usize, b: usize) {
         self.connect_in(a, b, (200, 3000));
     }
 
-    /// The same, with how many microseconds the handshake takes.
+    /// Like `connect`, with the handshake duration in microseconds.
     fn connect_in(&mut self, a: usize, b: usize, takes: (u64, u64)) {
         *self.links.entry(pair(a, b)).or_default() += 1;
         self.held.remove(&(a, b));
@@ -186,15 +186,15 @@ impl Cluster {
         for (node, other) in [(a, b), (b, a)] {
             let event = Event::PeerConnected { peer: addrs(other), features: u64::MAX };
             let life = self.nodes[node].life;
-            // What is sent from now on arrives after the news of the session.
+            // Messages sent from now on arrive after the connection event.
             let last = self.last_delivery.entry((other, node)).or_default();
             *last = (*last).max(at);
             self.push(at, Item::Session { node, life, event });
         }
     }
 
-    /// One begins a session anew: the other sees the connection close, and they make a new one. On a busy machine that takes
-    /// longer than an election.
+    /// Reopens a session from `node`: the peer sees the connection close, and they reconnect. On a busy machine
+    /// that takes longer than an election.
     fn renew_session(&mut self, node: usize, other: usize) {
         self.renewed.insert((node, other));
         if self.nodes[other].runs() && !self.is_cut(node, other) {
@@ -250,7 +250,7 @@ impl Cluster {
                 Effect::Persist { id, transaction, sync } => self.persist(node, id, transaction, sync),
                 Effect::Send { to, message, .. } => {
                     if let Some(to) = (0..self.nodes.len()).find(|other| addrs(*other) == to) {
-                        assert_ne!(to, node, "{} talks to itself: {message:?}", name(node));
+                        assert_ne!(to, node, "{} sends to itself: {message:?}", name(node));
                         // Every message crosses the wire as bytes.
                         let mut message = Envelope::decode(&message.to_raw()).unwrap();
                         if let Message::Paxos(m) = &mut message.message {
@@ -281,7 +281,7 @@ impl Cluster {
                         self.renew_session(node, other);
                     }
                 }
-                other => panic!("the consensus has no business with {other:?}"),
+                other => panic!("unexpected effect from consensus: {other:?}"),
             }
         }
         if self.nodes[node].halted.is_some() && self.nodes[node].consensus.is_none() {
@@ -304,7 +304,7 @@ impl Cluster {
         self.push(at, Item::Disk { node, life });
     }
 
-    /// Runs the next event; its time, or none when nothing is left.
+    /// Runs the next event. Returns false if none is left.
     fn step(&mut self) -> bool {
         let Some(((at, _), item)) = self.queue.pop_first() else { return false };
         self.time = self.time.max(at);
@@ -371,8 +371,8 @@ impl Cluster {
     ) -> Duration {
         let start = self.time;
         while !holds(self) {
-            assert!(self.time < start + within, "{what} did not come within {within:?}: {}", self.describe());
-            assert!(self.step(), "nothing happens any more, and {what} did not come");
+            assert!(self.time < start + within, "timed out after {within:?} waiting for {what}: {}", self.describe());
+            assert!(self.step(), "no events left while waiting for {what}");
         }
         self.time - start
     }
@@ -393,7 +393,7 @@ impl Cluster {
         self.nodes.iter().map(one).collect::<Vec<_>>().join("; ")
     }
 
-    /// The node that leads and may propose, or has something in flight.
+    /// Returns the running leader that may propose now, if any.
     pub(crate) fn leader(&self) -> Option<usize> {
         (0..self.nodes.len()).find(|node| {
             let n = &self.nodes[*node];

@@ -1,10 +1,10 @@
-//! What is acknowledged is on enough disks, and nobody waits for more than that.
+//! An acknowledged write is on a majority of disks, and waits for no more than that.
 
 use crate::cluster::{Cluster, ms};
 
 const SLOW: Option<(u64, u64)> = Some((200_000, 200_000));
 
-/// Proposes and tells whether it is acknowledged within 50 ms, with disks that sync at once or in 200 ms.
+/// Proposes a write and returns whether it is acknowledged within 50 ms. The `slow` disks take 200 ms to fsync.
 fn quick(slow: &[usize], dead: &[usize]) -> bool {
     let mut c = Cluster::up(1, 3);
     for node in dead {

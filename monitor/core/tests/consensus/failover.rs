@@ -1,4 +1,4 @@
-//! How long failures are felt, in virtual time, and what they must never do.
+//! Failover times, in virtual time, and safety during failures.
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
@@ -34,7 +34,7 @@ fn a_value_is_in_flight_at_its_leader_until_a_majority_has_it() {
     assert_eq!(in_flight(&c), [Some(last.next()), None, None]);
     c.run_until("it is chosen", ms(1000), |c| c.nodes[0].consensus().last_committed() > last);
     assert_eq!(in_flight(&c), [None; 3]);
-    // Its quorum is gone, and so is its word on what was offered.
+    // Once the leader loses its quorum, it no longer reports a value in flight.
     c.run_until("the leader may propose", ms(1000), |c| c.leader() == Some(0));
     c.pause(1);
     c.pause(2);
@@ -44,7 +44,8 @@ fn a_value_is_in_flight_at_its_leader_until_a_majority_has_it() {
     assert_eq!(in_flight(&c)[0], None);
 }
 
-/// The leader's question overtook its victory, which waits for the disk; the next came after five minutes.
+/// Regression: the leader's timecheck ping overtook its victory, which waits for the disk. The next ping came five
+/// minutes later.
 #[test]
 fn clocks_are_compared_as_soon_as_there_is_a_quorum() {
     let mut c = Cluster::up(1, 3);
@@ -80,13 +81,13 @@ fn a_killed_leader_is_replaced_in_milliseconds() {
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         c.start(0);
         c.run_until("the old leader back", ms(3000), |c| c.quorum_size() == 3);
-        assert_eq!(c.leader(), Some(1), "seed {seed}: who comes back does not take over");
+        assert_eq!(c.leader(), Some(1), "seed {seed}: a returning member does not take over");
         c.settle_down();
     }
 }
 
 #[test]
-fn whoever_comes_back_the_leader_stays() {
+fn the_leader_stays_when_any_member_returns() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 5);
         c.kill(0);
@@ -108,13 +109,13 @@ fn whoever_comes_back_the_leader_stays() {
 }
 
 #[test]
-fn a_member_that_comes_back_is_hardly_felt() {
+fn a_returning_member_barely_delays_writes() {
     for seed in seeds(8) {
         for node in [0, 2] {
             let mut c = Cluster::up(seed, 3);
             c.kill(node);
             c.write_through(ms(3000));
-            // Long enough for the pauses between elections to start over.
+            // Long enough for the election backoff to reset.
             c.run(ms(10_000));
             c.start(node);
             let (start, mut longest) = (c.time, ms(0));
@@ -129,7 +130,7 @@ fn a_member_that_comes_back_is_hardly_felt() {
 }
 
 #[test]
-fn a_paused_leader_is_replaced_within_the_silence_and_serves_nothing_stale() {
+fn a_paused_leader_times_out_and_serves_no_stale_reads() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 3);
         c.pause(0);
@@ -150,17 +151,17 @@ fn a_paused_leader_is_replaced_within_the_silence_and_serves_nothing_stale() {
     }
 }
 
-/// One peon found the leader silent and called the election before the other's timer ran out: that waited a second more for
-/// the silent leader's vote.
+/// Regression: one peon timed out the leader and called an election before the other's timer expired. The other
+/// then waited another second for the silent leader's vote.
 #[test]
-fn who_hears_of_a_silent_leader_by_an_election_does_not_wait_for_it() {
+fn an_election_called_by_another_peon_does_not_wait_for_the_silent_leader() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 3);
         c.pause(0);
         c.run(ms(1200));
         // Its timer comes late.
         c.pause(1);
-        c.run_until("c to stand", ms(1000), |c| c.nodes[2].consensus().role() == Role::Electing);
+        c.run_until("c to call an election", ms(1000), |c| c.nodes[2].consensus().role() == Role::Electing);
         c.run(ms(5));
         c.resume(1);
         c.run_until("b with c", ms(300), |c| c.leader() == Some(1) && c.quorum_size() == 2);
@@ -263,7 +264,7 @@ fn stepping_down_leaves_no_gap() {
 }
 
 #[test]
-fn a_successor_that_dies_is_followed_by_whoever_is_left() {
+fn the_remaining_members_take_over_when_the_successor_dies() {
     for (seed, after) in seeds(8).flat_map(|seed| [0, 50, 500, 2000].map(|after| (seed, after))) {
         let mut c = Cluster::up(seed, 3);
         c.write();
@@ -277,10 +278,10 @@ fn a_successor_that_dies_is_followed_by_whoever_is_left() {
     }
 }
 
-/// A peon heard the successor before its leader, and took it for one that had lost the leader alone: nothing was written
-/// until the successor stood again, more than a second later. Some drains on Kubernetes had such gaps.
+/// Regression: a peon received the successor's proposal before the leader's announcement, and ignored it. Writes
+/// stalled until the successor proposed again, over a second later. Some Kubernetes drains had such gaps.
 #[test]
-fn a_successor_may_be_heard_before_the_leader() {
+fn the_successors_proposal_may_arrive_before_the_step_down() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(500));
@@ -311,14 +312,14 @@ fn termination_hands_over_first() {
 }
 
 #[test]
-fn an_idle_cluster_commits_nothing_and_says_little() {
+fn an_idle_cluster_commits_nothing_and_sends_few_messages() {
     let mut c = Cluster::up(3, 3);
     c.run(ms(5000));
     let (last, messages) = (c.nodes[0].committed, c.messages);
     c.run(ms(60_000));
     assert_eq!(c.nodes[0].committed, last);
     let per_second = (c.messages - messages) / 60;
-    // Heartbeats with answers to two peons, pings with answers between three.
+    // Heartbeats and acks for two peons, and pings and replies among three monitors.
     assert!(per_second <= 40, "{per_second} messages a second");
 }
 
@@ -336,9 +337,9 @@ fn reads_are_answered_everywhere() {
     assert_eq!(c.oracle.reads_answered, 150);
 }
 
-/// `ceph tell mon.X injectargs`: what was set for long ends sooner, and the cluster goes on.
+/// As with `ceph tell mon.X injectargs`: a shortened interval takes effect early, and the cluster keeps running.
 #[test]
-fn intervals_change_while_a_quorum_stands() {
+fn intervals_change_at_runtime() {
     let mut c = Cluster::up(77, 3);
     let config = Config { scrub_interval: ms(30_000), leader_silence_max: ms(5000), ..Config::default() };
     for node in 0..3 {
@@ -357,7 +358,7 @@ fn intervals_change_while_a_quorum_stands() {
 }
 
 #[test]
-fn a_leader_counts_on_packed_results_being_read_only_if_the_whole_monmap_has_said_so() {
+fn packed_results_require_support_from_the_whole_monmap() {
     let all_read_packed =
         |c: &Cluster| c.nodes[c.leader().unwrap()].consensus().view().unwrap().all_read_packed;
     let mut c = Cluster::up(1, 3);

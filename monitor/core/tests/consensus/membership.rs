@@ -1,4 +1,4 @@
-//! Joining, leaving, replacing, following.
+//! Adding, removing and replacing members, and learners.
 
 use mon_core::config::Config;
 use mon_core::consensus::{Consensus, Role};
@@ -20,7 +20,7 @@ fn change(c: &mut Cluster, epoch: u32, members: &[usize]) {
     c.commit(write);
 }
 
-/// Three members and a fourth process outside.
+/// Creates three members and a fourth monitor outside the monmap.
 fn three_and_one(seed: u64, learner: bool) -> Cluster {
     three_and_one_of(seed, learner, &Config::default())
 }
@@ -37,7 +37,7 @@ fn three_and_one_of(seed: u64, learner: bool, config: &Config) -> Cluster {
     c
 }
 
-/// Three members and a learner that follows them.
+/// Creates three members and a learner that follows them.
 fn three_and_a_learner(seed: u64) -> Cluster {
     with_a_learner(three_and_one(seed, true))
 }
@@ -70,27 +70,27 @@ fn a_member_joins_and_leaves() {
     }
 }
 
-/// Found by the nemesis: members in quorum dialled one that had been replaced once a second for as long as they ran.
+/// Found by the nemesis: quorum members kept dialing a replaced monitor once a second, forever.
 #[test]
-fn who_is_neither_in_the_map_nor_there_is_not_dialled() {
+fn a_dead_peer_outside_the_monmap_is_not_dialed() {
     let keeps = |c: &Cluster, gone: usize| {
         (0..c.nodes.len())
             .filter(|node| c.nodes[*node].runs())
             .any(|n| c.nodes[n].peers.contains(&addrs(gone)))
     };
     for seed in seeds(5) {
-        // A stranger that probes, and goes again.
+        // A non-member probes and then exits.
         let mut c = three_and_one(seed, false);
-        c.run_until("the stranger is known", ms(3000), |c| keeps(c, 3));
+        c.run_until("the non-member to be a peer", ms(3000), |c| keeps(c, 3));
         c.kill(3);
-        c.run_until("nobody looks for it", ms(3000), |c| !keeps(c, 3));
-        // A member that is removed, and shows itself on the way out.
+        c.run_until("the peer to be dropped", ms(3000), |c| !keeps(c, 3));
+        // A removed member probes before it exits.
         change(&mut c, 2, &[0, 1]);
-        c.run_until("the end of c", ms(5000), |c| c.nodes[2].halted == Some(Halt::Removed));
-        c.run_until("nobody looks for it", ms(5000), |c| c.quorum_size() == 2 && !keeps(c, 2));
+        c.run_until("c to exit", ms(5000), |c| c.nodes[2].halted == Some(Halt::Removed));
+        c.run_until("the peer to be dropped", ms(5000), |c| c.quorum_size() == 2 && !keeps(c, 2));
         c.run(ms(3000));
         assert!(!keeps(&c, 2) && !keeps(&c, 3), "seed {seed}");
-        // Without a quorum whoever is there may be of help; with one again, no longer.
+        // Peers outside the monmap are useful only while there is no quorum.
         c.kill(1);
         c.run(ms(2000));
         c.start(1);
@@ -100,7 +100,7 @@ fn who_is_neither_in_the_map_nor_there_is_not_dialled() {
 }
 
 #[test]
-fn a_monitor_of_another_cluster_is_refused_and_told_of_once() {
+fn a_monitor_of_another_cluster_is_rejected_and_logged_once() {
     let mut c = Cluster::up(1, 3);
     let foreign = "99999999-2222-3333-4444-555555555555".parse().unwrap();
     let (before, losses) = (c.messages, c.nodes[0].losses);
@@ -129,10 +129,10 @@ fn the_leader_can_be_removed() {
     }
 }
 
-/// A monitor asked for its own removal went before the leader's answer came through; its client asked another, and heard
-/// that there was no such monitor.
+/// Regression: a monitor that forwarded its own removal exited before the leader's reply arrived. The client
+/// retried elsewhere and got an error that the monitor did not exist.
 #[test]
-fn who_is_removed_goes_after_the_answers_that_it_owes() {
+fn a_removed_monitor_exits_after_its_pending_replies() {
     for seed in seeds(5) {
         for (owed, at_most) in [(true, ms(6000)), (false, ms(2000))] {
             let mut c = Cluster::up(seed, 3);
@@ -144,15 +144,15 @@ fn who_is_removed_goes_after_the_answers_that_it_owes() {
             if !owed {
                 c.call(2, |consensus, _| consensus.owe_answers(false));
             }
-            c.run_until("its end", at_most, |c| c.nodes[2].halted == Some(Halt::Removed));
+            c.run_until("its exit", at_most, |c| c.nodes[2].halted == Some(Halt::Removed));
         }
     }
 }
 
-/// Found on Kubernetes: a learner that got a vote closed its sessions, to begin new ones under its rank. The leader took
-/// it for dead and elected without it, and seconds passed until it was let in by another election.
+/// Found on Kubernetes: a promoted learner closed its sessions to reopen them under its rank. The leader considered
+/// it dead and elected without it, and it took seconds and another election to admit it.
 #[test]
-fn a_learner_is_in_the_quorum_that_its_vote_brings() {
+fn a_promoted_learner_is_in_the_next_quorum() {
     for seed in seeds(20) {
         let mut c = three_and_a_learner(seed);
         let before = c.nodes[0].consensus().epoch();
@@ -196,8 +196,8 @@ fn a_learner_follows_without_a_vote_and_then_replaces_a_voter() {
     }
 }
 
-/// Found by the nemesis: a monitor that had been started as a learner and was replaced in its turn, while it ran, went
-/// on as a learner that nobody had asked for, and synced for ever.
+/// Found by the nemesis: a monitor that had started as a learner and was later replaced while running became a
+/// learner again, and synced forever.
 #[test]
 fn a_voter_that_was_started_as_a_learner_is_removed_like_any_other() {
     for (seed, restarted) in seeds(5).flat_map(|seed| [(seed, false), (seed, true)]) {
@@ -217,12 +217,12 @@ fn a_voter_that_was_started_as_a_learner_is_removed_like_any_other() {
         if restarted {
             c.start(3);
         }
-        c.run_until("its end", ms(10_000), |c| c.nodes[3].halted == Some(Halt::Removed));
+        c.run_until("its exit", ms(10_000), |c| c.nodes[3].halted == Some(Halt::Removed));
         c.run_until("the other two", ms(5000), |c| c.quorum_size() == 2);
     }
 }
 
-/// Tells node 3 of a quorum of the others that is `ahead` values ahead of it.
+/// Sends node 3 a probe reply from a quorum that is `ahead` versions ahead of it.
 fn probe_reply(c: &mut Cluster, ahead: u64) {
     let node = c.nodes[3].consensus();
     let mut reply = MMonProbe::new(fsid(), ProbeOp::Reply, name(1));
@@ -236,9 +236,10 @@ fn probe_reply(c: &mut Cluster, ahead: u64) {
     c.feed(3, Event::PeerMessage { peer: addrs(1), message: message.into() });
 }
 
-/// It took one part per heartbeat, as it gives no promise that it could have repeated (monitor, seed 25).
+/// Regression: a learner got only one batch per heartbeat, because it has no promise whose ack it could repeat
+/// (monitor, seed 25).
 #[test]
-fn a_learner_that_is_behind_takes_what_it_lacks_part_by_part_and_at_once() {
+fn a_lagging_learner_requests_batches_without_delay() {
     for seed in seeds(4) {
         let config = Config { share_bytes_max: 16, paxos_max_join_drift: 100, ..Config::default() };
         let mut c = with_a_learner(three_and_one_of(seed, true, &config));
@@ -256,8 +257,8 @@ fn a_learner_that_is_behind_takes_what_it_lacks_part_by_part_and_at_once() {
     }
 }
 
-/// Found by the nemesis: while clients wrote without pause, every sync ended a few values behind, so that another was
-/// begun, and the learner never followed.
+/// Found by the nemesis: under constant writes every sync ended a few versions behind and triggered another, so the
+/// learner never followed.
 #[test]
 fn a_learner_that_lacks_little_follows_and_does_not_sync_again() {
     let mut c = three_and_one(1, true);
@@ -277,7 +278,7 @@ fn a_learner_that_lacks_little_follows_and_does_not_sync_again() {
 
 #[test]
 fn a_replacement_is_never_committed_where_the_new_majority_could_miss_it() {
-    // b is cut off; a and c alone must not swap c for d: b and d would be a majority that knows nothing.
+    // b is partitioned. a and c alone must not replace c with d: b and d would be a majority without the commit.
     let mut c = three_and_one(5, true);
     c.run(ms(1500));
     c.isolate(1);
@@ -297,17 +298,17 @@ fn a_replacement_is_never_committed_where_the_new_majority_could_miss_it() {
 }
 
 #[test]
-fn a_monitor_that_was_given_another_address_says_what_to_do() {
+fn a_monitor_moved_to_another_address_logs_what_to_do() {
     let mut c = Cluster::up(21, 3);
     let mut map = monmap(2, &[0, 1, 2]);
     map.set_addrs(&name(2), &"v2:10.0.9.9:3300/0".parse().unwrap()).unwrap();
     let mut write = Transaction::new();
     put_map(&mut write, &map);
     c.commit(write);
-    let told =
+    let warned =
         |c: &Cluster, node: usize| c.nodes[node].warnings.iter().any(|text| text.contains("start it again"));
-    c.run_until("a word", ms(5000), |c| told(c, 2));
-    assert!(!told(&c, 0) && !told(&c, 1));
+    c.run_until("the warning", ms(5000), |c| warned(c, 2));
+    assert!(!warned(&c, 0) && !warned(&c, 1));
     c.write_through(ms(10_000));
 }
 
@@ -326,8 +327,8 @@ fn a_cluster_grows_from_one() {
     c.settle_down();
 }
 
-/// A host got a new name and was set up anew with the cluster's map, which has its address under the old one: it led an
-/// empty cluster under the same fsid.
+/// Regression: a renamed host was set up again with the cluster's monmap, which listed its address under the old
+/// name. It led an empty cluster with the same fsid.
 #[test]
 fn a_new_monitor_does_not_take_the_place_of_another() {
     let start = |map: &MonMap, joined: bool| {
@@ -348,9 +349,9 @@ fn a_new_monitor_does_not_take_the_place_of_another() {
     assert!(matches!(&refused, Halt::AddressOfAnother { holder, .. } if holder == "old"), "{refused}");
     assert!(refused.to_string().contains("ceph mon rm old"), "{refused}");
     assert!(start(&known_as("old"), true).unwrap().is_some(), "its peers know it by its address");
-    assert!(start(&known_as("noname-a"), false).unwrap().is_some(), "a stand-in for a name");
+    assert!(start(&known_as("noname-a"), false).unwrap().is_some(), "a placeholder name");
     assert!(start(&known_as(&name(0)), false).unwrap().is_some());
-    assert!(start(&monmap(3, &[1]), false).unwrap().is_none(), "it will ask to be let in");
+    assert!(start(&monmap(3, &[1]), false).unwrap().is_none(), "it will request to join");
 
     // The same map, learned from a peer.
     let mut c = Cluster::new(1, 2, 2, &Config::default());

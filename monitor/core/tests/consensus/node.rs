@@ -1,4 +1,4 @@
-//! One simulated monitor: a consensus, a store, a disk queue, and the little that services would do.
+//! One simulated monitor: consensus, a store, a disk queue, and a minimal stand-in for the services.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -60,31 +60,31 @@ pub(crate) struct Node {
     pub(crate) consensus: Option<Consensus>,
     effects: Effects,
     durability: DurabilityQueue,
-    /// Writes that are on their way to the disk, with when they arrive.
+    /// Pending disk writes, with their completion times.
     pub(crate) disk: VecDeque<(Duration, WriteId, Transaction, bool)>,
     pub(crate) paused: bool,
-    /// What came while paused.
+    /// Events received while paused.
     pub(crate) inbox: VecDeque<Event>,
     pub(crate) halted: Option<Halt>,
-    /// Counts starts: events for an earlier life are dropped.
+    /// Incarnation counter. Events for an earlier process are dropped.
     pub(crate) life: u64,
     pub(crate) clock_offset: Duration,
-    /// Serials in the value in flight, if it is ours.
+    /// Serial of the write in flight, if this node proposed it.
     in_flight: Option<u64>,
     reads: BTreeMap<ReadId, BTreeSet<u64>>,
     pub(crate) committed: u64,
     pub(crate) losses: u64,
-    /// With whom the daemon was told last to keep sessions.
+    /// The peers in the last `Effect::Peers`.
     pub(crate) peers: Vec<AddrVec>,
-    /// Pings and answers to pings that were sent, in all lives.
+    /// Pings and ping replies sent, across restarts.
     pub(crate) pings: u64,
-    /// Warnings of all lives.
+    /// Warnings logged, across restarts.
     pub(crate) warnings: Vec<String>,
     /// The last copy that was kept of a store before it was replaced.
     pub(crate) kept_copy: Option<MemoryStore>,
-    /// What comparisons of stores have found that it led.
+    /// Reports of the scrubs that this node led.
     pub(crate) scrubs: Vec<ScrubReport>,
-    /// How long this disk takes to sync, if not what all take.
+    /// This disk's fsync latency range in microseconds, if it differs from the cluster's.
     pub(crate) sync_us: Option<(u64, u64)>,
 }
 
@@ -128,7 +128,7 @@ impl Node {
         self.consensus.as_ref().unwrap()
     }
 
-    /// Starts the process over what the disk holds.
+    /// Starts the process from the store's contents.
     pub(crate) fn boot(&mut self, seed: [u8; 32]) {
         self.life += 1;
         self.effects = Effects::default();
@@ -152,7 +152,7 @@ impl Node {
         self.store.crash_keeping(kept);
     }
 
-    /// kill -9 alone: what was handed to the disk arrives.
+    /// kill -9 without a power cut: writes already issued reach the disk.
     pub(crate) fn kill(&mut self) {
         self.consensus = None;
         for (_, _, write, sync) in std::mem::take(&mut self.disk) {
@@ -163,7 +163,7 @@ impl Node {
         self.life += 1;
     }
 
-    /// Takes in one event and returns what leaves at once.
+    /// Handles one event and returns the effects that need not wait for the disk.
     pub(crate) fn handle(&mut self, time: Duration, event: Event, oracle: &mut Oracle) -> Vec<Effect> {
         if !self.runs() {
             return Vec::new();
@@ -178,7 +178,7 @@ impl Node {
         Now { mono: time + self.clock_offset, wall }
     }
 
-    /// The node's clock as the world's.
+    /// Returns the node's next deadline in cluster time.
     pub(crate) fn deadline(&self) -> Option<Duration> {
         let due = self.consensus.as_ref()?.next_deadline()?;
         Some(due.saturating_sub(self.clock_offset))
@@ -187,7 +187,7 @@ impl Node {
     fn run(&mut self, time: Duration, event: Event, oracle: &mut Oracle) -> Result<(), Halt> {
         let now = self.now(time);
         let mut effects = std::mem::take(&mut self.effects);
-        // Lent out for the time of the event; nothing below looks at it but through `cx`.
+        // The store is moved out during the event, and is accessed only through `cx`.
         let store = std::mem::take(&mut self.store);
         let result = {
             let cx = &mut Cx { now, store: &store, out: &mut effects };
@@ -280,7 +280,7 @@ impl Node {
         consensus.set_monmap(cx, &map, &learners)
     }
 
-    /// A client's write at this node, if it may propose.
+    /// Proposes a client's write at this node, if it may propose.
     pub(crate) fn propose(
         &mut self,
         time: Duration,
@@ -296,7 +296,7 @@ impl Node {
         Some(effects)
     }
 
-    /// A client's read at this node.
+    /// Starts a client's read at this node.
     pub(crate) fn read(&mut self, time: Duration, oracle: &mut Oracle) -> Vec<Effect> {
         if !self.runs() || self.paused || self.consensus().view().is_none() {
             return Vec::new();
@@ -320,7 +320,7 @@ impl Node {
         effects
     }
 
-    /// Any call of the consensus, with what follows from it.
+    /// Calls into consensus and processes the resulting outcomes and effects.
     pub(crate) fn call(
         &mut self,
         time: Duration,
@@ -346,7 +346,7 @@ impl Node {
     }
 }
 
-/// Collects what leaves a node, for the cluster.
+/// Collects a node's outgoing effects for the cluster.
 struct Turn<'a> {
     node: &'a mut Node,
     time: Duration,
@@ -381,6 +381,6 @@ fn route(consensus: &mut Consensus, cx: &mut Cx<'_>, event: Event) -> Result<(),
         Event::PeerDown { peer, refused } => consensus.peer_down(cx, &peer, refused),
         Event::PeerMessage { peer, message } => consensus.handle_peer(cx, &peer, *message).map(|_| ()),
         Event::Terminate => consensus.terminate(cx),
-        other => panic!("not an event of the consensus: {other:?}"),
+        other => panic!("not a consensus event: {other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! What must hold whatever happens.
+//! The safety invariants that the tests check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,24 @@ use mon_types::kv::KvRead;
 /// Watches all nodes of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Oracle {
-    /// The one value of each version, whoever committed it.
+    /// The value of each version, on any node that committed it.
     chosen: BTreeMap<u64, Bytes>,
     /// The leader of each epoch.
     leaders: BTreeMap<u32, usize>,
     /// Serials that were acknowledged to a client.
     acked: BTreeSet<u64>,
     pub(crate) reads_answered: u64,
-    /// As in Ceph, who has acknowledged a candidate may acknowledge a better one in the same epoch. Of the two leaders one
-    /// finds no peons.
+    /// Whether a monitor may ack a better candidate in the same epoch, as in Ceph. One of the two leaders then has
+    /// no peons.
     pub(crate) stock_votes: bool,
     pub(crate) elections: u64,
 }
 
 impl Oracle {
-    /// A node's store shows `first..=last`: its values must be everybody's.
+    /// Checks that a node's committed values up to `last` match those of all other nodes.
     pub(crate) fn committed(&mut self, node: usize, store: &dyn KvRead, last: u64) {
         let first = store.read_u64("paxos", "first_committed").unwrap().unwrap_or(1).max(1);
-        // Older ones were looked at when they came.
+        // Older versions were checked when they were committed.
         for version in first.max(last.saturating_sub(30))..=last {
             let value = store.read("paxos", &version.to_string()).unwrap();
             let value = value.unwrap_or_else(|| panic!("node {node} committed {version} but has no value"));
@@ -53,7 +53,7 @@ impl Oracle {
         self.acked.len()
     }
 
-    /// Everything acknowledged so far: a read that starts now must see it.
+    /// Returns all acknowledged writes. A read that starts now must see them.
     pub(crate) fn must_see(&self) -> BTreeSet<u64> {
         self.acked.clone()
     }
@@ -65,7 +65,7 @@ impl Oracle {
         self.reads_answered += 1;
     }
 
-    /// At the end: nothing acknowledged is missing anywhere.
+    /// Checks that a node's store has every acknowledged write.
     pub(crate) fn nothing_lost(&self, node: usize, store: &dyn KvRead) {
         for serial in &self.acked {
             assert!(has(store, *serial), "acknowledged write {serial} is lost at node {node}");

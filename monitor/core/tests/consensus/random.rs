@@ -1,4 +1,4 @@
-//! Everything at once, from seeds: first anything may fail, then all heals and must come to rest.
+//! Randomized tests: inject arbitrary faults, then heal the cluster and check that it converges.
 
 use rand::RngExt;
 
@@ -30,7 +30,7 @@ fn torture(seed: u64, count: usize, rounds: usize) -> Cluster {
                 c.connect(node, other);
             }
             _ => {
-                // Anybody who believes to lead may take writes, anybody in a quorum reads.
+                // Any node that considers itself the leader takes writes, and any node in a quorum serves reads.
                 c.propose_at(node);
                 c.read_at(other);
             }
@@ -87,7 +87,7 @@ fn three_members() {
     for seed in seeds(12) {
         acked += torture(1000 + seed, 3, 120).oracle.acked_count();
     }
-    assert!(acked > 100, "{acked} writes in all: the test tests nothing");
+    assert!(acked > 100, "{acked} writes in total: too few for a meaningful test");
 }
 
 #[test]

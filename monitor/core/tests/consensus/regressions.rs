@@ -1,4 +1,4 @@
-//! What the simulator (docs/internals/testing.md) found, each as the shortest story that shows it.
+//! Minimal regression tests for bugs found by the simulator (docs/internals/testing.md).
 
 mod elections;
 mod forced_sync;
@@ -35,19 +35,19 @@ fn propose_map(c: &mut Cluster, epoch: u32, members: &[usize]) {
     c.carry_out(leader, effects);
 }
 
-/// As after a sync that was cut short: the store must be filled anew, by whomever.
+/// Marks the store as after an interrupted sync, so that it needs a full sync from any provider.
 fn mark_half_synced(c: &mut Cluster, node: usize) {
     let mut write = Transaction::new();
     write.put_u64("mon_sync", "in_sync", 1);
     c.nodes[node].store.apply(&[write], true).unwrap();
 }
 
-/// Whether a copy has begun to take the place of what was there.
+/// Whether a full sync has wiped the store.
 fn is_emptied(c: &Cluster, node: usize) -> bool {
     c.nodes[node].store.read("paxos", "last_committed").unwrap().is_none()
 }
 
-/// a and b, of which b has accepted that `members` follow them, and a alone knows that this is committed.
+/// Creates a and b, where b has accepted a monmap with `members` and only a knows that it is committed.
 fn known_to_a_alone(seed: u64, members: &[usize]) -> Cluster {
     let mut c = Cluster::new(seed, 3, 2, &Config::default());
     c.start(0);
@@ -68,7 +68,7 @@ fn known_to_a_alone(seed: u64, members: &[usize]) -> Cluster {
 }
 
 #[test]
-fn of_two_the_one_that_stays_goes_on_when_the_other_is_gone_for_good() {
+fn survivor_of_two_continues_when_the_removed_member_never_returns() {
     for seed in seeds(4) {
         let mut c = known_to_a_alone(seed, &[1]);
         c.crash(0);
@@ -80,19 +80,19 @@ fn of_two_the_one_that_stays_goes_on_when_the_other_is_gone_for_good() {
 }
 
 #[test]
-fn of_two_the_one_that_stays_goes_on_after_a_restart_too() {
+fn survivor_of_two_continues_after_a_restart() {
     let mut c = known_to_a_alone(7, &[1]);
     c.crash(0);
     c.crash(1);
     c.heal();
     c.start(1);
-    // It cannot know that a was no stock monitor, which could still read under its lease.
+    // b cannot know that a was not a ceph-mon, which could still serve reads under its lease.
     c.run_until("b alone", ms(17_000), |c| c.leader() == Some(1));
     c.write_through(ms(1000));
 }
 
 #[test]
-fn of_two_one_can_be_replaced_and_gone_for_good() {
+fn survivor_of_two_continues_when_the_replaced_member_never_returns() {
     for seed in seeds(4) {
         let mut c = known_to_a_alone(seed, &[1, 2]);
         c.crash(0);
@@ -108,21 +108,21 @@ fn of_two_one_can_be_replaced_and_gone_for_good() {
 fn a_removed_leader_stays_until_the_others_have_the_map() {
     for seed in seeds(4) {
         let mut c = known_to_a_alone(seed, &[1]);
-        assert!(c.nodes[0].runs(), "it has told nobody yet");
+        assert!(c.nodes[0].runs(), "no peer has the new monmap yet");
         c.heal();
         c.run_until("b alone", ms(1500), |c| c.leader() == Some(1));
-        c.run_until("the end of a", ms(1000), |c| c.nodes[0].halted == Some(Halt::Removed));
+        c.run_until("a to exit", ms(1000), |c| c.nodes[0].halted == Some(Halt::Removed));
     }
 }
 
-/// A remaining member showed the map and the values that it had yet to write, and the removed member went when a power cut could
-/// still take them from all (seed 274).
+/// Regression: a remaining member reported a monmap and values that were not yet durable. The removed member exited
+/// while a power loss could still erase them everywhere (seed 274).
 #[test]
-fn a_removed_member_is_shown_what_outlives_a_power_cut() {
+fn a_removed_member_is_sent_only_durable_state() {
     let mut c = Cluster::up(3, 2);
     c.write();
     c.run(ms(100));
-    assert!(c.nodes[1].store.unsynced_batches() > 0, "b has the value, and not for sure");
+    assert!(c.nodes[1].store.unsynced_batches() > 0, "b has the value, but has not fsynced it");
     let mut question = MMonProbe::new(fsid(), ProbeOp::Probe, "c".to_owned());
     question.has_ever_joined = true;
     let event = Event::PeerMessage { peer: addrs(2), message: question.into() };
@@ -135,17 +135,17 @@ fn a_removed_member_is_shown_what_outlives_a_power_cut() {
     assert_eq!(c.nodes[1].store.unsynced_batches(), 0);
 }
 
-/// The same, when the others had the new map a moment earlier than the one that it removed.
+/// Regression: a ping crashed a ceph-mon that had the new monmap slightly earlier than the removed monitor.
 #[test]
-fn who_accepts_its_removal_pings_no_stock_monitor() {
-    // A monitor that keeps to the stock rule does not show that it is ours.
+fn a_monitor_that_accepted_its_removal_pings_no_ceph_mon() {
+    // With `stock_rule`, a monitor does not identify itself as moncluster.
     let config = Config { stock_rule: true, ..Config::default() };
     let mut c = Cluster::new(3, 3, 3, &config);
     (0..3).for_each(|node| c.start(node));
     c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
     c.write();
     c.run(ms(100));
-    // The last one accepts at once, and hears of the decision after more than one interval between pings.
+    // The last node accepts at once, and receives the commit more than one ping interval later.
     for node in [0, 1] {
         c.nodes[node].sync_us = Some((2_500_000, 2_500_000));
     }
@@ -158,19 +158,19 @@ fn who_accepts_its_removal_pings_no_stock_monitor() {
     assert_eq!(c.nodes[2].pings, before[1]);
 }
 
-/// A stock monitor of 18 ended when it was pinged under a rank that the new map did not have.
+/// Regression: ceph-mon 18 crashed on a ping from a rank that the new monmap did not have.
 #[test]
-fn a_removed_monitor_pings_nobody() {
+fn a_removed_monitor_sends_no_pings() {
     let mut c = known_to_a_alone(3, &[1]);
     let (a, b) = (c.nodes[0].pings, c.nodes[1].pings);
     c.run(ms(3000));
-    assert!(c.nodes[0].runs(), "it still looks for somebody to tell");
+    assert!(c.nodes[0].runs(), "it is still trying to send the new monmap");
     assert!(c.nodes[1].pings > b, "b pings on");
     assert_eq!(c.nodes[0].pings, a);
 }
 
 #[test]
-fn a_removed_monitor_that_is_started_again_shows_the_map_and_stops() {
+fn a_restarted_removed_monitor_sends_the_monmap_and_exits() {
     for seed in seeds(4) {
         let mut c = known_to_a_alone(seed, &[1]);
         c.kill(0);
@@ -179,8 +179,8 @@ fn a_removed_monitor_that_is_started_again_shows_the_map_and_stops() {
         c.start(0);
         c.start(1);
         c.run_until("b alone", ms(1500), |c| c.leader() == Some(1));
-        c.run_until("the end of a", ms(1000), |c| c.nodes[0].halted == Some(Halt::Removed));
-        // With nobody there it does not wait for ever.
+        c.run_until("a to exit", ms(1000), |c| c.nodes[0].halted == Some(Halt::Removed));
+        // It does not wait forever if no peer is up.
         c.kill(1);
         c.start(0);
         c.run(ms(6000));
@@ -193,17 +193,17 @@ fn a_committed_map_outlives_a_power_cut() {
     let mut c = Cluster::up(3, 2);
     c.run(ms(50));
     propose_map(&mut c, 2, &[1]);
-    c.run_until("the end of a", ms(2000), |c| c.nodes[0].halted == Some(Halt::Removed));
+    c.run_until("a to exit", ms(2000), |c| c.nodes[0].halted == Some(Halt::Removed));
     c.nodes[1].crash(0);
     c.start(1);
     assert_eq!(c.nodes[1].store.read_u64("monmap", "last_committed").unwrap(), Some(2));
     c.run_until("b alone", ms(1000), |c| c.leader() == Some(1));
 }
 
-/// A member that was removed, wiped and added again went through the maps of its past part by part. Started anew in one in
-/// which it had been the only member, it took that for the present and chose values alone (seed 3500).
+/// Regression: a member that was removed, wiped and added again replayed the old monmaps in batches. It restarted
+/// at one in which it was the only member, treated that as current, and chose values alone (seed 3500).
 #[test]
-fn who_catches_up_does_not_take_a_map_of_the_past_for_the_present() {
+fn a_monitor_catching_up_does_not_treat_an_old_monmap_as_current() {
     let mut c = Cluster::new(1, 3, 3, &Config::default());
     c.isolate(2);
     c.start(2);

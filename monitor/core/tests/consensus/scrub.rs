@@ -1,4 +1,4 @@
-//! Scrubs: the stores of a quorum are compared, whatever else goes on.
+//! Scrub tests: the stores of a quorum are compared, also during writes and failures.
 
 use mon_core::config::Config;
 use mon_core::quorum::ConsensusCommand;
@@ -38,7 +38,7 @@ fn equal_stores_are_found_equal_to_the_last_key() {
 }
 
 #[test]
-fn writes_neither_wait_for_a_scrub_nor_keep_it_from_its_end() {
+fn writes_and_a_scrub_do_not_block_each_other() {
     let mut c = Cluster::up(2, 3);
     fill(&mut c, 300);
     let leader = scrub(&mut c);
@@ -53,7 +53,7 @@ fn writes_neither_wait_for_a_scrub_nor_keep_it_from_its_end() {
 }
 
 #[test]
-fn what_a_member_has_otherwise_is_told_with_its_place() {
+fn a_difference_is_reported_with_its_member_and_prefix() {
     let mut c = Cluster::up(3, 3);
     fill(&mut c, 5);
     let other = (0..3).find(|node| Some(*node) != c.leader()).unwrap();
@@ -82,7 +82,7 @@ fn a_member_that_dies_is_waited_for_no_longer_than_it_is_a_member() {
 }
 
 #[test]
-fn leaders_scrub_without_being_told() {
+fn leaders_scrub_periodically() {
     let config = Config { scrub_interval: ms(60_000), ..Config::default() };
     let mut c = Cluster::new(5, 1, 1, &config);
     c.start(0);

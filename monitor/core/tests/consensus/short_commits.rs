@@ -1,17 +1,17 @@
-//! A value travels to a peon once, unless the peon may lack it.
+//! A value is sent to a peon only once, unless the peon may lack it.
 
 use mon_core::config::Config;
 
 use crate::cluster::{Cluster, ms};
 use crate::stock_rule::stand;
 
-/// How many commits carried values, and how many did not, while ten values were written.
+/// Writes ten values, and returns the number of commits with and without a value.
 fn commits(c: &mut Cluster) -> [u64; 2] {
     c.commits = [0; 2];
     (0..10).for_each(|_| c.write());
     c.run(ms(10));
     let last = c.nodes[0].consensus().last_committed();
-    assert!(c.nodes.iter().all(|node| node.consensus().last_committed() == last), "nobody had to catch up");
+    assert!(c.nodes.iter().all(|node| node.consensus().last_committed() == last), "no member had to catch up");
     c.commits
 }
 
@@ -24,12 +24,12 @@ fn warm(config: &Config, is_older: bool) -> Cluster {
 }
 
 #[test]
-fn peons_that_have_accepted_get_the_number_alone() {
+fn peons_that_have_accepted_get_a_commit_without_the_value() {
     assert_eq!(commits(&mut warm(&Config::default(), false)), [0, 20]);
 }
 
 #[test]
-fn stock_peons_and_earlier_ones_of_ours_get_the_value() {
+fn ceph_mon_and_older_moncluster_peons_get_the_value() {
     assert_eq!(commits(&mut warm(&Config { stock_rule: true, ..Config::default() }, false)), [20, 0]);
     assert_eq!(commits(&mut warm(&Config::default(), true)), [20, 0]);
 }

@@ -11,14 +11,14 @@ fn epoch(cluster: &Cluster) -> u32 {
     cluster.nodes[cluster.leader().unwrap()].consensus.as_ref().unwrap().epoch().0
 }
 
-/// Three members, with nothing in flight.
+/// Creates three members with nothing in flight.
 fn idle(seed: u64) -> Cluster {
     let mut cluster = Cluster::up(seed, 3);
     cluster.run(ms(100));
     cluster
 }
 
-/// The quorum forms in at most two elections after `epoch_before`, takes writes, and stays.
+/// Checks that the quorum forms in at most two elections after `epoch_before`, takes writes, and stays stable.
 fn must_form(cluster: &mut Cluster, size: usize, epoch_before: u32) {
     cluster.run_until("a quorum", ms(60_000), |c| c.quorum_size() == size && c.leader().is_some());
     cluster.write_through(ms(30_000));
@@ -55,16 +55,16 @@ fn a_leader_with_a_slow_disk_hands_over_once() {
     for seed in seeds(2) {
         let mut cluster = idle(seed);
         let slow = cluster.leader().unwrap();
-        let is_named = |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
+        let is_reported_slow = |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
         cluster.nodes[slow].sync_us = Some((1_000_000, 1_000_000));
         cluster.write_through(ms(5000));
         cluster.run_until("another leader", ms(40_000), |c| c.leader().is_some_and(|leader| leader != slow));
-        assert!(is_named(&cluster));
+        assert!(is_reported_slow(&cluster));
         let before = epoch(&cluster);
         must_form(&mut cluster, 3, before);
         assert_ne!(cluster.leader(), Some(slow));
         cluster.nodes[slow].sync_us = None;
-        cluster.run_until("a new measurement without writes", ms(15_000), |c| !is_named(c));
+        cluster.run_until("a new measurement without writes", ms(15_000), |c| !is_reported_slow(c));
     }
 }
 
@@ -83,7 +83,7 @@ fn a_leader_with_a_full_disk_hands_over_to_a_member_with_room() {
         let before = epoch(&cluster);
         fill(&mut cluster, 2);
         cluster.run(ms(60_000));
-        assert_eq!(epoch(&cluster), before, "nobody has room");
+        assert_eq!(epoch(&cluster), before, "no member has free space");
     }
 }
 

@@ -1,4 +1,5 @@
-//! The rule beside stock monitors, played by our own that keep to it: leases, and every member accepts.
+//! The rule for quorums with a ceph-mon (leases, and every member accepts), tested with moncluster emulating
+//! ceph-mon.
 
 use mon_core::config::Config;
 use mon_core::event::Event;
@@ -20,7 +21,7 @@ fn up(seed: u64) -> Cluster {
     c
 }
 
-/// The first value is a monmap, after which beside stock monitors another election comes.
+/// Waits for a stable quorum. The first value is a monmap, which triggers another election under the ceph-mon rule.
 pub(crate) fn stand(c: &mut Cluster) {
     for _ in 0..2 {
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
@@ -44,7 +45,7 @@ fn values_commit_and_leased_reads_are_current() {
 }
 
 #[test]
-fn a_quorum_with_one_of_another_kind_keeps_to_its_rule() {
+fn a_quorum_with_one_ceph_mon_uses_the_ceph_mon_rule() {
     for seed in seeds(4) {
         let mut c = Cluster::new(seed, 3, 3, &Config::default());
         c.nodes[seed as usize % 3].config.stock_rule = true;
@@ -67,7 +68,7 @@ fn a_quorum_with_one_of_another_kind_keeps_to_its_rule() {
     }
 }
 
-/// A stock leader renews its own lease, and reads by it, until it misses the acknowledgements of its peons.
+/// A ceph-mon leader renews its own lease, and serves reads under it, until it misses its peons' acks.
 #[test]
 fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     let mut c = up(3);
@@ -90,9 +91,9 @@ fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     );
 }
 
-/// Whoever has ended reads nothing any more: its successors go on at once.
+/// A leader that has exited serves no reads, so its successors continue at once.
 #[test]
-fn successors_of_a_leader_that_has_ended_wait_for_nobody() {
+fn successors_of_an_exited_leader_do_not_wait_for_its_lease() {
     for seed in seeds(4) {
         let mut c = up(80 + seed);
         let dead = (0..3).find(|node| c.nodes[*node].consensus().view().is_some_and(|view| view.we_lead));
@@ -103,10 +104,10 @@ fn successors_of_a_leader_that_has_ended_wait_for_nobody() {
     }
 }
 
-/// A connection that closed means that a process has ended, and whoever has ended reads nothing any more. Unless a third
-/// one is in a quorum with it (simulator, seed 22012).
+/// A closed connection suggests that a process has exited and serves no reads. But the peer may still be in a
+/// quorum with a third monitor (simulator, seed 22012).
 #[test]
-fn who_is_in_a_quorum_without_us_may_read_though_its_connection_to_us_closed() {
+fn a_peer_may_hold_a_lease_although_its_connection_closed() {
     for seed in seeds(2) {
         let mut c = up(40 + seed);
         c.oracle.stock_votes = true;
@@ -126,22 +127,22 @@ fn who_is_in_a_quorum_without_us_may_read_though_its_connection_to_us_closed() {
     }
 }
 
-/// Those that are left are all ours, and go on by a majority: the one that is cut off has its lease all the same.
+/// The remaining members are all moncluster and use the majority rule, but the partitioned one still has its lease.
 #[test]
-fn who_had_its_lease_beside_us_may_read_though_all_others_are_ours() {
+fn a_moncluster_only_quorum_waits_for_the_lease_of_a_partitioned_ceph_mon() {
     for seed in seeds(6) {
         let mut c = Cluster::new(60 + seed, 3, 3, &Config::default());
-        let stock = seed as usize % 3;
-        c.nodes[stock].config.stock_rule = true;
+        let ceph_mon = seed as usize % 3;
+        c.nodes[ceph_mon].config.stock_rule = true;
         c.oracle.stock_votes = true;
         for node in 0..3 {
             c.start(node);
         }
         stand(&mut c);
-        c.isolate(stock);
-        let others = (0..3).filter(|node| *node != stock);
+        c.isolate(ceph_mon);
+        let others = (0..3).filter(|node| *node != ceph_mon);
         if seed >= 3 {
-            // What they know of it outlives their processes.
+            // The lease marker survives a restart.
             others.clone().for_each(|node| c.kill(node));
             others.clone().for_each(|node| c.start(node));
         }
@@ -149,7 +150,7 @@ fn who_had_its_lease_beside_us_may_read_though_all_others_are_ours() {
             for node in others.clone() {
                 c.propose_at(node);
             }
-            c.read_at(stock);
+            c.read_at(ceph_mon);
             c.run(ms(10));
         }
         c.heal();

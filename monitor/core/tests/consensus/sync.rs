@@ -1,4 +1,4 @@
-//! A member that is too far behind, and everything that can go wrong while it copies.
+//! Store sync of a member that is far behind, with failures during the copy.
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
@@ -19,7 +19,7 @@ fn config() -> Config {
     }
 }
 
-/// Three members of which c was down for long.
+/// Creates three members, of which c has been down for a long time.
 fn behind(seed: u64) -> Cluster {
     let mut c = Cluster::new(seed, 3, 3, &config());
     for node in 0..3 {
@@ -42,7 +42,7 @@ fn a_full_sync_brings_everything() {
         let mut c = behind(seed);
         c.start(2);
         c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
-        // The provider goes on meanwhile.
+        // The provider keeps committing meanwhile.
         for _ in 0..20 {
             c.try_write();
             c.run(ms(1));
@@ -95,7 +95,7 @@ fn a_provider_may_die_at_any_chunk() {
         c.start(2);
         c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
         c.run(std::time::Duration::from_micros(1500 * chunk));
-        // Whichever provides: kill both in turn.
+        // Either may be the provider, so kill them in turn.
         let provider = chunk as usize % 2;
         c.kill(provider);
         c.run(ms(300));

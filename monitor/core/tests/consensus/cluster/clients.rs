@@ -1,4 +1,4 @@
-//! What clients do, and what they find in the end.
+//! Client operations, and the final consistency checks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use mon_types::monmap::MonMap;
 use super::{Cluster, Weather, ms, put_map};
 
 impl Cluster {
-    /// An administrator's order to one node.
+    /// Executes an administrator's command on one node.
     pub(crate) fn order(&mut self, node: usize, order: ConsensusCommand) {
         let time = self.time;
         let effects =
@@ -19,7 +19,7 @@ impl Cluster {
         self.carry_out(node, effects);
     }
 
-    /// Offers a write to whoever may take it; its serial.
+    /// Proposes a write at the leader, if there is one. Returns its serial.
     pub(crate) fn try_write(&mut self) -> Option<u64> {
         let leader = self.leader()?;
         self.propose_at(leader)
@@ -62,12 +62,12 @@ impl Cluster {
         });
     }
 
-    /// One write, waited for.
+    /// Commits one write and waits for it.
     pub(crate) fn write(&mut self) {
         self.commit(Transaction::new());
     }
 
-    /// A write that is retried until acknowledged; how long that took.
+    /// Retries a write until it is acknowledged. Returns how long that took.
     pub(crate) fn write_through(&mut self, within: Duration) -> Duration {
         let start = self.time;
         let before = self.oracle.acked_count();
@@ -84,7 +84,7 @@ impl Cluster {
         self.carry_out(node, effects);
     }
 
-    /// Everything heals, everybody runs: a quorum of all members, the same log, nothing lost.
+    /// Ends all faults, then checks for a full quorum, identical logs and no lost writes.
     pub(crate) fn settle_down(&mut self) {
         self.weather = Weather::default();
         self.heal();
@@ -97,7 +97,7 @@ impl Cluster {
             }
         }
         let members = |c: &Self| c.leader().map_or(usize::MAX, |l| c.nodes[l].consensus().monmap().size());
-        self.run_until("a whole quorum", ms(60_000), |c| c.quorum_size() == members(c));
+        self.run_until("a full quorum", ms(60_000), |c| c.quorum_size() == members(c));
         for _ in 0..3 {
             self.write_through(ms(20_000));
         }

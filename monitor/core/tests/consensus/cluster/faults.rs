@@ -1,4 +1,4 @@
-//! What goes wrong: processes die, stop and run on; links are cut and mended.
+//! Fault injection: killing, pausing and resuming processes, and cutting and restoring links.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use super::{Cluster, Item, ms, pair};
 use crate::node::addrs;
 
 impl Cluster {
-    /// The process dies; peers learn of the closed connection, unless they are cut off.
+    /// Kills the process. Peers see the connection close, unless they are partitioned.
     pub(crate) fn kill(&mut self, node: usize) {
         self.nodes[node].kill();
         self.after_death(node);
     }
 
-    /// The machine dies, with some of what was not synced.
+    /// Simulates a power loss, which drops some writes that were not fsynced.
     pub(crate) fn crash(&mut self, node: usize) {
         let kept = self.rng.random_range(0..4);
         self.nodes[node].crash(kept);
@@ -40,7 +40,7 @@ impl Cluster {
         }
     }
 
-    /// A process tries to connect to one that has ended, for as long as both stay as they are.
+    /// Schedules connection attempts to a dead process, until either side restarts.
     pub(super) fn dial_in_vain(&mut self, node: usize, dead: usize, after: Duration) {
         let life = self.nodes[node].life;
         self.push(self.time + after, Item::Dial { node, life, dead, pause: ms(50) });
@@ -80,7 +80,7 @@ impl Cluster {
         }
     }
 
-    /// The link was only slow: what was said arrives.
+    /// Restores a link without a reset, so the held messages arrive.
     pub(crate) fn mend(&mut self, a: usize, b: usize) {
         self.cut.remove(&pair(a, b));
         self.let_through(a, b);

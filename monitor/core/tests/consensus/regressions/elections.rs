@@ -1,4 +1,4 @@
-//! Elections, promises and who leads.
+//! Regression tests for elections, promises and leadership.
 
 use std::time::Duration;
 
@@ -18,13 +18,13 @@ use super::sync::{three_of_which_c_is_behind, three_of_which_c_is_far_behind, tr
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
 
-/// The epoch of the next election that a node has not seen anything of.
+/// Returns the first election epoch that a node has not seen.
 pub(super) fn next_election(c: &Cluster, node: usize) -> Epoch {
     let epoch = c.nodes[node].consensus().epoch();
     if epoch.is_electing() { epoch.next().next() } else { epoch.next() }
 }
 
-/// A proposal of one of ours, with what its mark says of its log.
+/// Feeds a moncluster proposal to `node`. `mark` is the encoded peer info, with the sender's log range.
 pub(super) fn feed_proposal(
     c: &mut Cluster,
     node: usize,
@@ -40,10 +40,10 @@ pub(super) fn feed_proposal(
     c.feed(node, Event::PeerMessage { peer: addrs(from), message: m.into() });
 }
 
-/// A peon that lacked the newest map acknowledged the successor with the one before. That was refused and the map sent
-/// instead, and the peon said nothing more: the successor waited for it until its patience was over.
+/// Regression: a peon without the newest monmap acked the successor with the previous one. The successor rejected
+/// the ack and sent its monmap, but the peon never acked again, so the successor waited for its full timeout.
 #[test]
-fn an_acknowledgement_that_an_older_map_spoiled_is_given_again() {
+fn an_ack_rejected_for_an_old_monmap_is_resent() {
     for seed in seeds(30) {
         let mut c = Cluster::up(seed, 3);
         c.order(0, ConsensusCommand::StepDown);
@@ -87,7 +87,7 @@ fn a_vote_binds_to_a_monitor_and_not_to_its_rank() {
     c.isolate(3);
     c.run_until("d probes", ms(9000), |c| c.nodes[3].consensus().role() == Role::Probing);
     let epoch = next_election(&c, 3);
-    // b stands under the map that has it in rank 1; then c does, under a map without b that has c in rank 1.
+    // b proposes with a monmap in which it has rank 1. Then c does, with a monmap without b in which c has rank 1.
     feed_proposal(&mut c, 3, 1, epoch, &monmap(1, &[0, 1, 2, 3]), "1 1 99 0");
     assert_eq!((c.nodes[3].consensus().role(), c.nodes[3].consensus().epoch()), (Role::Electing, epoch));
     feed_proposal(&mut c, 3, 2, epoch, &monmap(2, &[0, 2, 3]), "1 1 99 0");
@@ -95,7 +95,7 @@ fn a_vote_binds_to_a_monitor_and_not_to_its_rank() {
 }
 
 #[test]
-fn an_old_proposal_of_one_that_was_far_behind_ends_again() {
+fn an_election_started_by_a_stale_proposal_of_a_lagging_peer_ends() {
     let mut c = three_of_which_c_is_far_behind(1, &trimming());
     c.start(2);
     c.run_until("a quorum of three", ms(9000), |c| c.quorum_size() == 3);
@@ -103,7 +103,7 @@ fn an_old_proposal_of_one_that_was_far_behind_ends_again() {
     c.order(0, ConsensusCommand::QuorumEnter);
     c.isolate(0);
     c.run_until("a probes", ms(9000), |c| c.nodes[0].consensus().role() == Role::Probing);
-    // b stood in the next epoch when it had next to nothing, and was stuck in a cut since.
+    // b proposed in the next epoch when its log was nearly empty, and a partition delayed the proposal.
     let (map, epoch) = (c.nodes[0].consensus().monmap().clone(), next_election(&c, 0));
     feed_proposal(&mut c, 0, 1, epoch, &map, "1 1 4 0");
     c.run(ms(5000));
@@ -119,7 +119,7 @@ fn a_fresh_monitor_has_the_epoch_on_disk_before_it_acknowledges_a_candidate() {
     c.start(1);
     c.run_until("a leader", ms(3000), |c| c.nodes[0].consensus().role() == Role::Leader);
     let stored = c.nodes[1].store.read_u64("monitor", "election_epoch").unwrap();
-    assert_eq!(stored, Some(1), "b's word of epoch 1 outlives b");
+    assert_eq!(stored, Some(1), "b's vote in epoch 1 survives a restart");
 }
 
 #[test]
@@ -131,12 +131,12 @@ fn two_that_probe_do_not_keep_each_other_busy() {
     let before = c.messages;
     c.run(ms(10_000));
     let per_second = (c.messages - before) / 10;
-    // Each asks the other twice a second and is asked back, and each pings once.
+    // Each probes the other twice a second and is probed back, and each pings once.
     assert!(per_second <= 24, "{per_second} messages a second");
 }
 
 #[test]
-fn quorum_enter_disturbs_nobody_who_is_in() {
+fn quorum_enter_does_not_disturb_members_in_quorum() {
     let mut c = Cluster::up(1, 3);
     let losses: Vec<u64> = c.nodes.iter().map(|node| node.losses).collect();
     (0..3).for_each(|node| c.order(node, ConsensusCommand::QuorumEnter));
@@ -158,20 +158,20 @@ fn quorum_exit_of_a_leader_hands_over_first() {
     }
 }
 
-/// b promised a high number to a leader whose term never came about. a and c make a majority of phase 1 without it;
-/// then c goes, and b must be of use.
+/// b promised a high number to a leader that never took office. a and c finish phase 1 without it. Then c fails,
+/// and b must be able to accept.
 #[test]
-fn a_late_refusal_of_the_number_is_heard_after_phase_one() {
+fn a_rejection_of_the_proposal_number_is_handled_after_phase_one() {
     for seed in seeds(16) {
         let mut c = Cluster::new(seed, 3, 3, &Config::default());
         let mut promise = Transaction::new();
         promise.put_u64("paxos", "accepted_pn", 90_001);
         c.nodes[1].store.apply(&[promise], true).unwrap();
-        // Were it there from the first election on, a could not do without its promise.
+        // If b were in the first election, a would need its promise.
         c.start(0);
         c.start(2);
         c.run_until("a quorum of two", ms(5000), |c| c.quorum_size() == 2);
-        // With quick disks its refusal and c's promise arrive in either order.
+        // With fast disks, b's rejection and c's promise arrive in either order.
         c.nodes[0].sync_us = Some((1, 2));
         c.nodes[2].sync_us = Some((1, 2));
         c.start(1);
@@ -186,9 +186,10 @@ fn a_late_refusal_of_the_number_is_heard_after_phase_one() {
     }
 }
 
-/// It waited for an acknowledgement of its lease that nobody could give, and elected itself anew every ten seconds.
+/// Regression: a lone leader waited for a lease ack that no peon could send, and called an election every ten
+/// seconds.
 #[test]
-fn a_leader_that_is_alone_under_the_stock_rule_stays() {
+fn a_lone_leader_under_the_ceph_mon_rule_stays_leader() {
     let config = Config { stock_rule: true, ..Config::default() };
     let mut c = Cluster::new(1, 1, 1, &config);
     c.start(0);
@@ -199,13 +200,14 @@ fn a_leader_that_is_alone_under_the_stock_rule_stays() {
     assert_eq!((c.leader(), c.nodes[0].consensus().epoch()), (Some(0), epoch));
 }
 
-/// A peon went on expecting the one that a leader of long ago had named, and left its leader for it (monitor, seed 37).
+/// Regression: a peon kept expecting the successor named in an old term, and left its leader for it (monitor, seed
+/// 37).
 #[test]
-fn who_was_to_succeed_once_is_a_peon_like_any_other_later() {
+fn a_successor_named_in_an_old_term_is_forgotten() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 4);
         c.run(ms(500));
-        // c hears that d is to follow a, which d does not, and nothing comes of it.
+        // Only c is notified that d is the successor of a, so no handover happens.
         let named = StepDown { epoch: c.nodes[2].consensus().epoch(), successor: Rank(3) };
         c.feed(2, Event::PeerMessage { peer: addrs(0), message: named.into() });
         c.kill(1);
@@ -221,9 +223,10 @@ fn who_was_to_succeed_once_is_a_peon_like_any_other_later() {
     }
 }
 
-/// It won the epoch in which it had voted for the one that its map no longer held (seed 1444).
+/// Regression: a monitor won the epoch in which it had voted for a member since removed from its monmap (seed
+/// 1444).
 #[test]
-fn who_has_voted_in_an_epoch_does_not_win_it_alone() {
+fn a_monitor_does_not_win_alone_in_an_epoch_it_voted_in() {
     let mut c = known_to_a_alone(1, &[1]);
     c.crash(0);
     let epoch = next_election(&c, 1);
@@ -233,8 +236,8 @@ fn who_has_voted_in_an_epoch_does_not_win_it_alone() {
     assert!(c.nodes[1].consensus().epoch() > epoch.next());
 }
 
-/// In one of a hundred starts the third waited two seconds for the victory of one that it had acknowledged, and that had given
-/// way to a better one meanwhile.
+/// Regression: in one start out of a hundred, the third monitor waited two seconds for the victory of a candidate
+/// that it had acked and that had since deferred to a better one.
 #[test]
 fn all_that_start_together_are_in_the_quorum_at_once() {
     for seed in [46, 349, 398].into_iter().chain(500..520) {

@@ -1,4 +1,4 @@
-//! Orders to sync, and stores that a sync left half filled.
+//! Regression tests for forced syncs and for stores left incomplete by a sync.
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
@@ -9,7 +9,7 @@ use super::{SLOW, is_emptied, mark_half_synced, propose_map};
 use crate::cluster::{Cluster, ms, seeds};
 
 #[test]
-fn all_that_are_told_to_sync_at_once_go_on() {
+fn a_forced_sync_on_all_members_does_not_deadlock() {
     for seed in seeds(4) {
         for count in [1, 2, 3, 5] {
             let mut c = Cluster::up(seed, count);
@@ -20,17 +20,18 @@ fn all_that_are_told_to_sync_at_once_go_on() {
             c.run(ms(50));
             (0..count).for_each(|node| c.kill(node));
             (0..count).for_each(|node| c.start(node));
-            c.run_until("a whole quorum", ms(15_000), |c| c.quorum_size() == count);
+            c.run_until("a full quorum", ms(15_000), |c| c.quorum_size() == count);
             c.settle_down();
             for node in 0..count {
                 let order = c.nodes[node].store.read("mon_sync", "force_sync").unwrap();
-                assert_eq!(order, None, "seed {seed}: the order is obeyed or dropped");
+                assert_eq!(order, None, "seed {seed}: the forced sync is done or cancelled");
             }
         }
     }
 }
 
-/// Three members, of which c is down and the others take a out of the map: a and b alone have the newest values.
+/// Creates three members. c is down and the others remove a from the monmap, so only a and b have the newest
+/// values.
 fn two_have_all_and_one_is_removed(seed: u64) -> Cluster {
     let mut c = Cluster::up(seed, 3);
     c.kill(2);
@@ -44,10 +45,10 @@ fn two_have_all_and_one_is_removed(seed: u64) -> Cluster {
     c
 }
 
-/// The one that was left was told to sync, gave up its store for that of the removed one, and was interrupted; the
-/// removed one ended, as it should, and nobody had the newest values any more (simulator, seed 30894).
+/// Regression: the remaining member had a forced sync, wiped its store to copy the removed member's, and was
+/// interrupted. The removed member exited, as it should, and the newest values were lost (simulator, seed 30894).
 #[test]
-fn a_whole_store_is_not_given_up_for_that_of_a_removed_member() {
+fn a_complete_store_is_not_wiped_to_sync_from_a_removed_member() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
         c.order(1, ConsensusCommand::SyncForce);
@@ -63,10 +64,10 @@ fn a_whole_store_is_not_given_up_for_that_of_a_removed_member() {
     }
 }
 
-/// Two members held the newest values: one was half synced, the other was removed, told to sync itself and started
-/// again. It provided nothing any more, and stopped as soon as the emptied one had the map.
+/// Regression: two members had the newest values. One was half synced. The other was removed and restarted with a
+/// forced sync. It no longer served syncs, and exited as soon as the wiped member had the monmap.
 #[test]
-fn a_removed_member_that_was_told_to_sync_still_gives_away_what_it_has() {
+fn a_removed_member_with_a_forced_sync_still_serves_syncs() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
         c.order(0, ConsensusCommand::SyncForce);
@@ -100,14 +101,14 @@ fn a_forced_sync_takes_nothing_from_a_peer_that_has_less() {
         c.kill(2);
         c.start(1);
         c.start(2);
-        // c drops the order, for without it there is no quorum, and b has less.
+        // c cancels the forced sync, because the quorum needs it and b is behind.
         c.run_until("b and c", ms(10_000), |c| c.quorum_size() == 2);
         c.settle_down();
     }
 }
 
 #[test]
-fn of_two_one_that_is_half_synced_takes_a_peer_that_lost_its_last_record() {
+fn a_half_synced_member_accepts_a_provider_that_lost_its_last_commit() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 2);
         for _ in 0..10 {
@@ -130,8 +131,8 @@ fn of_two_one_that_is_half_synced_takes_a_peer_that_lost_its_last_record() {
     }
 }
 
-/// A member that is alone in its map, and another monitor that only follows; these were told to sync, and all are down.
-fn one_and_a_follower(seed: u64, under_orders: &[usize]) -> Cluster {
+/// Creates a single member and a synced non-member. Forces a sync on the `forced` nodes, then stops both.
+fn one_and_a_follower(seed: u64, forced: &[usize]) -> Cluster {
     let mut c = Cluster::new(seed, 2, 1, &Config::default());
     c.start(0);
     c.run_until("a quorum of one", ms(3000), |c| c.quorum_size() == 1);
@@ -142,7 +143,7 @@ fn one_and_a_follower(seed: u64, under_orders: &[usize]) -> Cluster {
     let has_all =
         |c: &Cluster| c.nodes[1].consensus().last_committed() == c.nodes[0].consensus().last_committed();
     c.run_until("b to have all", ms(5000), has_all);
-    for node in under_orders {
+    for node in forced {
         c.order(*node, ConsensusCommand::SyncForce);
     }
     c.run(ms(50));
@@ -151,9 +152,10 @@ fn one_and_a_follower(seed: u64, under_orders: &[usize]) -> Cluster {
     c
 }
 
-/// The only member took the order back, and began to sync from one that only follows before that was on its disk.
+/// Regression: the only member cancelled its forced sync, but started syncing from a non-member before that was on
+/// disk.
 #[test]
-fn the_only_member_drops_the_order_to_sync_and_does_not_sync() {
+fn the_only_member_cancels_its_forced_sync() {
     for seed in seeds(4) {
         let mut c = one_and_a_follower(seed, &[0]);
         c.nodes[0].sync_us = SLOW;
@@ -167,9 +169,10 @@ fn the_only_member_drops_the_order_to_sync_and_does_not_sync() {
     }
 }
 
-/// The only member was half synced, and the one that followed had all of it, but was told to sync from that member.
+/// Regression: the only member was half synced, and the non-member with all the data had a forced sync from that
+/// member.
 #[test]
-fn a_follower_that_was_told_to_sync_gives_what_nobody_else_has() {
+fn a_follower_with_a_forced_sync_provides_the_only_copy() {
     for seed in seeds(4) {
         let mut c = one_and_a_follower(seed, &[0, 1]);
         mark_half_synced(&mut c, 0);

@@ -1,4 +1,4 @@
-//! When a removed member stops.
+//! Regression tests for when a removed member exits.
 
 use mon_core::effect::Halt;
 use mon_core::event::Event;
@@ -12,10 +12,10 @@ use super::propose_map;
 use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
 use crate::node::{addrs, fsid, name};
 
-/// Each question of a removed member was answered after a synced write of its own. With disks that take as long as it
-/// takes to ask again, they piled up before the only answers that mattered.
+/// Regression: each probe of a removed member was answered after its own fsync. With an fsync latency near the
+/// probe interval, the writes piled up ahead of the replies that mattered.
 #[test]
-fn slow_disks_do_not_keep_who_was_removed() {
+fn slow_disks_do_not_delay_the_exit_of_a_removed_member() {
     for seed in seeds(10) {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(100));
@@ -23,15 +23,15 @@ fn slow_disks_do_not_keep_who_was_removed() {
         let removed = c.leader().unwrap();
         let stay: Vec<usize> = (0..3).filter(|node| *node != removed).collect();
         propose_map(&mut c, 2, &stay);
-        c.run_until("the end of the removed leader", ms(3500), |c| {
+        c.run_until("the removed leader to exit", ms(3500), |c| {
             c.nodes[removed].halted == Some(Halt::Removed)
         });
     }
 }
 
-/// However many ask, and however often, one write is under way for them, and each is answered.
+/// One write at a time covers any number of probes, and each prober gets a reply.
 #[test]
-fn all_who_leave_are_shown_the_map_by_one_write() {
+fn one_fsync_covers_the_replies_to_all_removed_members() {
     let mut c = Cluster::up(5, 3);
     c.run(ms(100));
     c.weather.sync_us = (400_000, 400_000);
@@ -45,12 +45,12 @@ fn all_who_leave_are_shown_the_map_by_one_write() {
     }
     assert_eq!(c.nodes[1].disk.len(), before + 1);
     c.run(ms(410));
-    assert_eq!(c.nodes[1].disk.len(), 1, "for those who asked since");
+    assert_eq!(c.nodes[1].disk.len(), 1, "one more write for the later probes");
     c.run(ms(400));
     assert_eq!(c.nodes[1].disk.len(), 0);
 }
 
-/// What a member shows that has a map and all values.
+/// Builds the probe reply of a member that has the given monmap and all values.
 fn answer(of: usize, epoch: u32, members: &[usize]) -> Event {
     let mut shown = MMonProbe::new(fsid(), ProbeOp::Reply, name(of));
     (shown.paxos_first_version, shown.paxos_last_version, shown.has_ever_joined) =
@@ -59,9 +59,10 @@ fn answer(of: usize, epoch: u32, members: &[usize]) -> Event {
     Event::PeerMessage { peer: addrs(of), message: shown.into() }
 }
 
-/// A member with the map that removed us need not have the next one, which may be on the disk of the one alone that showed it.
+/// A member with the monmap that removed this monitor may lack the next one, which may exist only on the disk of
+/// its sender.
 #[test]
-fn who_had_an_earlier_map_is_asked_again() {
+fn a_newer_monmap_resets_the_informed_members() {
     let mut c = Cluster::new(1, 5, 5, &mon_core::config::Config::default());
     let mut past = Transaction::new();
     put_map(&mut past, &monmap(2, &[1, 2, 3, 4]));
@@ -73,7 +74,7 @@ fn who_had_an_earlier_map_is_asked_again() {
     assert!(c.nodes[0].runs(), "two of four are no majority");
     c.feed(0, answer(3, 3, &[1, 2, 3]));
     c.feed(0, answer(3, 3, &[1, 2, 3]));
-    assert!(c.nodes[0].runs(), "one of three has the map of now");
+    assert!(c.nodes[0].runs(), "one of three has the current monmap");
     c.feed(0, answer(1, 3, &[1, 2, 3]));
     assert_eq!(c.nodes[0].halted, Some(Halt::Removed));
 }

@@ -1,4 +1,5 @@
-//! Members that come back from a backup go on without what was committed since, and give its numbers to other values.
+//! Diverged histories: members restored from a backup lack the later commits, and reuse their versions for other
+//! values.
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
@@ -11,7 +12,7 @@ use super::{SLOW, propose_map};
 use crate::cluster::{Cluster, ms, seeds};
 use crate::oracle::Oracle;
 
-/// Which of three comes back with what the backup lacks.
+/// The choices for which of three members keeps the data that the backup lacks.
 const EACH: [usize; 3] = [0, 1, 2];
 
 fn others(of: usize, count: usize) -> Vec<usize> {
@@ -35,7 +36,8 @@ fn mark(c: &mut Cluster, key: &str) {
     c.run(ms(600));
 }
 
-/// A cluster whose members `restored` were put back to a backup; nobody runs. `lost` values were committed since.
+/// Creates a stopped cluster whose `restored` members were restored from a backup. `lost` values were committed
+/// after it.
 fn put_back(seed: u64, count: usize, restored: &[usize], lost: usize) -> Cluster {
     put_back_with(Cluster::up(seed, count), restored, lost)
 }
@@ -53,12 +55,12 @@ fn put_back_with(mut c: Cluster, restored: &[usize], lost: usize) -> Cluster {
         c.nodes[*node].store = backup[*node].clone();
         c.nodes[*node].committed = 0;
     }
-    // What was acknowledged and is not in the backup is lost, with its versions.
+    // Acknowledged writes that are not in the backup are lost, and their versions are reused.
     c.oracle = Oracle::default();
     c
 }
 
-/// All but one were put back, and went on by themselves.
+/// Creates a cluster in which all members but `newer` were restored and have committed new values.
 fn parted(seed: u64, newer: usize, lost: usize, since: usize) -> Cluster {
     let restored = others(newer, 3);
     let mut c = put_back(seed, 3, &restored, lost);
@@ -80,9 +82,9 @@ fn all_agree_with_the_quorum(c: &mut Cluster, newer: usize) {
     assert!(others(newer, 3).iter().all(|node| c.nodes[*node].kept_copy.is_none()));
 }
 
-/// The restored ones took up the newer one's values after their own, and ended for good.
+/// Regression: the restored members applied the newer member's values on top of their own, and failed permanently.
 #[test]
-fn who_has_parted_from_the_quorum_copies_everything() {
+fn a_member_that_diverged_from_the_quorum_does_a_full_sync() {
     for (seed, newer) in seeds(1).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         for (lost, since) in [(0, 0), (3, 0), (5, 5), (30, 2), (2, 30)] {
             let mut c = parted(seed, newer, lost, since);
@@ -109,7 +111,7 @@ fn a_majority_that_agrees_goes_on_in_whatever_order_they_start() {
 }
 
 #[test]
-fn whoever_dies_while_history_is_given_up() {
+fn discarding_a_diverged_history_survives_crashes() {
     for step in 0..24 {
         let newer = (step % 3) as usize;
         let mut c = parted(step, newer, 4, 2);
@@ -130,9 +132,9 @@ fn whoever_dies_while_history_is_given_up() {
     }
 }
 
-/// Nobody has written anything since the backup was put back, so nothing has to be given up.
+/// Nothing was written since the restore, so no history has to be discarded.
 #[test]
-fn what_a_backup_lacks_comes_back_with_whoever_has_it() {
+fn commits_missing_from_a_backup_are_recovered_from_a_peer() {
     for (seed, newer) in seeds(4).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         for count in [2, 3] {
             let newer = newer % count;
@@ -144,9 +146,9 @@ fn what_a_backup_lacks_comes_back_with_whoever_has_it() {
     }
 }
 
-/// The backup is older than every value that the others keep: there is nothing to compare.
+/// The backup is older than every value that the others retain, so there is nothing to compare.
 #[test]
-fn who_has_far_more_is_copied_from_and_what_that_replaces_is_kept() {
+fn a_peer_far_ahead_is_copied_and_the_replaced_store_is_kept() {
     for newer in EACH {
         let restored = others(newer, 3);
         let mut whole = three_of_which_c_is_behind(1, &trimming(), 0);
@@ -174,9 +176,9 @@ fn a_single_monitor_goes_on_from_its_backup() {
     assert!(has(&c.nodes[0].store, "since") && !has(&c.nodes[0].store, "lost"));
 }
 
-/// A map that was made since the backup has a higher epoch than the quorum's, and is void all the same.
+/// A monmap committed after the backup has a higher epoch than the quorum's, but is discarded anyway.
 #[test]
-fn the_monmap_of_a_history_that_is_given_up_is_given_up_too() {
+fn the_monmap_of_a_discarded_history_is_discarded_too() {
     for (seed, newer) in seeds(3).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(600));
@@ -196,7 +198,7 @@ fn the_monmap_of_a_history_that_is_given_up_is_given_up_too() {
     }
 }
 
-/// Two and two: nobody can tell who is right, so nobody writes until the administrator has said so.
+/// With two against two, neither history wins, so nothing is written until the administrator decides.
 #[test]
 fn without_a_majority_that_agrees_the_administrator_decides() {
     let mut c = Cluster::up(5, 4);
@@ -205,7 +207,7 @@ fn without_a_majority_that_agrees_the_administrator_decides() {
     let backup = c.nodes[0].store.clone();
     mark(&mut c, "lost");
     (0..4).for_each(|node| c.kill(node));
-    // a, b and d were put back; d then lost what it did since, and got the newer store of c.
+    // a, b and d are restored. d then loses its later commits and gets a copy of c's newer store.
     for node in [0, 1, 3] {
         c.nodes[node].store = backup.clone();
         c.oracle = Oracle::default();
@@ -225,14 +227,14 @@ fn without_a_majority_that_agrees_the_administrator_decides() {
     c.kill(3);
     c.start(3);
     c.settle_down();
-    // It was not to copy what it had from c.
+    // d must not copy the history that it is discarding back from c.
     assert!(c.nodes.iter().all(|node| has(&node.store, "since") && !has(&node.store, "lost")));
     assert_eq!(c.quorum_size(), 4);
 }
 
-/// A learner has a past, too.
+/// A learner's history can diverge too.
 #[test]
-fn a_learner_that_has_parted_copies_everything() {
+fn a_diverged_learner_does_a_full_sync() {
     let mut c = Cluster::new(3, 4, 3, &Config::default());
     c.nodes[3].config.learner = true;
     (0..3).for_each(|node| c.start(node));

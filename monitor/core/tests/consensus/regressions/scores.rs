@@ -16,7 +16,7 @@ use super::elections::next_election;
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
 
-/// What a member knows when every other one gives rank `i` the score `scores[i]`.
+/// Builds a tracker in which every other member reports the score `scores[i]` for rank `i`.
 fn tracker(me: i32, scores: &[f64]) -> ConnectionTracker {
     let report = |rank: i32| {
         let others = || (0_i32..).zip(scores).filter(move |(other, _)| *other != rank);
@@ -28,21 +28,21 @@ fn tracker(me: i32, scores: &[f64]) -> ConnectionTracker {
     ConnectionTracker { rank: me, epoch: 1, version: 1, half_life_s: 43_200.0, reports }
 }
 
-/// Ours compared each other in steps, and a stock monitor to the last digit: a was better than c by its rank, c than the
-/// stock d by a hair, and d than a, and nobody was elected (simulator, seed 31465). One that had just started knew of no
-/// stock monitor, and compared by itself (seed 51635).
+/// Regression: moncluster monitors compared each other by rounded scores, but compared a ceph-mon exactly. So a
+/// beat c by rank, c narrowly beat the ceph-mon d, d beat a, and no leader was elected (simulator, seed 31465). A
+/// monitor that had just started knew of no ceph-mon, and compared differently from the rest (seed 51635).
 #[test]
-fn beside_a_stock_monitor_everybody_compares_scores_alike() {
+fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
     let cases = [
         (false, "1 1 99 1", ElectionOp::Propose),
         (true, "1 1 99 1", ElectionOp::Ack),
-        // The candidate knows of one.
+        // The candidate knows of a ceph-mon.
         (false, "1 1 99 0", ElectionOp::Ack),
     ];
-    for (has_stock, mark, reply) in cases {
+    for (has_ceph_mon, mark, reply) in cases {
         for seed in seeds(4) {
             let mut c = Cluster::new(seed, 4, 4, &Config::default());
-            c.nodes[3].config.stock_rule = has_stock;
+            c.nodes[3].config.stock_rule = has_ceph_mon;
             let mut map = monmap(0, &[0, 1, 2, 3]);
             map.strategy = ElectionStrategy::Connectivity;
             for node in 0..4 {
@@ -52,7 +52,7 @@ fn beside_a_stock_monitor_everybody_compares_scores_alike() {
                 c.start(node);
             }
             c.run_until("all four", ms(20_000), |c| c.quorum_size() == 4);
-            // Until everybody was pinged.
+            // Wait until every monitor has been pinged.
             c.run(ms(3000));
             let leader = c.leader().unwrap();
             let other = if leader == 2 { 1 } else { 2 };
@@ -70,18 +70,18 @@ fn beside_a_stock_monitor_everybody_compares_scores_alike() {
                 Effect::Persist { id, .. } => Some(*id),
                 _ => None,
             });
-            // What it says waits for the epoch on its disk.
+            // The reply waits for the epoch to be on disk.
             if let Some(id) = write.max() {
                 effects.extend(c.nodes[leader].handle(time, Event::Persisted(id), &mut c.oracle));
             }
-            let said = effects.iter().find_map(|effect| match effect {
+            let sent = effects.iter().find_map(|effect| match effect {
                 Effect::Send { to, message, .. } if *to == addrs(other) => match &message.message {
                     Message::Election(m) => Some(m.op),
                     _ => None,
                 },
                 _ => None,
             });
-            assert_eq!(said, Some(reply), "seed {seed}");
+            assert_eq!(sent, Some(reply), "seed {seed}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a member that was behind did to itself and to others.
+//! Regression tests for lagging members and store syncs.
 
 use mon_core::config::Config;
 use mon_core::consensus::Role;
@@ -14,7 +14,7 @@ use super::{SLOW, is_emptied, known_to_a_alone, mark_half_synced};
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
 
-/// Trims early, so that a member that was away needs a full sync.
+/// Returns a config that trims early, so that a member that was down needs a full sync.
 pub(super) fn trimming() -> Config {
     Config { paxos_min: 10, paxos_trim_min: 5, paxos_trim_max: 20, ..Config::default() }
 }
@@ -55,7 +55,7 @@ fn a_store_is_wiped_only_for_a_provider_that_delivers() {
 }
 
 #[test]
-fn a_provider_that_dies_during_the_last_write_of_a_sync_takes_nothing_with_it() {
+fn a_sync_survives_the_providers_death_during_its_last_write() {
     let mut ended = 0;
     for step in 0..40 {
         let mut c = three_of_which_c_is_far_behind(step, &trimming());
@@ -66,16 +66,16 @@ fn a_provider_that_dies_during_the_last_write_of_a_sync_takes_nothing_with_it() 
         });
         c.run(ms(step * 3));
         ended += u64::from(c.nodes[2].store.read("mon_sync", "in_sync").unwrap().is_none());
-        // Whichever provides.
+        // Either may be the provider.
         c.kill(0);
         c.kill(1);
-        // A peer to begin anew with, were it only for what memory says of the store as it was.
+        // Start a peer from which c could sync again, if it relied on its stale in-memory state.
         c.start((step % 2) as usize);
         let mut became_whole = false;
         for slice in 0..130 {
             c.run(ms(10));
             let is_whole = c.nodes[2].store.read("mon_sync", "in_sync").unwrap().is_none();
-            assert!(is_whole || !became_whole, "step {step}: a copy that was whole was thrown away");
+            assert!(is_whole || !became_whole, "step {step}: a complete copy was discarded");
             became_whole |= is_whole;
             if slice == 30 {
                 c.nodes[2].sync_us = None;
@@ -87,10 +87,10 @@ fn a_provider_that_dies_during_the_last_write_of_a_sync_takes_nothing_with_it() 
     assert!(0 < ended && ended < 40, "the end mark was written in {ended} of 40 before the provider died");
 }
 
-/// Found by hand: a member that came back after the log was trimmed past it ended the quorum that stood, which then
-/// waited for it in vain while it synced.
+/// Found by hand: a member that returned after the log was trimmed past it broke the quorum, which then waited for
+/// its vote while it synced.
 #[test]
-fn a_member_that_must_sync_first_disturbs_nobody() {
+fn a_member_that_must_sync_first_does_not_disturb_the_quorum() {
     for (seed, late) in seeds(5).flat_map(|seed| [(seed, 2), (seed, 1), (seed, 0)]) {
         let mut c = Cluster::new(seed, 3, 3, &trimming());
         (0..3).for_each(|node| c.start(node));
@@ -121,9 +121,9 @@ fn a_member_that_must_sync_first_disturbs_nobody() {
     }
 }
 
-/// It took one part per two heartbeats, and with large values was never done (seed 2700).
+/// Regression: a peon got one batch per two heartbeats, and with large values never caught up (seed 2700).
 #[test]
-fn a_peon_that_is_behind_takes_what_it_lacks_part_by_part_and_at_once() {
+fn a_lagging_peon_requests_batches_without_delay() {
     for seed in seeds(4) {
         let config = Config { share_bytes_max: 16, paxos_max_join_drift: 100, ..Config::default() };
         let mut c = three_of_which_c_is_behind(seed, &config, 40);
@@ -133,7 +133,7 @@ fn a_peon_that_is_behind_takes_what_it_lacks_part_by_part_and_at_once() {
     }
 }
 
-/// Somebody else outside of the map came by, and the session with the provider was dropped: the sync waited for its
+/// Regression: a probe from another non-member dropped the session with the provider, and the sync ran into its
 /// timeout (seed 1858).
 #[test]
 fn the_session_with_a_provider_outside_of_the_map_is_kept() {
@@ -156,32 +156,33 @@ fn the_session_with_a_provider_outside_of_the_map_is_kept() {
     assert!(c.nodes[2].peers.contains(&learner), "the sync's provider");
 }
 
-/// It stopped after five seconds, and both that were left had wiped their stores for a copy of its own (seed 4328).
+/// Regression: a removed member exited after five seconds, although both remaining members had wiped their stores
+/// to copy it (seed 4328).
 #[test]
-fn who_leaves_stays_for_those_who_copy_its_store() {
+fn a_removed_member_stays_while_it_serves_a_sync() {
     for serves in [false, true] {
         let mut c = known_to_a_alone(1, &[1]);
         if serves {
-            let wish = MMonSync::new(SyncOp::CookieFull, 0);
-            c.feed(0, Event::PeerMessage { peer: addrs(1), message: wish.into() });
+            let request = MMonSync::new(SyncOp::CookieFull, 0);
+            c.feed(0, Event::PeerMessage { peer: addrs(1), message: request.into() });
         }
         c.run(ms(8000));
         assert_eq!(c.nodes[0].runs(), serves);
-        // A requester that does not come back is not waited for for ever.
+        // A requester that does not return times out.
         c.run(Config::default().sync_timeout * 2);
         assert_eq!(c.nodes[0].halted, Some(Halt::Removed));
     }
 }
 
-/// It had caught up by commits, which are not synced, and served one that threw away its own store for that; then all lost
-/// their power, and what had been committed was nowhere (monitor, seed 967).
+/// Regression: a monitor had caught up through commits, which are not fsynced, and served a peer that wiped its own
+/// store. Then all lost power, and the commits were lost (monitor, seed 967).
 #[test]
-fn who_provides_a_store_has_it_on_disk() {
+fn a_provider_fsyncs_its_store_before_serving_it() {
     for seed in seeds(8) {
         let mut c = Cluster::new(seed, 4, 3, &Config::default());
         (0..3).for_each(|node| c.start(node));
         c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
-        // d is in no map. At its second start it writes nothing but commits.
+        // d is not in the monmap. After its second start it writes only commits.
         for _ in 0..2 {
             c.kill(3);
             for _ in 0..8 {
@@ -196,22 +197,23 @@ fn who_provides_a_store_has_it_on_disk() {
         mark_half_synced(&mut c, 0);
         let has = last(&c, 3);
         c.start(0);
-        c.run_until("a to throw its own away", ms(10_000), |c| is_emptied(c, 0));
+        c.run_until("a to wipe its store", ms(10_000), |c| is_emptied(c, 0));
         c.nodes[3].crash(0);
         assert_eq!(last(&c, 3), has, "seed {seed}");
     }
 }
 
-/// The next part was asked for when the last was written. The provider had died meanwhile, came back and numbered its next
-/// sync like that one: the old question took the first part of the new copy, which then lacked it (seed 800).
+/// Regression: the request for the next chunk was queued behind the write of the last. Meanwhile the provider
+/// restarted and reused the cookie. The stale request consumed the first chunk of the new copy, which then lacked
+/// it (seed 800).
 #[test]
-fn a_question_of_a_sync_that_was_given_up_takes_nothing_from_the_next() {
+fn a_request_of_an_abandoned_sync_consumes_no_chunk_of_the_next() {
     let keys = |c: &Cluster, node: usize| {
         let all = c.nodes[node].store.dump().into_iter();
         all.filter(|(prefix, _, _)| prefix == "kv").collect::<Vec<_>>()
     };
     for step in 0..30 {
-        // d is in no map: it never votes, so its epoch, which is in the number, stays.
+        // d is not in the monmap and never votes, so its epoch, which is part of the cookie, does not change.
         let mut c = Cluster::new(step, 4, 3, &Config { sync_payload_keys_max: 1, ..Config::default() });
         (0..3).for_each(|node| c.start(node));
         c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
@@ -230,7 +232,7 @@ fn a_question_of_a_sync_that_was_given_up_takes_nothing_from_the_next() {
         c.run(ms(step * 5));
         c.kill(3);
         c.start(3);
-        c.run_until("a to be whole", ms(10_000), |c| {
+        c.run_until("a to finish its sync", ms(10_000), |c| {
             let marked = |key| c.nodes[0].store.read("mon_sync", key).unwrap().is_some();
             !marked("in_sync") && !marked("force_sync")
         });
