@@ -1,12 +1,13 @@
-//! The agenda: all future events, in order.
+//! The event queue: all future events, in time order.
 //!
-//! A run adds and takes millions of events. So the events stay in place, and only their times and places are sorted.
+//! A run adds and removes millions of events. So the events stay in their slots, and only times and slot indexes
+//! are sorted.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
-/// Events by time. Events of the same time keep the order in which they were planned.
+/// Events ordered by time. Events with the same time keep their insertion order.
 #[derive(Debug)]
 pub(crate) struct Agenda<T> {
     order: BinaryHeap<Reverse<Entry>>,
@@ -15,7 +16,7 @@ pub(crate) struct Agenda<T> {
     planned: u64,
 }
 
-/// Time, number in the order of planning, and place.
+/// Time, insertion sequence number, and slot index.
 type Entry = (Duration, u64, usize);
 
 impl<T> Default for Agenda<T> {
@@ -26,12 +27,12 @@ impl<T> Default for Agenda<T> {
 
 impl<T> Agenda<T> {
     /// Adds an event.
-    pub(crate) fn add(&mut self, at: Duration, happening: T) {
+    pub(crate) fn add(&mut self, at: Duration, event: T) {
         let place = self.free.pop().unwrap_or_else(|| {
             self.places.push(None);
             self.places.len() - 1
         });
-        self.places[place] = Some(happening);
+        self.places[place] = Some(event);
         self.planned += 1;
         self.order.push(Reverse((at, self.planned, place)));
     }
@@ -40,21 +41,21 @@ impl<T> Agenda<T> {
     pub(crate) fn take_next(&mut self) -> Option<(Duration, T)> {
         let Reverse((at, _, place)) = self.order.pop()?;
         self.free.push(place);
-        self.places[place].take().map(|happening| (at, happening))
+        self.places[place].take().map(|event| (at, event))
     }
 
-    /// Time of the next event.
+    /// Returns the time of the next event.
     pub(crate) fn next_at(&self) -> Option<Duration> {
         self.order.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// Time of the next event that is `wanted`.
+    /// Returns the time of the next event that matches `wanted`.
     pub(crate) fn next_of(&self, wanted: impl Fn(&T) -> bool) -> Option<Duration> {
         let wanted = |place: usize| self.places[place].as_ref().is_some_and(&wanted);
         self.order.iter().filter(|Reverse((.., place))| wanted(*place)).map(|Reverse((at, ..))| *at).min()
     }
 
-    /// All events, unsorted. Everything but their times may be changed.
+    /// Returns all events, unsorted. Everything but their times may be changed.
     pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.places.iter_mut().flatten()
     }
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_planned_first_of_one_moment_happens_first() {
+    fn events_of_the_same_time_keep_insertion_order() {
         let mut agenda = Agenda::default();
         for (at, what) in [(2, 20), (1, 10), (2, 21), (1, 11), (0, 0)] {
             agenda.add(Duration::from_secs(at), what);
@@ -92,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_used_again_and_what_was_dropped_never_happens() {
+    fn slots_are_reused_and_dropped_events_never_fire() {
         let mut agenda = Agenda::default();
         (0..6).for_each(|what| agenda.add(Duration::from_secs(u64::from(6 - what)), what));
         agenda.retain(|what| what % 2 == 0);

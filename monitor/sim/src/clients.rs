@@ -1,4 +1,4 @@
-//! Clients without sessions: each has one request at a time, to any member, and records the answer.
+//! Sessionless clients. Each sends one request at a time, to any member, and records the reply.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,9 +24,9 @@ pub struct Clients {
 #[derive(Debug, Default)]
 struct Client {
     open: Option<(u64, Operation)>,
-    /// The last value that it saw of each register, for compare-and-swap.
+    /// The last value seen in each register, for compare-and-swap.
     seen: BTreeMap<Key, Option<Value>>,
-    /// The monitor that it uses.
+    /// The monitor that this client uses.
     node: usize,
 }
 
@@ -37,13 +37,13 @@ impl Clients {
         Self { clients, waiting: BTreeMap::new(), next_value: 0, keys, swaps, history: History::default() }
     }
 
-    /// A new value, never written before.
+    /// Returns a value that was never written before.
     pub fn fresh(&mut self) -> Value {
         self.next_value += 1;
         Value(self.next_value)
     }
 
-    /// A client's next operation, and the node for it. The client gives up an earlier request.
+    /// Picks a client's next operation and its target node. The client abandons any earlier request.
     pub fn begin(
         &mut self,
         client: usize,
@@ -97,7 +97,7 @@ impl Clients {
         self.clients[client].open.as_ref().map(|(_, operation)| operation)
     }
 
-    /// Handles an answer; none if the operation certainly never happened. Returns the client.
+    /// Handles a reply. `outcome` is `None` if the operation certainly never happened. Returns the client.
     pub fn answer(&mut self, request: u64, now: Duration, outcome: Option<Outcome>) -> Option<usize> {
         let client = self.waiting.remove(&request)?;
         let (_, mut operation) = self.clients[client].open.take()?;
@@ -117,7 +117,7 @@ impl Clients {
         Some(client)
     }
 
-    /// A client gives up. Its operation may have happened.
+    /// Abandons a client's request. The operation may still have happened.
     pub fn give_up(&mut self, client: usize) {
         if let Some((request, operation)) = self.clients[client].open.take() {
             self.waiting.remove(&request);
@@ -125,7 +125,7 @@ impl Clients {
         }
     }
 
-    /// All clients give up.
+    /// Abandons the requests of all clients.
     pub fn give_up_all(&mut self) {
         (0..self.clients.len()).for_each(|client| self.give_up(client));
     }
@@ -135,7 +135,7 @@ impl Clients {
         self.clients.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no clients.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.clients.is_empty()

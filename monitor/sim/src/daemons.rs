@@ -1,7 +1,8 @@
-//! OSDs, managers, metadata servers and their administrator, as monitors see them.
+//! Simulated OSDs, managers, MDS daemons and their administrator, as the monitors see them.
 //!
-//! Each is a [`Program`] that says to its monitor what the stock daemon would say. The world starts, freezes and kills
-//! them, and carries their messages (`world/daemons.rs`). What monitors make of it is checked in [`crate::invariant`].
+//! Each is a [`Program`] that sends its monitor what the Ceph daemon would send. The world starts, freezes and
+//! kills them, and delivers their messages (`world/daemons.rs`). The monitors' behavior is checked in
+//! [`crate::invariant`].
 
 mod administrator;
 mod manager;
@@ -28,7 +29,7 @@ const OSDS: i32 = 5;
 const MANAGERS: u8 = 2;
 const METADATA_SERVERS: u8 = 4;
 
-/// A daemon of the cluster, whichever process runs it at present.
+/// A daemon's identity, independent of the process that currently runs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Daemon {
     Administrator,
@@ -37,22 +38,22 @@ pub(crate) enum Daemon {
     MetadataServer(u8),
 }
 
-/// What a daemon does, from the start of a process to its end.
+/// The behavior of one daemon process, from start to exit.
 pub(crate) trait Program: fmt::Debug {
-    /// A session has begun. What was said in the one before may be lost, or still arrive.
+    /// Called when a session opens. Messages of the previous session may be lost or may still arrive.
     fn connected(&mut self, turn: &mut Turn<'_>);
 
-    /// About a second has passed.
+    /// Called about once a second.
     fn tick(&mut self, turn: &mut Turn<'_>);
 
-    /// Takes a message of the monitor, which must agree with what was committed.
+    /// Handles a message from the monitor, which must agree with the committed state.
     fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding;
 
-    /// What the daemon still waits for once all faults have ended.
+    /// Returns what the daemon is still waiting for after all faults have ended.
     fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String>;
 }
 
-/// What a program may look at and do in one step.
+/// The inputs and outputs of one step of a program.
 #[derive(Debug)]
 pub(crate) struct Turn<'a> {
     pub(crate) me: &'a ClientInfo,
@@ -62,7 +63,7 @@ pub(crate) struct Turn<'a> {
     /// Whether faults have ended; daemons then cause none either.
     pub(crate) calm: bool,
     pub(crate) said: Vec<Envelope>,
-    /// Set by a process that ends, to be started again.
+    /// Set by a process that exits in order to be restarted.
     pub(crate) exits: bool,
 }
 
@@ -85,8 +86,9 @@ impl Daemon {
             .chain((0..METADATA_SERVERS).map(Self::MetadataServer))
     }
 
-    /// Whether its process may be killed. A late boot of an earlier process is a cause to mark an OSD down at any time:
-    /// some OSDs keep their first process, so that nothing but reports explains it.
+    /// Whether the daemon's process may be killed. A late boot message of an earlier process can mark an OSD down
+    /// at any time. Some OSDs therefore keep their first process, so that only failure reports can explain a
+    /// mark-down.
     pub(crate) fn may_die(self) -> bool {
         match self {
             Self::Administrator => false,
@@ -95,7 +97,7 @@ impl Daemon {
         }
     }
 
-    /// A new process. Its number gives it a global id and an address that no other has.
+    /// Creates a new process. `number` determines its unique global ID and address.
     pub(crate) fn start(self, number: u32) -> (ClientInfo, Box<dyn Program>) {
         let (kind, id, caps, program): (_, _, _, Box<dyn Program>) = match self {
             Self::Administrator => {
@@ -130,10 +132,10 @@ impl Daemon {
     }
 }
 
-/// Global ids of daemons start here, above those that monitors hand to users.
+/// First global ID of the daemons, above those that monitors assign to users.
 const GLOBAL_IDS: u64 = 1 << 40;
 
-/// What identifies an OSD's disk.
+/// Returns the UUID of an OSD's disk.
 fn disk_of(osd: OsdId) -> Fsid {
     Fsid(uuid::Uuid::from_u128(1 + u128::from(osd.0.unsigned_abs())))
 }

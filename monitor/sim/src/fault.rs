@@ -1,4 +1,4 @@
-//! Faults, and the selection of them for a run.
+//! Fault classes, and their selection for a run.
 //!
 //! Faults are numbered. Each is drawn from the run's seed and its own number, with its time after the one before. So
 //! leaving one out changes no other, and a failed run can be minimized.
@@ -38,11 +38,11 @@ pub enum Class {
     Clog,
     /// A session is replaced, and messages in it are lost.
     Reset,
-    /// A connection closes although both processes live.
+    /// A connection closes although both processes are running.
     FalseDown,
     /// A disk is slow for a while.
     SlowDisk,
-    /// A write to a disk fails. The process ends, as it must, and is started again later.
+    /// A disk write fails. The process exits, as it must, and is restarted later.
     WriteError,
     /// A machine is lost for good, and another replaces it in the monmap.
     DiskLost,
@@ -52,32 +52,31 @@ pub enum Class {
     Membership,
     /// A member is replaced by another in one step.
     Replace,
-    /// A machine begins to follow as a learner, or ends.
+    /// A machine starts or stops following as a learner.
     Learner,
     /// The leader hands over.
     StepDown,
-    /// A process is asked to end, and started again later.
+    /// A process is terminated gracefully, and restarted later.
     Terminate,
     /// A member leaves the quorum for a while.
     QuorumExit,
-    /// A member is told to copy the whole store of another one at its next start, and is restarted.
+    /// A member gets `sync_force` and is restarted.
     SyncForce,
-    /// A leader is refused in the middle of a proposal, by a peon that has promised more to a candidate that never led,
-    /// while acceptances are late. Only in runs that focus on it.
+    /// During a proposal, while accepts are delayed, a peon rejects the leader because it promised a higher number
+    /// to a candidate that never led. Only in runs that focus on it.
     Refusal,
     /// Two leaders die one after the other, each with its own value for the same version. Only in runs that focus on
     /// it.
     Succession,
-    /// A peon is told to copy the whole store of another member, and is killed during that. Only in runs that focus on
-    /// it.
+    /// A peon gets `sync_force`, and is killed during the sync. Only in runs that focus on it.
     SyncCut,
     /// Under leases: a peon's wall clock is set back, the peon is cut off, and the others continue under a new leader.
     /// Only in runs that focus on it.
     LeaseCut,
-    /// A leader with a forwarded write cannot send until another leader has done the write. Only in runs that focus on
-    /// it.
+    /// A leader with a forwarded write cannot send until another leader has committed the write. Only in runs that
+    /// focus on it.
     MutedLeader,
-    /// A disk is nearly full, so its monitor refuses writes while it leads. Only where there are services.
+    /// A disk is nearly full, so its monitor rejects writes while it leads. Only in runs with services.
     FullDisk,
 }
 
@@ -130,7 +129,7 @@ impl Class {
     }
 }
 
-/// The faults of a run, and how often they strike.
+/// The fault classes of a run, and their frequency.
 #[derive(Debug, Clone)]
 pub struct Menu {
     /// Selected kinds with their weights.
@@ -146,19 +145,19 @@ pub struct Menu {
 /// One fault.
 #[derive(Debug, Clone)]
 pub struct Fault {
-    /// Its number in the run.
+    /// The fault's sequence number in the run.
     pub number: u64,
     /// Time after the previous fault.
     pub gap: Duration,
     /// The kind.
     pub class: Class,
     pub length: Duration,
-    /// Seed of its details.
+    /// Random generator for the fault's details.
     pub rng: ChaCha8Rng,
 }
 
 impl Menu {
-    /// No faults.
+    /// Returns a mix without faults.
     #[must_use]
     pub fn none() -> Self {
         Self {
@@ -169,7 +168,7 @@ impl Menu {
         }
     }
 
-    /// A random selection of kinds, with random weights.
+    /// Picks a random set of fault classes, with random weights.
     pub fn choose(rng: &mut ChaCha8Rng) -> Self {
         let chance = [0.15, 0.3, 0.5, 0.8][rng.random_range(0..4)];
         let mut weights = BTreeMap::new();
@@ -185,7 +184,7 @@ impl Menu {
         Self { weights, gap, length_min: Duration::ZERO, length_max }
     }
 
-    /// The fault with this number; none without a selection.
+    /// Returns the fault with this sequence number, or `None` if no class is selected.
     #[must_use]
     pub fn draw(&self, seed: u64, number: u64) -> Option<Fault> {
         let total: u32 = self.weights.values().sum();

@@ -1,6 +1,5 @@
-//! The focus of a run. Some mistakes need one kind of event many times in a row, which random faults produce too
-//! seldom. So a third of the runs with the whole monitor focus on one such kind, and a few of those with the consensus
-//! alone.
+//! The focus of a run. Some bugs need one kind of event many times in a row, which random faults rarely produce. So
+//! a third of the runs with the whole monitor focus on one such kind, as do a few of the consensus-only runs.
 
 use std::time::Duration;
 
@@ -16,19 +15,19 @@ use crate::plan::{Plan, Weather};
 pub enum Focus {
     /// No focus.
     None,
-    /// Changes of the members, several requested at once.
+    /// Membership changes, several requested at once.
     Members,
-    /// Operations with ids that are requested again.
+    /// Retried operations with IDs.
     Retries,
     /// Registers that many users swap at once, with slow disks, so that one value has many operations.
     Swaps,
     /// Leases: leaders and peons are paused for longer than a lease, while wall clocks jump.
     Leases,
-    /// Stores that are slowly filled by a sync and interrupted, while users come and go.
+    /// Slow store syncs that are interrupted, while users connect and disconnect.
     Syncs,
-    /// Global ids: small blocks, many logins, and disks that lose unsynced writes.
+    /// Global IDs: small blocks, many logins, and disks that lose unsynced writes.
     Ids,
-    /// Leaders that are refused in the middle of a proposal.
+    /// Leaders that a peon rejects in the middle of a proposal.
     Refusals,
     /// Two leaders that die in the middle of their proposals.
     Successions,
@@ -43,7 +42,7 @@ pub enum Focus {
 }
 
 impl Focus {
-    /// A muted leader twice: in wire mode it seldom finds the quorum that it needs.
+    /// `MutedLeaders` is listed twice, because in wire mode it rarely finds the quorum that it needs.
     const ALL: [Self; 10] = [
         Self::Members,
         Self::Retries,
@@ -57,7 +56,7 @@ impl Focus {
         Self::DelayedDuplicates,
     ];
 
-    /// Chosen at random.
+    /// Picks a random focus.
     pub fn choose(rng: &mut ChaCha8Rng) -> Self {
         match rng.random_bool(0.35) {
             true => Self::ALL[rng.random_range(0..Self::ALL.len())],
@@ -65,7 +64,7 @@ impl Focus {
         }
     }
 
-    /// Chosen at random, for the consensus alone.
+    /// Picks a random focus for a consensus-only run.
     pub fn choose_for_consensus(rng: &mut ChaCha8Rng) -> Self {
         match rng.random_range(0..100) {
             0..4 => Self::Refusals,
@@ -76,7 +75,7 @@ impl Focus {
         }
     }
 
-    /// Probability that a user disconnects at its turn. In its next session it sends open requests again.
+    /// Returns the probability that a user disconnects at its turn. It resends open requests in its next session.
     #[must_use]
     pub fn haste(self) -> f64 {
         match self {
@@ -93,7 +92,7 @@ impl Focus {
         }
     }
 
-    /// Probability that a new session needs a new global id.
+    /// Returns the probability that a new session needs a new global ID.
     #[must_use]
     pub fn newcomers(self) -> f64 {
         match self {
@@ -109,12 +108,13 @@ impl Focus {
             | Self::SyncCuts
             | Self::LeaseCuts
             | Self::MutedLeaders => 0.2,
-            // A request that is sent again under another id is a new one.
+            // A request that is resent under another ID counts as a new one.
             Self::DelayedDuplicates => 0.02,
         }
     }
 
-    /// The part of all operations that users choose from, in percent (see [`crate::users::user_op::choose`]).
+    /// Returns the range of the operation mix that users draw from, in percent (see
+    /// [`crate::users::user_op::choose`]).
     #[must_use]
     pub fn ops(self) -> std::ops::Range<u32> {
         match self {
@@ -124,7 +124,7 @@ impl Focus {
             Self::Retries => 72..90,
             // Removals of keys that may not exist, and swaps that create them again.
             Self::DelayedDuplicates => 32..44,
-            // Writes and reads, so that stale reads show.
+            // Writes and reads, to expose stale reads.
             Self::Leases => 0..60,
             Self::None
             | Self::Members
@@ -140,14 +140,14 @@ impl Focus {
 
     /// Adapts a plan to the focus.
     pub(crate) fn shape(self, plan: &mut Plan, rng: &mut ChaCha8Rng) {
-        let mut dwell = |weights: &[(Class, u32)], gap_ms: u64| {
+        let mut add_faults = |weights: &[(Class, u32)], gap_ms: u64| {
             plan.menu.weights.extend(weights.iter().copied());
             plan.menu.gap = Duration::from_millis(gap_ms);
         };
         match self {
             Self::None => {}
             Self::Members => {
-                dwell(&[(Class::Membership, 20), (Class::Replace, 10)], 300);
+                add_faults(&[(Class::Membership, 20), (Class::Replace, 10)], 300);
                 plan.voters = plan.voters.max(3);
                 plan.spares = 3;
             }
@@ -166,8 +166,8 @@ impl Focus {
                 plan.rest = Duration::from_millis(20);
             }
             Self::Leases => {
-                // A paused leader is replaced after 15 s. A peon is paused until its leader has given it up and its
-                // lease has ended.
+                // A paused leader is replaced after 15 s. A peon is paused until its leader has timed it out and
+                // its lease has expired.
                 let (class, longest) =
                     if rng.random() { (Class::PauseLeader, 26) } else { (Class::Pause, 90) };
                 plan.menu = Menu {
@@ -184,7 +184,7 @@ impl Focus {
                 plan.keys = 1;
             }
             Self::Syncs => {
-                dwell(&[(Class::SyncForce, 30), (Class::Kill, 10), (Class::DiskLost, 5)], 300);
+                add_faults(&[(Class::SyncForce, 30), (Class::Kill, 10), (Class::DiskLost, 5)], 300);
                 plan.voters = plan.voters.max(3);
                 plan.config.sync_payload_keys_max = rng.random_range(1..4);
                 plan.weather.delay = (1_000, 30_000);
@@ -234,7 +234,7 @@ impl Focus {
                 plan.rest = Duration::from_millis(50);
             }
             Self::Ids => {
-                dwell(&[(Class::PowerCut, 20), (Class::Blackout, 10)], 300);
+                add_faults(&[(Class::PowerCut, 20), (Class::Blackout, 10)], 300);
                 plan.config.services.global_id_block = rng.random_range(2..12);
                 plan.users = 8;
                 plan.rest = Duration::from_millis(20);
@@ -243,7 +243,7 @@ impl Focus {
     }
 }
 
-/// Only one scripted fault, again and again, without others.
+/// Changes a plan to repeat one scripted fault, with no other faults.
 fn perform(class: Class, plan: &mut Plan) {
     plan.menu = Menu {
         weights: [(class, 1)].into(),

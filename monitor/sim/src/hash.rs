@@ -1,18 +1,19 @@
-//! Hashes for what is numbered already. States and keys are a few small numbers each, and most of a search's time
-//! would go into hashing them with care for what nobody here does: choosing them to collide.
+//! A fast hasher for integer keys. States and keys are a few small integers each. A collision-resistant hash would
+//! take most of a search's time, and no input here is adversarial.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// A map whose keys are a few numbers.
+/// A map whose keys are a few integers.
 pub(crate) type Map<K, V> = HashMap<K, V, BuildHasherDefault<Numbers>>;
 
-/// Multiplies and folds 128 bits per number.
+/// A hasher that does one 128-bit multiply and fold per integer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Numbers(u128);
 
 const SEED: u128 = 0x2D35_8DCC_AA6C_78A5_8BB8_4B93_962E_ACC9;
-/// Odd, so that no step loses anything: two rows of numbers that differ in one never meet before the end.
+/// Odd, so that each step is invertible: two sequences that differ in one integer never collide before the final
+/// fold.
 const FACTOR: u128 = 0xDA94_2042_E4DD_58B5_9E37_79B9_7F4A_7C15;
 
 impl Default for Numbers {
@@ -27,7 +28,7 @@ impl Numbers {
         self.0 = mixed ^ (mixed >> 67);
     }
 
-    /// A thing's hash.
+    /// Returns the hash of a value.
     pub(crate) fn of(thing: &impl Hash) -> u64 {
         let mut hasher = Self::default();
         thing.hash(&mut hasher);
@@ -69,15 +70,16 @@ impl Hasher for Numbers {
 mod tests {
     use super::*;
 
-    /// How many of these have a neighbour that is the same.
+    /// Returns the number of duplicates among the hashes.
     fn same(mut hashes: Vec<u64>) -> usize {
         hashes.sort_unstable();
         hashes.windows(2).filter(|two| two[0] == two[1]).count()
     }
 
-    /// `model.rs` takes the hashes of states for random. A million of them, cut to 32 bits, then have 128 pairs.
+    /// `model.rs` assumes that state hashes are random. A million of them, truncated to 32 bits, then have 128
+    /// collisions.
     #[test]
-    fn states_collide_as_often_as_chance_has_it() {
+    fn states_collide_as_often_as_random_values() {
         for places in [[0, 1, 2, 3], [0, 4, 9, 19], [16, 17, 18, 19]] {
             let hashes: Vec<u64> = (0..1_u32 << 20)
                 .map(|number| {

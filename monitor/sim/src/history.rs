@@ -1,5 +1,5 @@
-//! The history of the clients' operations, and the check whether a single copy of the data could have given the same
-//! answers.
+//! The history of client operations, and its linearizability check: could a single copy of the data have returned
+//! the same results?
 //!
 //! ```text
 //! client 1   |--- write 5 ---|              |-- read: 5 --|
@@ -36,9 +36,9 @@ pub enum Outcome {
     Written,
     /// The swap did not happen, as the register had another value.
     Differed,
-    /// The previous value: the answer to a read, and to a swap (which happened if the value was the expected one).
+    /// The previous value, returned by a read or a swap. The swap happened if this was the expected value.
     Held(Option<Value>),
-    /// Unknown: it may have happened, may happen later, or never.
+    /// The operation may have happened, may happen later, or may never happen.
     Unknown,
 }
 
@@ -50,7 +50,7 @@ pub struct Operation {
     pub action: Action,
     /// Time of the request.
     pub invoked: Duration,
-    /// Time of the answer; without meaning if the outcome is unknown.
+    /// Time of the reply. Meaningless if the outcome is unknown.
     pub returned: Duration,
     pub outcome: Outcome,
 }
@@ -68,12 +68,12 @@ impl FromIterator<Operation> for History {
 }
 
 impl History {
-    /// Adds an operation that has ended, or never will.
+    /// Adds an operation that has completed, or never will.
     pub fn push(&mut self, operation: Operation) {
         self.operations.push(operation);
     }
 
-    /// The newest operation.
+    /// Returns the newest operation.
     #[must_use]
     pub fn last(&self) -> Option<&Operation> {
         self.operations.last()
@@ -84,7 +84,7 @@ impl History {
         self.operations.len()
     }
 
-    /// Whether there is none.
+    /// Whether the history is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty()

@@ -1,39 +1,40 @@
-//! Invariants, checked after every event. Each has a file.
+//! Invariants, checked after every event. Each has its own module.
 //!
 //! | property | where Ceph or the literature states it | module |
 //! |---|---|---|
-//! | a version has one value, whoever commits it | Paxos.h: the log is a sequence of agreed values | [`agreement`] |
-//! | committed versions have no gap, and never go back but by a sync | Paxos.h: storage layout | [`no_gaps`] |
-//! | promises and election epochs on disk never go back | Paxos.h `accepted_pn`; ElectionLogic.h `epoch` | [`promises`] |
+//! | a version has one value, on every monitor | Paxos.h: the log is a sequence of agreed values | [`agreement`] |
+//! | committed versions have no gap, and never decrease except by a sync | Paxos.h: storage layout | [`no_gaps`] |
+//! | promises and election epochs on disk never decrease | Paxos.h `accepted_pn`; ElectionLogic.h `epoch` | [`promises`] |
 //! | under one number only one value is proposed | Paxos made simple, P2 | [`ballots`] |
 //! | what is committed is on the disks of a majority of the map before it, accepted under the number of its leader | Paxos made simple, P2c | [`majority`] |
 //! | an epoch has at most one leader, and its quorum is a majority | ElectionLogic.h: epoch parity | [`leaders`] |
-//! | nothing that depends on a write leaves before it is durable | Paxos.cc: store before reply | [`durability`] |
+//! | nothing that depends on a write is sent before it is durable | Paxos.cc: store before reply | [`durability`] |
 //! | a majority has promised before a value is proposed; confirming a heartbeat is a promise | Paxos.cc: collect, begin | [`phase_one`] |
-//! | one vote per epoch, and a victory has the votes it says | ElectionLogic.h | [`votes`] |
-//! | a read shows what was acknowledged before it, a store what it acknowledges | Paxos.h: is_readable; Raft 6.4 | [`fresh_reads`] |
-//! | a process knows at least what its disk has | | [`memory`] |
+//! | one vote per epoch, and a victory has the votes it claims | ElectionLogic.h | [`votes`] |
+//! | a read sees all earlier acknowledged writes, and a store contains the writes it acknowledges | Paxos.h: is_readable; Raft 6.4 | [`fresh_reads`] |
+//! | in-memory state is not older than the disk | | [`memory`] |
 //! | stores are equal at equal versions | Monitor.cc: scrub | [`digests`] |
 //! | a monitor outside of the monmap has no vote | PaxosService over MonMap ranks | [`learners`] |
-//! | a monitor after `quorum exit` has none either | Elector::stop, Monitor::exited_quorum | [`exits`] |
-//! | a removed monitor stops only when the others can do without it | | [`leavers`] |
+//! | a monitor after `quorum exit` has no vote | Elector::stop, Monitor::exited_quorum | [`exits`] |
+//! | a removed monitor exits only when the others no longer need it | | [`leavers`] |
 //! | as many values are kept as configured, and not many more | Paxos.cc: `paxos_min` | [`trims`] |
-//! | a half-synced store takes part in nothing, a sync keeps accepted values, and no member syncs without need | Monitor.cc: `mon_sync/in_sync` | [`syncs`] |
-//! | a request is carried out once | PaxosService.h: pending is proposed once; MForward `tid` | [`applied_once`] |
-//! | a value raises a service by one version, completely | PaxosService.h: `encode_pending` | [`service_versions`] |
+//! | a half-synced store does not take part in consensus, a sync keeps accepted values, and no member syncs needlessly | Monitor.cc: `mon_sync/in_sync` | [`syncs`] |
+//! | a request is applied once | PaxosService.h: pending is proposed once; MForward `tid` | [`applied_once`] |
+//! | a value advances a service by one complete version | PaxosService.h: `encode_pending` | [`service_versions`] |
 //! | a change of the monmap keeps enough members, and happens in the expected epoch | Raft, 4.1; MonmapMonitor | [`map_changes`] |
 //! | the state of services equals the content of the store | PaxosService.h: `update_from_paxos` | [`decoded`] |
 //! | watchers over HTTP get every version once, as it was committed | KVMonitor: `check_sub` | [`watchers`] |
-//! | a half-synced store serves nobody | Monitor.cc: `STATE_SYNCHRONIZING` | [`served`] |
+//! | a half-synced store serves no client | Monitor.cc: `STATE_SYNCHRONIZING` | [`served`] |
 //! | an epoch of the OSD map has one checksum everywhere | OSDMap.h: `full_crc` | [`osd_checksums`] |
 //! | an OSD is marked down only for a cause | `mon_osd_min_down_reporters` | [`osd_downs`] |
-//! | a pool is made once, with all of its groups | `osd_pg_creating` | [`pools`] |
-//! | a manager or metadata server is blocklisted by the time that it is replaced | `last_failure_osd_epoch` | [`fencing`] |
+//! | a pool is created once, with all of its PGs | `osd_pg_creating` | [`pools`] |
+//! | a manager or MDS is blocklisted by the time that it is replaced | `last_failure_osd_epoch` | [`fencing`] |
 //! | a rank has one daemon | FSMap: `sanity` | [`ranks`] |
 //!
 //! The last eleven apply only to the whole monitor, as do the checks of what each user receives ([`crate::users`]).
 //!
-//! [`crate::history`] checks the clients' answers, and [`crate::World::settle_down`] that a cluster recovers.
+//! [`crate::history`] checks the replies to clients, and [`crate::World::settle_down`] checks that a cluster
+//! recovers.
 
 pub mod agreement;
 pub mod applied_once;
@@ -83,7 +84,7 @@ use crate::process::{Process, Request};
 use committed_log::{CommittedLog, CommittedValue};
 pub use disks::{Disk, Disks, Facts};
 
-/// A broken invariant.
+/// A violated invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub invariant: &'static str,
@@ -118,45 +119,45 @@ impl Subject<'_> {
     }
 }
 
-/// Result of a check: how the invariant is broken, or nothing.
+/// Result of a check. The error describes the violation.
 pub type Finding = Result<(), String>;
 
-/// An invariant. Each method is called at one kind of event, and may check it then.
+/// An invariant. Each method is a hook for one kind of event, and may check the invariant then.
 pub trait Invariant: fmt::Debug {
-    /// Its name in reports.
+    /// Returns the invariant's name in reports.
     fn name(&self) -> &'static str;
 
-    /// A process has started.
+    /// Called when a process has started.
     fn started(&mut self, _at: &Subject<'_>) -> Finding {
         Ok(())
     }
 
-    /// A write has reached the store; `before` is what the disk held before it.
+    /// Called when a write has reached the store. `before` is the disk's previous state.
     fn wrote(&mut self, _at: &Subject<'_>, _before: &Disk) -> Finding {
         Ok(())
     }
 
-    /// A message leaves the process.
+    /// Called when a process sends a message to a peer.
     fn sent(&mut self, _at: &Subject<'_>, _message: &Envelope) -> Finding {
         Ok(())
     }
 
-    /// A reply to a client leaves the process.
+    /// Called when a process sends a reply to a client.
     fn replied(&mut self, _at: &Subject<'_>, _message: &Envelope) -> Finding {
         Ok(())
     }
 
-    /// A value was committed; `committed` has everything before it.
+    /// Called when a value is committed. `committed` contains all earlier values.
     fn chosen(&mut self, _committed: &CommittedLog, _chosen: &CommittedValue) -> Finding {
         Ok(())
     }
 
-    /// A message leaves the process, with its receiver.
+    /// Like `sent`, with the receiver.
     fn sent_to(&mut self, _at: &Subject<'_>, _to: usize, _message: &Envelope) -> Finding {
         Ok(())
     }
 
-    /// A process reports changed keys to its own watchers.
+    /// Called when a process notifies its own watchers of changed keys.
     fn told_watchers(
         &mut self,
         _at: &Subject<'_>,
@@ -166,31 +167,31 @@ pub trait Invariant: fmt::Debug {
         Ok(())
     }
 
-    /// A daemon has sent a message, which may arrive at any later time.
+    /// Called when a daemon sends a message, which may arrive at any later time.
     fn daemon_said(&mut self, _daemon: &ClientInfo, _message: &Message) {}
 
-    /// A request has reached a process.
+    /// Called when a request reaches a process.
     fn asked(&mut self, _at: &Subject<'_>, _id: u64, _request: &Request) {}
 
-    /// The answer to a request leaves a process, with 0 for success.
+    /// Called when a process replies to a request. `code` is 0 for success.
     fn answered(&mut self, _at: &Subject<'_>, _id: u64, _code: i32) -> Finding {
         Ok(())
     }
 
-    /// A process has handled an event.
+    /// Called after a process has handled an event.
     fn after_event(&mut self, _at: &Subject<'_>) -> Finding {
         Ok(())
     }
 
-    /// A process that was removed stops before its time is up.
+    /// Called when a removed monitor exits before its linger timeout.
     fn left_early(&mut self, _at: &Subject<'_>) -> Finding {
         Ok(())
     }
 
-    /// A machine has got a new disk.
+    /// Called when a machine gets a new disk.
     fn replaced(&mut self, _node: usize) {}
 
-    /// A process has ended; `before` is what its disk held until then.
+    /// Called when a process has exited. `before` is the disk's state until then.
     fn ended(&mut self, _at: &Subject<'_>, _before: &Disk) -> Finding {
         Ok(())
     }
@@ -205,11 +206,11 @@ pub struct Invariants {
 }
 
 impl Invariants {
-    /// All invariants; those for services only if there are any, and without those that do not hold beside stock
-    /// monitors.
+    /// Creates the invariants that apply: those for services only if there are services, and without those that do
+    /// not hold in a quorum with a ceph-mon.
     #[must_use]
     pub fn all(services: bool, config: &Config) -> Self {
-        let stock = config.stock_rule;
+        let ceph_mon_rule = config.stock_rule;
         let mut list: Vec<Box<dyn Invariant>> = vec![
             Box::<durability::Durability>::default(),
             Box::<promises::Promises>::default(),
@@ -243,20 +244,21 @@ impl Invariants {
             ]);
         }
         if !services {
-            // A peon passes on answers of the leader to what its own store does not show yet.
+            // With services, a peon relays the leader's replies for changes that its own store does not contain
+            // yet.
             list.push(Box::<fresh_reads::FreshReads>::default());
         }
-        if !stock {
-            // Stock monitors acknowledge a better candidate in the same epoch.
+        if !ceph_mon_rule {
+            // ceph-mon may ack a better candidate in the same epoch.
             list.push(Box::<votes::Votes>::default());
         }
-        if services && !stock {
+        if services && !ceph_mon_rule {
             list.push(Box::<applied_once::Twice>::default());
         }
         Self { list, disks: Disks::default(), committed: CommittedLog::default() }
     }
 
-    /// Everything that was committed so far; empty without services.
+    /// Returns everything committed so far. Empty without services.
     #[must_use]
     pub fn committed(&self) -> &CommittedLog {
         &self.committed
@@ -280,20 +282,20 @@ impl Invariants {
         Ok(())
     }
 
-    /// A process has started.
+    /// Runs the checks for a process that has started.
     pub fn started<P: Process>(&mut self, nodes: &[Node<P>], node: usize) -> Result<(), Violation> {
         self.disks.reload(node, &nodes[node].store);
         self.each(nodes, node, |invariant, at| invariant.started(at))
     }
 
-    /// A machine has got a new disk.
+    /// Resets the state of a machine that has a new disk.
     pub fn replaced<P: Process>(&mut self, nodes: &[Node<P>], node: usize) -> Result<(), Violation> {
         self.disks.replace(node, &nodes[node].store);
         self.list.iter_mut().for_each(|invariant| invariant.replaced(node));
         Ok(())
     }
 
-    /// A write has reached the store.
+    /// Runs the checks for a write that has reached the store.
     pub fn wrote<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -331,12 +333,12 @@ impl Invariants {
         Ok(())
     }
 
-    /// A daemon has sent a message.
+    /// Records a message sent by a daemon.
     pub fn daemon_said(&mut self, daemon: &ClientInfo, message: &Message) {
         self.list.iter_mut().for_each(|invariant| invariant.daemon_said(daemon, message));
     }
 
-    /// A reply leaves a process.
+    /// Runs the checks for a reply to a client.
     pub fn replied<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -346,7 +348,7 @@ impl Invariants {
         self.each(nodes, node, |invariant, at| invariant.replied(at, message))
     }
 
-    /// A message leaves a process.
+    /// Runs the checks for a message to a peer.
     pub fn sent<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -359,7 +361,7 @@ impl Invariants {
         })
     }
 
-    /// A process reports changed keys to its own watchers.
+    /// Runs the checks for changed keys that a process reports to its watchers.
     pub fn told_watchers<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -372,7 +374,7 @@ impl Invariants {
         found
     }
 
-    /// A request has reached a process.
+    /// Records a request that has reached a process.
     pub fn asked<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -386,7 +388,7 @@ impl Invariants {
         })
     }
 
-    /// The answer to a request leaves a process.
+    /// Runs the checks for the reply to a request.
     pub fn answered<P: Process>(
         &mut self,
         nodes: &[Node<P>],
@@ -397,17 +399,17 @@ impl Invariants {
         self.each(nodes, node, |invariant, at| invariant.answered(at, id, code))
     }
 
-    /// A process has handled an event.
+    /// Runs the checks after a process has handled an event.
     pub fn after_event<P: Process>(&mut self, nodes: &[Node<P>], node: usize) -> Result<(), Violation> {
         self.each(nodes, node, |invariant, at| invariant.after_event(at))
     }
 
-    /// A process that was removed stops before its time is up.
+    /// Runs the checks for a removed monitor that exits before its linger timeout.
     pub fn left_early<P: Process>(&mut self, nodes: &[Node<P>], node: usize) -> Result<(), Violation> {
         self.each(nodes, node, |invariant, at| invariant.left_early(at))
     }
 
-    /// A process has ended, perhaps with the power.
+    /// Runs the checks for a process that has exited, possibly by a power loss.
     pub fn ended<P: Process>(
         &mut self,
         nodes: &[Node<P>],

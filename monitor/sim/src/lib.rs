@@ -1,8 +1,8 @@
-//! Whole clusters of the monitor's core in one thread, from one seed.
+//! Deterministic simulation of monitor clusters, in one thread and from one seed.
 //!
-//! [`World`] steps the same core that the daemon runs, over a simulated network, disks and clocks, while faults that
-//! the seed chose happen to it. After every event the [`invariant`]s are looked at; in the end the [`history`] of what
-//! clients saw is checked. docs/internals/testing.md tells how to read a failed run and how to add to all of this.
+//! [`World`] runs the same core as the daemon, over a simulated network, disks and clocks, and injects faults
+//! chosen by the seed. The [`invariant`]s are checked after every event, and the clients' [`history`] at the end.
+//! docs/internals/testing.md explains how to read a failed run and how to extend the simulator.
 
 mod agenda;
 pub mod clients;

@@ -1,4 +1,4 @@
-//! The simulator's command line; `cargo xtask sim` is how it is meant to be called.
+//! The simulator's command line. Run it with `cargo xtask sim`.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -13,42 +13,42 @@ use mon_sim::fault::Class;
 use mon_sim::mode::Mode;
 use mon_sim::run::{Report, keep_panics};
 
-/// Runs allocate and free small values all the time: this makes them faster by a twelfth.
+/// Runs constantly allocate and free small values. mimalloc makes them about 8% faster.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Clone, Parser)]
-#[command(name = "mon-sim", about = "Whole clusters of the monitor's core in one thread, from one seed")]
+#[command(name = "mon-sim", about = "Simulate monitor clusters deterministically, in one thread and from one seed")]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// How many seeds to run.
+    /// Number of seeds to run.
     #[arg(long, global = true, default_value_t = 500)]
     seeds: u64,
-    /// The first of them.
+    /// First seed to run.
     #[arg(long, global = true, default_value_t = 0)]
     from: u64,
-    /// Run this seed alone, with a readable trace.
+    /// Run only this seed, with a readable trace.
     #[arg(long, global = true)]
     seed: Option<u64>,
-    /// How many events each run has before it is brought to rest.
+    /// Number of events in each run before faults stop and the cluster must recover.
     #[arg(long, global = true, default_value_t = 20_000)]
     events: u64,
-    /// What runs: the consensus alone (the default), the whole monitor with sessions of clients (`monitor`), one of both
-    /// over real frames (`wire`), or the whole monitor with OSDs, managers and metadata servers (`daemons`).
-    /// `bugs` looks for all bugs when none is given, or for those of a mode.
+    /// What to simulate: consensus only (`consensus`, the default), the whole monitor with client sessions
+    /// (`monitor`), either of them over real msgr2 frames (`wire`), or the whole monitor with OSDs, managers and
+    /// MDS daemons (`daemons`). With `bugs`, only the bugs of this mode are tested; without `--mode`, all are.
     #[arg(long, global = true)]
     mode: Option<Mode>,
-    /// Shrink the faults of a failing run.
+    /// Reduce a failing run to the faults that it needs.
     #[arg(long, global = true)]
     minimize: bool,
-    /// How many lines of a trace to print, from its end.
+    /// Number of lines to print from the end of a trace.
     #[arg(long, global = true, default_value_t = 400)]
     lines: usize,
-    /// How many runs at once; all cores when none is given.
+    /// Number of parallel runs. Defaults to the number of cores.
     #[arg(long, global = true)]
     jobs: Option<usize>,
-    /// Break the core on purpose, by a name that `bugs` shows.
+    /// Enable a planted bug, by a name that `bugs` lists.
     #[cfg(feature = "planted-bugs")]
     #[arg(long, global = true)]
     bug: Option<String>,
@@ -56,10 +56,10 @@ struct Arguments {
 
 #[derive(Clone, Subcommand)]
 enum Command {
-    /// Switch each planted bug on by itself and see that it is found.
+    /// Enable each planted bug in turn and check that it is found.
     #[cfg(feature = "planted-bugs")]
     Bugs,
-    /// Print the trace's hash of each seed, for comparing two processes.
+    /// Print the trace hash of each seed, to compare two processes.
     Hashes,
 }
 
@@ -86,12 +86,12 @@ fn main() -> ExitCode {
     }
 }
 
-/// Switches on what `--bug` names; says whether that makes sense.
+/// Enables the bug named by `--bug`. Returns false if the name or the combination of arguments is invalid.
 #[cfg(feature = "planted-bugs")]
 fn plant_named(arguments: &Arguments) -> bool {
     let Some(name) = &arguments.bug else { return true };
     let Some(bug) = Bug::ALL.iter().find(|bug| format!("{bug:?}") == *name) else {
-        eprintln!("there is no planted bug of that name; `mon-sim bugs` lists them");
+        eprintln!("unknown planted bug; `mon-sim bugs` lists them");
         return false;
     };
     match (&arguments.command, arguments.seed) {
@@ -101,13 +101,13 @@ fn plant_named(arguments: &Arguments) -> bool {
             true
         }
         _ => {
-            eprintln!("--bug goes with --seed, to see one run with it, or with `bugs`, to look for it alone");
+            eprintln!("--bug requires --seed, to replay one run with the bug, or `bugs`, to search for only that bug");
             false
         }
     }
 }
 
-/// Switches one bug on in this thread and all others off.
+/// Enables one bug in this thread and disables all others.
 #[cfg(feature = "planted-bugs")]
 fn plant(bug: Option<Bug>) {
     mon_core::bug::plant(bug);
@@ -172,10 +172,12 @@ fn tell(report: &Report, mode: Mode) -> ExitCode {
     }
 }
 
-/// Where `cargo xtask sim` says of which commit this is. A build does not know, so that it is the same wherever it is made.
+/// The variable in which `cargo xtask sim` passes the Git commit. It is not compiled in, so that builds are
+/// reproducible.
 const COMMIT: &str = "MON_SIM_COMMIT";
 
-/// One run in so many may leave a history that the checker cannot decide; the other invariants hold for it all the same.
+/// One run in this many may leave a history that the checker cannot decide. The other invariants are still checked
+/// for it.
 const UNDECIDED_ONE_IN: u64 = 50;
 
 fn undecided(registers: usize) -> String {
@@ -191,17 +193,17 @@ struct Sum {
     events: u64,
     operations: usize,
     simulated: Duration,
-    /// Number of faults by kind. It includes kinds that were selected and never struck.
+    /// Number of faults by class, including classes that were selected but never occurred.
     faults: BTreeMap<Class, u64>,
     failed: Vec<Report>,
-    /// Registers, with the seed of their run, whose history the checker could not decide.
+    /// Number of registers whose history the checker could not decide, by seed.
     undecided: BTreeMap<u64, usize>,
 }
 
-/// How often it is told how far many runs are.
+/// Interval between progress reports.
 const PROGRESS: Duration = Duration::from_secs(10);
 
-/// Tells on standard error how far many runs are, now and then: a run of the gate takes minutes.
+/// Reports progress periodically on standard error, because a run of the gate takes minutes.
 struct Progress {
     begun: Instant,
     told: Instant,
@@ -226,13 +228,13 @@ impl Progress {
     }
 }
 
-/// What can be switched on.
+/// The type of a planted bug.
 #[cfg(feature = "planted-bugs")]
 type Planted = Bug;
 #[cfg(not(feature = "planted-bugs"))]
 type Planted = std::convert::Infallible;
 
-/// Runs seeds on several threads; each run by itself is in one. Stops early at `failures` failures.
+/// Runs seeds on several threads, each run in one thread. Stops early after `failures` failures.
 fn run_many(
     arguments: &Arguments,
     mode: Mode,
@@ -333,7 +335,7 @@ fn swarm(arguments: &Arguments) -> ExitCode {
         let seeds: Vec<&u64> = sum.undecided.keys().collect();
         println!("{} (seeds {seeds:?})", undecided(sum.undecided.values().sum()));
         if sum.undecided.len() as u64 * UNDECIDED_ONE_IN > sum.runs {
-            println!("no verdict: these are too many");
+            println!("no verdict: too many runs are undecided");
             return ExitCode::from(2);
         }
     }
@@ -360,11 +362,11 @@ fn bugs(arguments: &Arguments) -> ExitCode {
         if !named || arguments.mode.is_some_and(|wanted| wanted != mode) {
             continue;
         }
-        // What is broken in the services shows soon, or with another seed.
+        // A bug in the services shows up early in a run, or with another seed.
         let arguments =
             &Arguments { events: arguments.events.min(mode.events_per_bug()), ..arguments.clone() };
         let begun = Instant::now();
-        // The history of the monitor's seed 0 takes seconds to explain, and each bug would wait for that.
+        // Skip seed 0: in monitor mode its history takes seconds to check, which would delay every bug.
         let sum = run_many(arguments, mode, 1..arguments.seeds.max(4000) + 1, 1, Some(*bug));
         let took = begun.elapsed().as_secs_f64();
         let found = sum.failed.first().and_then(|report| report.violation.as_ref());

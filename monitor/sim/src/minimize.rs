@@ -6,7 +6,7 @@ use crate::plan::Plan;
 use crate::process::Process;
 use crate::run::{Report, run};
 
-/// A failing plan with few faults, and its report.
+/// Returns a plan with fewer faults that still fails, and its report.
 #[must_use]
 pub fn minimize<P: Process>(plan: &Plan, failed: &Report) -> (Plan, Report) {
     let Some(first) = &failed.violation else { return (plan.clone(), failed.clone()) };

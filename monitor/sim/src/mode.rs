@@ -16,14 +16,14 @@ pub enum Mode {
     Monitor,
     /// Either of these, with real sessions and frames between monitors.
     Wire,
-    /// The whole monitor, with OSDs, managers and metadata servers.
+    /// The whole monitor, with OSDs, managers and MDS daemons.
     Daemons,
 }
 
 impl Mode {
     pub const ALL: [Self; 4] = [Self::Consensus, Self::Monitor, Self::Wire, Self::Daemons];
 
-    /// As the command line names it.
+    /// Returns the mode's name on the command line.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -34,7 +34,7 @@ impl Mode {
         }
     }
 
-    /// The plan of a seed in this mode.
+    /// Returns the plan of a seed in this mode.
     #[must_use]
     pub fn plan(self, seed: u64, events: u64) -> Plan {
         let plan = Plan::from_seed(seed, events);
@@ -46,7 +46,7 @@ impl Mode {
         }
     }
 
-    /// How many events are worth while when a planted bug is looked for.
+    /// Returns the number of events per run when searching for a planted bug.
     #[must_use]
     pub fn events_per_bug(self) -> u64 {
         match self {
@@ -79,6 +79,6 @@ impl std::str::FromStr for Mode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let known = Self::ALL.into_iter().find(|mode| mode.word() == text);
-        known.ok_or_else(|| format!("'{text}' is no mode: use consensus, monitor, wire or daemons"))
+        known.ok_or_else(|| format!("invalid mode '{text}': use consensus, monitor, wire or daemons"))
     }
 }

@@ -1,12 +1,12 @@
-//! The network between machines. Sessions between monitors are lossless and keep order, as those of msgr2 do. Messages
-//! on a cut link arrive later, unless the session is replaced. Then they are lost, and both ends are informed.
+//! The network between machines. Sessions between monitors are lossless and ordered, like those of msgr2. Messages
+//! on a cut link arrive later, unless the session is replaced. Then they are lost, and both ends are notified.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use mon_types::message::Envelope;
 
-/// From one machine to another.
+/// A directed link from one machine to another.
 pub type Link = (usize, usize);
 
 /// The state of all links and sessions.
@@ -16,11 +16,11 @@ pub struct Net {
     cut: BTreeMap<Link, u32>,
     /// Extra delay of slow links.
     pub clogged: BTreeMap<Link, Duration>,
-    /// Pairs with a session, the lower number first.
+    /// Pairs with a session, the lower index first.
     up: BTreeSet<Link>,
-    /// Pairs for which a session is being made.
+    /// Pairs that are establishing a session.
     pub connecting: BTreeSet<Link>,
-    /// Number of the session on each link. Messages of an earlier one never arrive.
+    /// Session generation of each link. Messages of an earlier generation never arrive.
     number: BTreeMap<Link, u64>,
     /// When the last message on each link arrives, as messages do not overtake each other.
     pub arrival: BTreeMap<Link, Duration>,
@@ -30,19 +30,19 @@ pub struct Net {
     pub stuck: BTreeMap<Link, Duration>,
 }
 
-/// Both directions of a pair.
+/// Returns the key for both directions between two machines.
 #[must_use]
 pub fn pair(a: usize, b: usize) -> Link {
     (a.min(b), a.max(b))
 }
 
 impl Net {
-    /// Stops a link.
+    /// Cuts a link.
     pub fn cut(&mut self, link: Link) {
         *self.cut.entry(link).or_default() += 1;
     }
 
-    /// Undoes one cut of a link; says whether it passes now.
+    /// Undoes one cut of a link. Returns whether the link is now open.
     pub fn mend(&mut self, link: Link) -> bool {
         match self.cut.get_mut(&link) {
             Some(count) if *count > 1 => {
@@ -69,31 +69,31 @@ impl Net {
         !self.cut.contains_key(&link)
     }
 
-    /// Whether messages pass both ways, without which no session can be made.
+    /// Whether messages pass in both directions, which a new session requires.
     #[must_use]
     pub fn is_whole(&self, a: usize, b: usize) -> bool {
         self.passes((a, b)) && self.passes((b, a))
     }
 
-    /// Whether a session stands.
+    /// Whether a session is established.
     #[must_use]
     pub fn is_up(&self, a: usize, b: usize) -> bool {
         self.up.contains(&pair(a, b))
     }
 
-    /// The session's number on a link.
+    /// Returns the session generation of a link.
     #[must_use]
     pub fn number(&self, link: Link) -> u64 {
         self.number.get(&link).copied().unwrap_or(0)
     }
 
-    /// A new session; what is under way in the old one never arrives.
+    /// Opens a new session. Messages in flight in the old one are lost.
     pub fn open(&mut self, a: usize, b: usize) {
         self.close(a, b);
         self.up.insert(pair(a, b));
     }
 
-    /// Ends the session, if there is one, on both links.
+    /// Closes the session on both links. Returns whether there was one.
     pub fn close(&mut self, a: usize, b: usize) -> bool {
         for link in [(a, b), (b, a)] {
             self.sever(link);
@@ -102,12 +102,12 @@ impl Net {
         self.up.remove(&pair(a, b))
     }
 
-    /// What is under way on a link never arrives.
+    /// Drops the messages in flight on a link.
     pub fn sever(&mut self, link: Link) {
         *self.number.entry(link).or_default() += 1;
         self.held.remove(&link);
         self.stuck.remove(&link);
-        // Nor does it hold up what follows.
+        // The dropped messages must not delay later ones.
         self.arrival.remove(&link);
     }
 }

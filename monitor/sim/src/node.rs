@@ -28,9 +28,9 @@ pub struct Node<P> {
     /// Content of the disk, as a process sees it.
     pub store: MemoryStore,
     pub clock: Clock,
-    /// The process; none while it is down.
+    /// The process, or `None` while it is down.
     pub process: Option<Running<P>>,
-    /// Rises with every start and end, so that events for an earlier process are recognised.
+    /// Incarnation counter, incremented at every start and exit, to recognize events for an earlier process.
     pub life: u64,
     /// Whether the process is paused. Events wait meanwhile.
     pub paused: bool,
@@ -38,7 +38,7 @@ pub struct Node<P> {
     pub learner: bool,
     /// Whether it got `quorum exit`.
     pub exited: bool,
-    /// When the last command of the administrator arrives. The next one is sent after its answer.
+    /// When the administrator's last command arrives. The next one is sent after its reply.
     pub orders_until: Duration,
     /// Gone for good: its disk is lost, or the member was removed.
     pub gone: bool,
@@ -66,16 +66,16 @@ pub struct Running<P> {
     pub wake: Option<Duration>,
 }
 
-/// A write on its way.
+/// A pending write.
 #[derive(Debug)]
 pub struct Write {
-    /// When it is done.
+    /// When the write completes.
     pub at: Duration,
-    /// Its number.
+    /// The write's ID.
     pub id: WriteId,
-    /// What it changes.
+    /// The changes to write.
     pub transaction: Transaction,
-    /// Whether it is durable then.
+    /// Whether the write is fsynced.
     pub sync: bool,
 }
 
@@ -91,7 +91,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// The machine's clocks at a simulated time.
+    /// Returns the machine's clock readings at a simulated time.
     #[must_use]
     pub fn at(self, time: Duration) -> Now {
         let wall_ms = (WALL_START + time).as_millis() as i64 + self.wall_ms;
@@ -107,7 +107,7 @@ impl Clock {
         Duration::from_nanos(self.offset_ns + ns.saturating_add_signed(drift))
     }
 
-    /// The first simulated time at which the machine reads this value or a later one.
+    /// Returns the first simulated time at which the monotonic clock reads at least `mono`.
     #[must_use]
     pub fn when(self, mono: Duration) -> Duration {
         let ns = (mono.as_nanos() as u64).saturating_sub(self.offset_ns);
@@ -126,7 +126,7 @@ fn share(ns: u64, part: u64, whole: u64) -> u64 {
 }
 
 impl<P> Node<P> {
-    /// A machine that is off.
+    /// Creates a machine that is powered off.
     #[must_use]
     pub fn new(index: usize, clock: Clock) -> Self {
         Self {
@@ -153,7 +153,7 @@ impl<P> Node<P> {
         self.process.is_some() && !self.paused
     }
 
-    /// The core, while the process is there.
+    /// Returns the core, while the process exists.
     #[must_use]
     pub fn core(&self) -> Option<&P> {
         self.process.as_ref().map(|process| &process.core)
@@ -170,7 +170,7 @@ impl<P: Process> Node<P> {
 }
 
 impl<P> Running<P> {
-    /// A process that has just started.
+    /// Creates the state of a process that has just started.
     pub fn new(core: P) -> Self {
         Self {
             core,
@@ -182,13 +182,13 @@ impl<P> Running<P> {
     }
 }
 
-/// Where a machine is.
+/// Returns a machine's addresses.
 #[must_use]
 pub fn addrs(index: usize) -> AddrVec {
     AddrVec::msgr2(([10, 0, 0, index as u8 + 1], 3300).into())
 }
 
-/// A machine's monitor by name.
+/// Returns the name of a machine's monitor.
 #[must_use]
 pub fn name(index: usize) -> String {
     match u8::try_from(index) {
@@ -197,7 +197,7 @@ pub fn name(index: usize) -> String {
     }
 }
 
-/// The machine of a monitor by name; no machine's number where there is none.
+/// Returns the machine index for a monitor name, or `usize::MAX` if there is none.
 #[must_use]
 pub fn index_of(wanted: &str) -> usize {
     match wanted.as_bytes() {
@@ -206,19 +206,19 @@ pub fn index_of(wanted: &str) -> usize {
     }
 }
 
-/// The machine with these addresses.
+/// Returns the machine with these addresses.
 #[must_use]
 pub fn index_of_addrs(wanted: &AddrVec) -> Option<usize> {
     (0..26).find(|index| addrs(*index) == *wanted)
 }
 
-/// The fsid of every simulated cluster.
+/// Returns the fsid of every simulated cluster.
 #[must_use]
 pub fn fsid() -> Fsid {
     Fsid(uuid::Uuid::from_u128(0x5eed_0000_0000_4000_8000_0000_0000_0001))
 }
 
-/// The identity of a machine's monitor.
+/// Returns the identity of a machine's monitor.
 #[must_use]
 pub fn identity(index: usize) -> Identity {
     Identity {
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_shows_a_moment_when_it_says() {
+    fn when_is_the_inverse_of_at() {
         for drift_ppm in [-1_000, -7, 0, 7, 1_000] {
             let clock = Clock { offset_ns: 12_345, drift_ppm, wall_ms: 0 };
             for time in [0, 1, 999_999, 1_000_001, 3_600_123_456_789].map(Duration::from_nanos) {

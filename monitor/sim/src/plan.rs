@@ -36,17 +36,17 @@ impl Weather {
 #[derive(Debug, Clone)]
 pub struct Plan {
     pub seed: u64,
-    /// How many machines are in the first monmap.
+    /// Number of machines in the first monmap.
     pub voters: usize,
     /// Number of other machines, which are added, replace others, or follow as learners.
     pub spares: usize,
-    /// How the monitors are configured.
+    /// The monitors' configuration.
     pub config: Config,
     pub strategy: ElectionStrategy,
     pub weather: Weather,
-    /// The kind of frames between monitors; none without sessions and frames.
+    /// The msgr2 frame mode between monitors; `None` if sessions and frames are not simulated.
     pub frames: Option<Frames>,
-    /// Whether messages are encoded and decoded on their way.
+    /// Whether messages are encoded and decoded in transit.
     pub as_bytes: bool,
     /// Largest drift of clocks, in parts per million.
     pub drift_ppm: i64,
@@ -55,7 +55,7 @@ pub struct Plan {
     pub keys: u64,
     /// Number of users (clients with sessions). Only the whole monitor has them.
     pub users: usize,
-    /// Whether there are OSDs, managers and metadata servers.
+    /// Whether there are OSDs, managers and MDS daemons.
     pub daemons: bool,
     pub focus: Focus,
     /// Longest pause of a client between two operations.
@@ -63,14 +63,14 @@ pub struct Plan {
     pub menu: Menu,
     /// Number of events in the first phase.
     pub events: u64,
-    /// Numbers of faults that are left out, to minimize a failing run.
+    /// Sequence numbers of faults that are skipped, to minimize a failing run.
     pub skipped: BTreeSet<u64>,
     /// Only faults with lower numbers happen.
     pub faults_max: u64,
 }
 
 impl Plan {
-    /// The plan of a seed.
+    /// Returns the plan for a seed.
     #[must_use]
     pub fn from_seed(seed: u64, events: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x706c_616e);
@@ -122,7 +122,7 @@ impl Plan {
         }
     }
 
-    /// The plan for the whole monitor, with users.
+    /// Extends the plan to the whole monitor, with users.
     #[must_use]
     pub fn with_users(mut self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x6775_6573_7473);
@@ -137,12 +137,12 @@ impl Plan {
             // Few, so that volumes are filled and deleted; but enough for every request that is sent again.
             services.results_kept_bytes = rng.random_range(20_000..60_000);
         }
-        // Few users make few results. Not drawn, so that seeds keep their plans.
+        // Few users produce few results. Not drawn from the generator, so that seeds keep their plans.
         services.results_packed_min = 1 + (self.seed % 3) as usize;
         if rng.random_bool(0.3) {
             self.menu.weights.insert(Class::FullDisk, rng.random_range(1..10));
         }
-        // Every monitor follows the rules beside stock monitors: leases, and every member must accept.
+        // Use the rules for a quorum with a ceph-mon: leases, and every member must accept.
         self.config.stock_rule = rng.random_bool(0.2);
         self.focus = Focus::choose(&mut rng);
         self.focus.shape(&mut self, &mut rng);
@@ -151,15 +151,15 @@ impl Plan {
 }
 
 impl Plan {
-    /// Whether a machine's monitor follows the stock rule. In half of the runs with that rule one of three does; the
-    /// others use their own rule whenever they are among themselves.
+    /// Whether a machine's monitor emulates ceph-mon. In half of the runs with the ceph-mon rule only one in three
+    /// does, and the others use the majority rule whenever their quorum excludes it.
     #[must_use]
     pub fn plays_stock(&self, node: usize) -> bool {
         let (mixed, which) = (self.seed % 2 == 1, self.seed / 2 % 3);
         self.config.stock_rule && (!mixed || node as u64 % 3 == which)
     }
 
-    /// The plan for a whole Ceph cluster. Daemons are given up after seconds, so that a run has many failovers.
+    /// Extends the plan to a whole Ceph cluster. Daemons time out after seconds, so that a run has many failovers.
     #[must_use]
     pub fn with_daemons(mut self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x6461_656d_6f6e);
@@ -167,7 +167,7 @@ impl Plan {
         self.rest = Duration::from_secs(2);
         self.voters = self.voters.min(5);
         self.menu.gap = self.menu.gap.max(Duration::from_millis(rng.random_range(500..5_000)));
-        // Beside stock monitors a command may be done twice.
+        // In a quorum with a ceph-mon, a command may be applied twice.
         self.config.stock_rule = false;
         // Maps are large: a sync by a few bytes at a time would take the whole run.
         self.config.sync_payload_keys_max *= 50;
@@ -190,7 +190,7 @@ impl Plan {
         self
     }
 
-    /// The plan for the consensus alone.
+    /// Adapts the plan to a consensus-only run.
     #[must_use]
     pub fn without_services(mut self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x0066_6f63_7573);
@@ -199,7 +199,7 @@ impl Plan {
         self
     }
 
-    /// The plan with the daemon's sessions and frames between monitors; in one run of four for the whole monitor.
+    /// Adds the daemon's sessions and frames between monitors. One run in four uses the whole monitor.
     #[must_use]
     pub fn with_frames(self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x0066_7261_6d65);
@@ -211,7 +211,7 @@ impl Plan {
     }
 }
 
-/// Small limits in most runs, so that trimming and full syncs happen all the time.
+/// Returns a config with small limits in most runs, so that trimming and full syncs happen all the time.
 fn config(rng: &mut ChaCha8Rng) -> Config {
     let mut config = Config::default();
     if rng.random_bool(0.7) {

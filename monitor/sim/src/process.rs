@@ -24,13 +24,13 @@ pub enum Request {
     Client(Key, Action),
     /// A change of the monmap.
     Members(Change),
-    /// A command for the consensus.
+    /// A consensus command.
     Consensus(ConsensusCommand),
     /// Any other command, for processes with services.
     Command(serde_json::Value),
 }
 
-/// A change of the members.
+/// A membership change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Add(String, AddrVec),
@@ -46,7 +46,7 @@ pub trait Process: Sized {
     /// swaps use revisions instead of values.
     const SERVICES: bool = false;
 
-    /// The first content of a store, from `mkfs`.
+    /// Returns the initial content of a store, as `mkfs` writes it.
     fn mkfs(monmap: &MonMap) -> Transaction;
 
     /// Starts from the content of a store.
@@ -58,21 +58,21 @@ pub trait Process: Sized {
     /// Handles an event.
     fn handle(&mut self, now: Now, store: &dyn KvRead, event: Event);
 
-    /// Handles a request. [`Effect::AdminReply`] is the answer.
+    /// Handles a request. The reply is an [`Effect::AdminReply`].
     fn ask(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request);
 
-    /// The outcome of a reply; none if the operation certainly never happens.
+    /// Returns the outcome that a reply implies, or `None` if the operation certainly never happens.
     fn outcome(action: Action, reply: &CommandReply) -> Option<Outcome>;
 
-    /// The effects since the last call, in order.
+    /// Returns the effects since the last call, in order.
     fn effects(&mut self) -> Vec<Effect>;
 
-    /// When the next timer is due.
+    /// Returns when the next timer is due.
     fn next_deadline(&self) -> Option<Duration>;
 
     fn consensus(&self) -> &Consensus;
 
-    /// The services, if there are any.
+    /// Returns the services, if there are any.
     fn services(&self) -> Option<&Operations> {
         None
     }

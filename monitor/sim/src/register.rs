@@ -1,5 +1,5 @@
-//! The smallest service: registers, the monmap and learners, over the consensus half of the core. It is what the
-//! simulator runs to hunt in the consensus alone, at full speed.
+//! A minimal service on top of consensus: registers, the monmap and learners. The simulator uses it to test
+//! consensus alone, at full speed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -22,27 +22,27 @@ use mon_types::monmap::{MonInfo, MonMap};
 use crate::history::{Action, Key, Outcome, Value};
 use crate::process::{Change, Process, Request};
 
-/// Where registers and learners are kept.
+/// Store prefix of registers and learners.
 const PREFIX: &str = "kv";
 const LEARNER: &str = "learner/";
 
-/// `CommandReply::code` of what was surely not done.
+/// `CommandReply::code` of a request that was certainly not applied.
 const REFUSED: i32 = -11;
 
-/// `CommandReply::code` of what was on its way when the quorum ended.
+/// `CommandReply::code` of a request that was in flight when the quorum was lost.
 const UNCERTAIN: i32 = -110;
 
-/// A consensus with registers.
+/// Consensus with a register service.
 #[derive(Debug, Clone)]
 pub struct Registers {
     consensus: Consensus,
     effects: Effects,
-    /// Writes that wait for the value in flight, and those in it with their answers.
+    /// Writes waiting for the next value, and the writes in the value in flight with their replies.
     waiting: VecDeque<(RequestId, Request)>,
     in_flight: Vec<(RequestId, CommandReply)>,
     proposed: bool,
     reads: BTreeMap<ReadId, Vec<(RequestId, Key)>>,
-    /// The committed monmap as it was read last, and its bytes: it is looked at with every value, and seldom changes.
+    /// Cache of the committed monmap and its bytes. It is read after every commit and rarely changes.
     map: Option<(Bytes, MonMap)>,
     halted: bool,
 }
@@ -192,7 +192,7 @@ impl Registers {
     fn agreed(&mut self, cx: &mut Cx<'_>, outcome: Agreed) -> Result<(), Halt> {
         match outcome {
             Agreed::QuorumFormed(_) | Agreed::QuorumLost => {
-                // What was in flight may be chosen later or never. What waited was not done.
+                // Writes in flight may be chosen later or never. Waiting writes were not applied.
                 self.proposed = false;
                 for (id, _) in self.in_flight.drain(..) {
                     reply(cx, id, CommandReply { code: UNCERTAIN, ..CommandReply::default() });
@@ -224,13 +224,13 @@ impl Registers {
         Ok(())
     }
 
-    /// All that waits, as one value. A swap sees what was written before it in the same value.
+    /// Batches all waiting writes into one value. A swap sees earlier writes in the same value.
     fn prepare(&mut self, store: &dyn KvRead) -> Result<Transaction, Halt> {
         let mut value = Transaction::new();
         let mut written: BTreeMap<Key, Bytes> = BTreeMap::new();
         let mut map_changed = false;
         if store.read_u64("monmap", "last_committed")?.is_none_or(|last| last == 0) {
-            // The first value of a cluster puts the map of mkfs into force.
+            // The first value of a cluster commits the monmap from mkfs.
             put_map(&mut value, &MonMap { epoch: MapEpoch(1), ..self.consensus.monmap().clone() });
         }
         for (id, request) in std::mem::take(&mut self.waiting) {
@@ -270,7 +270,7 @@ impl Registers {
 
     fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         if cx.store.read("mon_sync", "in_sync")?.is_some() {
-            // Half copied: it may name a map that is not there yet.
+            // A half-synced store may refer to a monmap that has not been copied yet.
             return Ok(());
         }
         let Some((key, bytes)) = stored_bytes(cx.store)? else { return Ok(()) };
@@ -290,7 +290,7 @@ impl Registers {
     }
 }
 
-/// Whether the change makes sense, and if so puts it into the value.
+/// Adds a membership change to the value if it is valid. Returns whether the monmap changed.
 fn change_members(value: &mut Transaction, store: &dyn KvRead, change: Change) -> Result<bool, StoreError> {
     let Some(mut map) = stored_map(store)? else { return Ok(false) };
     let changed = match change {
@@ -320,14 +320,14 @@ fn change_members(value: &mut Transaction, store: &dyn KvRead, change: Change) -
     Ok(changed)
 }
 
-/// Puts a map into a value.
+/// Adds a monmap to a value.
 pub(crate) fn put_map(value: &mut Transaction, map: &MonMap) {
     value.put("monmap", map.epoch.to_string(), map.to_bytes());
     value.put_u64("monmap", "last_committed", u64::from(map.epoch.0));
     value.put_u64("monmap", "first_committed", 1);
 }
 
-/// The committed map.
+/// Returns the committed monmap.
 ///
 /// # Errors
 /// When the store is damaged.
@@ -365,6 +365,6 @@ fn reply(cx: &mut Cx<'_>, request: RequestId, reply: CommandReply) {
 }
 
 fn refuse(cx: &mut Cx<'_>, request: RequestId) {
-    cx.out.log(Level::Debug, "refused a request: no quorum, or not its leader");
+    cx.out.log(Level::Debug, "rejected a request: no quorum, or not its leader");
     reply(cx, request, CommandReply { code: REFUSED, ..CommandReply::default() });
 }

@@ -30,7 +30,7 @@ pub struct Report {
     pub faults_drawn: u64,
     /// The trace's hash.
     pub hash: u64,
-    /// The broken invariant, if there is one.
+    /// The violated invariant, if any.
     pub violation: Option<Violation>,
     pub lines: Vec<String>,
 }
@@ -58,7 +58,7 @@ pub fn run<P: Process>(plan: Plan, readable: bool) -> Report {
     }
 }
 
-/// Returns the number of registers that could not be decided.
+/// Runs the world to the end and checks its history. Returns the number of registers that could not be decided.
 fn live<P: Process>(world: &mut World<P>) -> usize {
     while world.events < world.plan.events && world.violation.is_none() && world.now < LONGEST {
         if !world.step() {
@@ -87,10 +87,10 @@ thread_local! {
     static PANIC: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// Keeps panics for the report, with their place, instead of printing them.
+/// Captures panics for the report, with their location, instead of printing them.
 pub fn keep_panics() {
     std::panic::set_hook(Box::new(|info| PANIC.set(info.to_string())));
 }
 
-/// A run ends if nothing happens for so long, in simulated time.
+/// Maximum simulated duration of a run's fault phase.
 const LONGEST: Duration = Duration::from_secs(3600);

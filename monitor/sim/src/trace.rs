@@ -1,4 +1,4 @@
-//! What happened, as a hash for comparing runs and as text for reading one.
+//! The trace of a run: a hash for comparing runs, and optionally text for reading.
 
 use std::time::Duration;
 
@@ -10,19 +10,19 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// A record that keeps only the hash, or text too.
+    /// Creates a trace that keeps the hash and, if `readable`, the text.
     #[must_use]
     pub fn new(readable: bool) -> Self {
         Self { hash: 0xcbf2_9ce4_8422_2325, lines: readable.then(Vec::new) }
     }
 
-    /// The hash of everything so far. Equal runs have equal ones.
+    /// Returns the hash of everything so far. Equal runs have equal hashes.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// The text so far.
+    /// Returns the text so far.
     #[must_use]
     pub fn lines(&self) -> &[String] {
         self.lines.as_deref().unwrap_or_default()
@@ -50,7 +50,7 @@ impl Trace {
         self.mix(bytes.len() as u64);
     }
 
-    /// Adds a line of text, made only if somebody reads it.
+    /// Adds a line of text, which is built only if the trace is readable.
     pub fn line(&mut self, at: Duration, text: impl FnOnce() -> String) {
         if let Some(lines) = &mut self.lines {
             lines.push(format!("{:>12.6} {}", at.as_secs_f64(), text()));

@@ -1,8 +1,8 @@
-//! Users: clients with a session to one monitor at a time, and with caps. They log in, send commands, subscribe,
-//! disconnect, and return through another monitor. They send open requests again with the same numbers where the
-//! protocol promises that this is safe. Everything that they receive is checked at once: answers match requests and
-//! come once ([`answer`]), subscriptions start fresh and have no gaps ([`stream`]), and nobody gets more than the caps
-//! allow ([`caps_profile`]).
+//! Users: clients with caps and a session to one monitor at a time. They log in, send commands, subscribe,
+//! disconnect, and reconnect to another monitor. They resend open requests with the same tids where the protocol
+//! guarantees that this is safe. Everything that they receive is checked at once: replies match requests and arrive
+//! once ([`answer`]), subscriptions start up to date and have no gaps ([`stream`]), and no user gets more than its
+//! caps allow ([`caps_profile`]).
 
 pub mod answer;
 pub mod caps_profile;
@@ -27,7 +27,7 @@ use caps_profile::CapsProfile;
 use stream::Stream;
 use user_op::{Repeats, UserOp};
 
-/// All users, and their common knowledge.
+/// All users, and their shared state.
 #[derive(Debug, Default)]
 pub struct Users {
     pub list: Vec<User>,
@@ -36,17 +36,17 @@ pub struct Users {
     next_tid: u64,
     /// The highest epoch of the monmap that a user has seen.
     pub map_told: u64,
-    /// A version of the config keys that an acknowledged write has at least.
+    /// A lower bound on the config key version of the newest acknowledged write.
     pub kv_acknowledged: u64,
     /// The keys of entities, as users have seen them.
     pub keys: BTreeMap<String, String>,
-    /// Global ids that were given out.
+    /// Global IDs that were assigned.
     pub global_ids: BTreeSet<GlobalId>,
-    /// Config values that were written without the right to.
+    /// Config values that a user tried to write without the caps for it.
     pub forbidden: BTreeSet<Value>,
-    /// Number of checked answers.
+    /// Number of replies checked.
     pub answered: u64,
-    /// Whether monitors recognise a repeated request by its number. Not beside stock monitors.
+    /// Whether monitors recognize a resent request by its tid. False in a quorum with a ceph-mon.
     pub known_again: bool,
 }
 
@@ -54,11 +54,11 @@ pub struct Users {
 pub struct User {
     pub profile: CapsProfile,
     pub number: usize,
-    /// The global id, after the first login.
+    /// The global ID, after the first login.
     pub global_id: Option<GlobalId>,
-    /// Its session.
+    /// The current session.
     pub link: Option<Link>,
-    /// Open requests by number.
+    /// Open requests by tid.
     pub open: BTreeMap<u64, Asked>,
     /// Requests to send again in the next session.
     pub again: VecDeque<Asked>,
@@ -70,7 +70,7 @@ pub struct User {
     pub logged: u64,
     /// The last epoch of the monmap that it has seen.
     pub epoch: u64,
-    /// Rises with each planned turn, so that earlier plans are recognised.
+    /// Incremented for each scheduled turn, so that superseded turns are ignored.
     pub turn: u64,
 }
 
@@ -79,7 +79,7 @@ pub struct User {
 pub struct Link {
     pub session: SessionId,
     pub node: usize,
-    /// Which life of the monitor's process.
+    /// The incarnation of the monitor's process.
     pub life: u64,
     pub since: Duration,
     /// When the last message from the user arrives.
@@ -107,11 +107,11 @@ pub struct Asked {
 }
 
 impl Users {
-    /// Makes users with random caps.
+    /// Creates users with random caps.
     pub fn new(count: usize, rng: &mut ChaCha8Rng) -> Self {
         let mut users = Self::default();
         for number in 0..count {
-            // The first has full rights, so that every run has all kinds of operations.
+            // The first user has full caps, so that every run has all kinds of operations.
             let profile = if number == 0 {
                 CapsProfile::Admin
             } else {
@@ -134,7 +134,7 @@ impl Users {
         users
     }
 
-    /// The user of a session, if it still exists.
+    /// Returns the user of a session, if the session still exists.
     #[must_use]
     pub fn owner(&self, session: SessionId) -> Option<usize> {
         self.by_session.get(&session).copied()
@@ -149,7 +149,8 @@ impl Users {
         session
     }
 
-    /// Disconnects a user. Requests that may be repeated are kept; the others remain open for ever and are returned.
+    /// Disconnects a user. Requests that may be resent are kept. The others are returned, and their outcome stays
+    /// unknown.
     pub fn close(&mut self, user: usize) -> Vec<Asked> {
         let this = &mut self.list[user];
         if let Some(link) = this.link.take() {
@@ -164,8 +165,8 @@ impl Users {
         forgotten.into_iter().chain(lost).collect()
     }
 
-    /// Monitors will not recognise a user's repeated requests. Those for which that matters are returned, and remain
-    /// open for ever.
+    /// Records that monitors will not recognize a user's resent requests. Returns those that are then unsafe to
+    /// resend, whose outcome stays unknown.
     pub fn lose_track(&mut self, user: usize) -> Vec<Asked> {
         let again = &mut self.list[user].again;
         let safe = |asked: &Asked| asked.op.repeats() == Repeats::Always;
@@ -174,7 +175,7 @@ impl Users {
         lost
     }
 
-    /// A new number for a request.
+    /// Returns a new tid.
     pub fn tid(&mut self) -> u64 {
         self.next_tid += 1;
         self.next_tid
@@ -187,7 +188,7 @@ impl User {
         EntityName::new(EntityType::Client, format!("user{}", self.number))
     }
 
-    /// The result of the handshake.
+    /// Returns the client info that the handshake would produce.
     #[must_use]
     pub fn info(&self) -> ClientInfo {
         let socket: std::net::SocketAddr = ([10, 1, 0, self.number as u8], 40_000).into();

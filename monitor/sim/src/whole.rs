@@ -46,10 +46,10 @@ impl Process for Monitor {
     fn outcome(action: Action, reply: &CommandReply) -> Option<Outcome> {
         match (action, reply.code) {
             (Action::Read, 0) => held(&reply.output).map(|(held, _)| Outcome::Held(held)),
-            // A read without an answer means nothing for the history.
+            // A failed read does not affect the history.
             (Action::Read, _) => None,
             (Action::Write(_) | Action::Remove, 0) => Some(Outcome::Written),
-            // A write that was given up may have happened.
+            // A write that failed or timed out may still have happened.
             (Action::Write(_) | Action::Remove | Action::Swap(..), _) => Some(Outcome::Unknown),
         }
     }
@@ -71,7 +71,7 @@ impl Process for Monitor {
     }
 }
 
-/// The commands for a request.
+/// Returns the commands for a request.
 fn commands(request: &Request) -> Vec<AdminCommand> {
     let monitor = |command: Json| AdminCommand::Monitor {
         command: command.to_string(),
@@ -117,7 +117,8 @@ fn commands(request: &Request) -> Vec<AdminCommand> {
     }
 }
 
-/// The key of a register. One key is a prefix of all others, to tell matching a key from matching a prefix.
+/// Returns the key of a register. One key is a prefix of all others, to distinguish key matches from prefix
+/// matches.
 #[must_use]
 pub fn register(key: Key) -> String {
     match key.0 {
@@ -126,7 +127,7 @@ pub fn register(key: Key) -> String {
     }
 }
 
-/// The command for an operation on a register. A swap has the expected revision.
+/// Returns the command for a register operation. A swap carries the expected revision.
 #[must_use]
 pub fn kv_command(key: Key, action: Action, revision: u64) -> Json {
     let key = register(key);
@@ -141,7 +142,7 @@ pub fn kv_command(key: Key, action: Action, revision: u64) -> Json {
     }
 }
 
-/// A register's value as it is stored.
+/// Returns a register's value as it is stored.
 #[must_use]
 pub fn text(value: Value) -> String {
     value.0.to_string()

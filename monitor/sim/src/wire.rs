@@ -1,12 +1,12 @@
-//! The network of the wire mode: the daemon's sessions between monitors, over byte streams that are cut into pieces,
+//! The network of the wire mode: the daemon's sessions between monitors, over byte streams that are fragmented,
 //! delayed and broken. [`crate::world`] moves the bytes.
 //!
 //! ```text
 //!   core a -- Effect::Send --> Session(a, b) -- frames --> Line -- chunks, late, cut short --> Session(b, a) --> core b
 //! ```
 //!
-//! Every message has a number in its data part, which the receiver removes again. So the simulator sees that messages
-//! arrive in order, once, and without a gap unless a session was replaced in between.
+//! Every message gets a sequence number in its data part, which the receiver removes. This lets the simulator check
+//! that messages arrive in order, once, and without a gap unless a session was replaced in between.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub struct Line {
     pub ends: [End; 2],
     /// When the last chunk for each end arrives.
     pub arrival: [Duration; 2],
-    /// Bytes on their way to each end, in order. The agenda has only the arrival of the next ones.
+    /// Bytes in flight to each end, in order. The event queue holds only their arrival times.
     pub flow: [VecDeque<Chunk>; 2],
     /// Number of arrivals that a cut link holds, for each end.
     pub held: [u32; 2],
@@ -69,13 +69,13 @@ pub struct Line {
 pub struct Peer {
     pub session: Session,
     pub line: Option<u64>,
-    /// The number of its attempt to connect, and then of the connection.
+    /// The ID of the current connection attempt, which becomes the ID of the connection.
     pub call: Option<u64>,
     /// Whether the process wants to stay connected.
     pub kept: bool,
     /// Failed attempts since it was last connected.
     pub failures: u32,
-    /// The earliest timer on the agenda, in the world's time.
+    /// The earliest scheduled timer, in simulated time.
     pub timer: Option<Duration>,
 }
 
@@ -93,7 +93,7 @@ pub struct Wire {
     pub mode: Mode,
     /// Sessions, by process and peer.
     pub peers: BTreeMap<Link, Peer>,
-    /// Lines, by number.
+    /// Connections by ID.
     pub lines: BTreeMap<u64, Line>,
     next: u64,
     global_seqs: BTreeMap<usize, GlobalSeq>,
@@ -102,7 +102,7 @@ pub struct Wire {
 }
 
 impl Wire {
-    /// A network without sessions.
+    /// Creates a network without sessions.
     #[must_use]
     pub fn new(mode: Mode) -> Self {
         Self {
@@ -116,13 +116,14 @@ impl Wire {
         }
     }
 
-    /// A number for an attempt or a line.
+    /// Returns a new ID for a connection attempt.
     pub fn number(&mut self) -> u64 {
         self.next += 1;
         self.next
     }
 
-    /// A process's session with another; `wall_ms` is what the process read on its wall clock when it first asks.
+    /// Returns a process's session with a peer, creating it if needed. `wall_ms` seeds the process's global
+    /// sequence on first use.
     pub fn peer(&mut self, node: usize, peer: usize, wall_ms: u64) -> &mut Peer {
         let global_seq =
             self.global_seqs.entry(node).or_insert_with(|| GlobalSeq::starting_at(wall_ms)).clone();
@@ -146,7 +147,7 @@ impl Wire {
         })
     }
 
-    /// A new connection between two processes.
+    /// Creates a connection between two processes.
     pub fn connect(&mut self, number: u64, from: usize, to: usize, now: [Duration; 2], at: Duration) {
         let end = |side, remote, now| {
             let remote = node::addrs(remote).0.first().copied().unwrap_or_default();
@@ -172,14 +173,14 @@ impl Wire {
         self.between(a, b).iter().any(|number| self.lines.get(number).is_some_and(stands))
     }
 
-    /// The lines between two.
+    /// Returns the IDs of the connections between two processes.
     #[must_use]
     pub fn between(&self, a: usize, b: usize) -> Vec<u64> {
         let lines = self.lines.iter();
         lines.filter(|(_, l)| l.nodes == [a, b] || l.nodes == [b, a]).map(|(number, _)| *number).collect()
     }
 
-    /// Puts its number on a message.
+    /// Appends the link's next sequence number to a message.
     pub fn stamp(&mut self, link: Link, mut raw: RawMessage) -> RawMessage {
         let number = self.said.entry(link).or_default();
         *number += 1;
@@ -189,15 +190,15 @@ impl Wire {
         raw
     }
 
-    /// A session is connected; `resumed` if it continues an earlier one.
+    /// Records that a session has connected. `resumed` means that it continues an earlier one.
     pub fn opened(&mut self, link: Link, resumed: bool) {
         self.heard.entry(link).or_default().stands &= resumed;
     }
 
-    /// Takes the number off a message that came over `link` and looks at it.
+    /// Removes and checks the sequence number of a message received over `link`.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// When the number is missing, repeated or out of order.
     pub fn take_stamp(&mut self, link: Link, mut raw: RawMessage) -> Result<RawMessage, String> {
         let split = raw.data.len().checked_sub(8).ok_or("a message lost its end")?;
         let number = raw.data.split_off(split);
@@ -213,7 +214,7 @@ impl Wire {
         Ok(raw)
     }
 
-    /// A process has ended, with its sessions.
+    /// Drops the sessions of a process that has exited.
     pub fn forget(&mut self, node: usize) {
         self.peers.retain(|(whose, _), _| *whose != node);
         self.heard.retain(|(_, whose), _| *whose != node);
@@ -224,16 +225,16 @@ impl Wire {
 /// Result of a step of a handshake.
 #[derive(Debug)]
 pub enum Step {
-    /// It waits for the other side.
+    /// Waiting for the other side.
     Idle,
     Failed,
-    /// Both sides have proven themselves.
+    /// Both sides are authenticated.
     Authenticated,
-    /// The connecting side has named its session.
+    /// The connecting side has identified its session.
     Ident(SessionFrame),
 }
 
-/// One step of a handshake in which both sides trust each other. Proofs are tested in `monitor/cephx`.
+/// Runs one step of a handshake in which both sides trust each other. Authentication is tested in `monitor/cephx`.
 pub fn step(connection: &mut Connection, mode: Mode) -> Step {
     loop {
         let Ok(event) = connection.poll_event() else { return Step::Failed };

@@ -1,7 +1,7 @@
 //! The simulated world: machines, network, disks, clients and time. It handles one event after the other.
 //!
-//! A run depends only on its plan. After every event of a process the invariants are checked; the first broken one ends
-//! the run.
+//! A run depends only on its plan. The invariants are checked after every event of a process, and the first
+//! violation ends the run.
 
 mod ambush;
 mod asking;
@@ -65,13 +65,13 @@ pub struct World<P> {
     pub clients: Clients,
     pub users: Users,
     daemons: daemons::Daemons,
-    /// What happened.
+    /// The trace of the run.
     pub trace: Trace,
     /// Number of faults by kind.
     pub faults: BTreeMap<Class, u64>,
     pub faults_drawn: u64,
     pub invariants: Invariants,
-    /// The first broken invariant.
+    /// The first violation.
     pub violation: Option<Violation>,
     net: Net,
     /// Sessions and frames, in wire mode.
@@ -80,7 +80,7 @@ pub struct World<P> {
     agenda: Agenda<SimEvent>,
     next_request: u64,
     calm: bool,
-    /// The command check that waits for its answer.
+    /// The command check that is waiting for its reply.
     command_checks: command_checks::CommandCheck,
     /// When a change of the monmap was last requested.
     changed_at: Duration,
@@ -91,7 +91,7 @@ pub struct World<P> {
 const EVENTS_PER_SECOND_MAX: u64 = 40_000;
 
 impl<P: Process> World<P> {
-    /// A world in which all planned monitors run.
+    /// Creates a world and starts all planned monitors.
     #[must_use]
     pub fn new(plan: Plan, readable: bool) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(plan.seed ^ 0x0077_6f72_6c64);
@@ -144,7 +144,7 @@ impl<P: Process> World<P> {
         world
     }
 
-    /// The machine whose process leads and can commit, if there is one.
+    /// Returns the live leader with the highest epoch, if any.
     #[must_use]
     pub fn leader(&self) -> Option<usize> {
         let leads = |node: &Node<P>| {
@@ -231,7 +231,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Gives an event to a process, and carries out its effects.
+    /// Delivers an event to a process, and applies its effects.
     fn feed(&mut self, node: usize, event: Event) {
         let machine = &mut self.nodes[node];
         let Some(process) = &mut machine.process else { return };
@@ -243,7 +243,7 @@ impl<P: Process> World<P> {
         self.turn(node, |driver| driver.feed(event));
     }
 
-    /// A process stops by itself.
+    /// Handles a process that has halted by itself.
     fn halted(&mut self, node: usize, halt: Halt) {
         self.trace.line(self.now, || format!("{} stops: {halt}", name(node)));
         match halt {
@@ -252,7 +252,7 @@ impl<P: Process> World<P> {
                 if self.nodes[node].may_stay(self.now) {
                     self.check(|invariants, nodes| invariants.left_early(nodes, node));
                 }
-                // A real one would have to be wiped, and get another name.
+                // A real monitor would have to be wiped and get another name.
                 self.nodes[node].gone = true;
             }
             Halt::StoreDamaged(_)
@@ -260,13 +260,13 @@ impl<P: Process> World<P> {
             | Halt::ReleaseMismatch(_)
             | Halt::AddressOfAnother { .. }
             | Halt::Invariant(_) => {
-                self.violate("halt", format!("{} gave up: {halt}", name(node)));
+                self.violate("halt", format!("{} halted: {halt}", name(node)));
             }
         }
         self.end(node, false);
     }
 
-    /// Detects processes that keep each other busy without need, by events per simulated second.
+    /// Detects message storms by counting events per simulated second.
     fn note_storm(&mut self) {
         let second = self.now.as_secs();
         if self.second != second {
@@ -336,9 +336,10 @@ mod tests {
     use super::*;
     use crate::Registers;
 
-    /// An exit that arrived after the enter that takes it back left a monitor out for good (seed 434).
+    /// Regression: a `quorum exit` that arrived after the later `quorum enter` left a monitor out permanently (seed
+    /// 434).
     #[test]
-    fn orders_arrive_as_they_were_given() {
+    fn commands_arrive_in_the_order_sent() {
         let mut world = World::<Registers>::new(Plan::from_seed(434, 10), false);
         let given: Vec<u64> = (0..20)
             .flat_map(|_| [ConsensusCommand::QuorumExit, ConsensusCommand::QuorumEnter])

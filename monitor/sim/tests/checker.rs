@@ -1,4 +1,4 @@
-//! The history checker against another implementation, on small histories drawn at random.
+//! Compares the history checker with another implementation, on small random histories.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::time::Duration;
@@ -20,7 +20,7 @@ enum Told {
 }
 
 impl SequentialSpec for Register {
-    /// With whether a swap that fails does not tell what it found.
+    /// The action, and whether a failed swap omits the value that it found.
     type Op = (Action, bool);
     type Ret = Told;
 
@@ -47,7 +47,8 @@ impl SequentialSpec for Register {
     }
 }
 
-/// A few operations of a few clients, each client one at a time, with answers that are plausible but not more.
+/// Generates a few sequential operations for each of a few clients, with results that are plausible but not always
+/// valid.
 fn draw(rng: &mut ChaCha8Rng) -> Vec<Operation> {
     let mut history = Vec::new();
     let values = rng.random_range(1..4u64);
@@ -73,8 +74,8 @@ fn draw(rng: &mut ChaCha8Rng) -> Vec<Operation> {
                 Action::Write(_) | Action::Remove => Outcome::Written,
                 Action::Swap(..) if rng.random_bool(0.4) => Outcome::Differed,
                 Action::Read | Action::Swap(..) => {
-                    let told = if rng.random_bool(0.3) { None } else { held };
-                    Outcome::Held(told)
+                    let returned = if rng.random_bool(0.3) { None } else { held };
+                    Outcome::Held(returned)
                 }
             };
             let ms = Duration::from_millis;
@@ -110,13 +111,13 @@ fn other_says(history: &[Operation]) -> bool {
             tester.on_invoke(operation.client, (operation.action, quiet)).unwrap();
             continue;
         }
-        let told = match operation.outcome {
+        let returned = match operation.outcome {
             Outcome::Written => Told::Written,
             Outcome::Differed => Told::Differed,
             Outcome::Held(held) => Told::Held(held),
             Outcome::Unknown => unreachable!("unknown outcomes have no return"),
         };
-        tester.on_return(operation.client, told).unwrap();
+        tester.on_return(operation.client, returned).unwrap();
     }
     tester.is_consistent()
 }
@@ -133,5 +134,5 @@ fn two_checkers_agree() {
         assert_eq!(ours.is_ok(), theirs, "round {round}: {history:#?}");
         good += u32::from(theirs);
     }
-    assert!((2_000..18_000).contains(&good), "{good} of 20,000 were good: too few of one kind to tell much");
+    assert!((2_000..18_000).contains(&good), "{good} of 20,000 were good: too few of one kind for a meaningful test");
 }

@@ -1,4 +1,4 @@
-//! The model's smallest scenarios, completely. The larger ones are run by `cargo xtask model` and the gate.
+//! Explores the model's smallest scenarios completely. The larger ones are run by `cargo xtask model` and the gate.
 
 use mon_sim::model::{Budget, Found, Reduction, Scenario, Search, Start, Verdict};
 
@@ -30,7 +30,7 @@ fn a_reduced_search_is_complete_with_fewer_states() {
         assert_eq!(all.verdict, Verdict::Complete, "{all:?}");
         assert_eq!(reduced.verdict, Verdict::Complete, "{reduced:?}");
         assert!(reduced.states < all.states, "{reduced:?} {all:?}");
-        // Nothing that can happen to a member is left out, only orders of what happens to several.
+        // The reduction skips no event of any member, only interleavings between members.
         assert_eq!((reduced.members, reduced.asked), (all.members, all.asked));
     }
 }

@@ -1,9 +1,10 @@
-//! A few runs with everything on, in a build like any other. The gate runs many more (`xtask/src/sim.rs`).
+//! A few simulator runs with everything enabled, in an ordinary build. The gate runs many more
+//! (`xtask/src/sim.rs`).
 
 use mon_sim::run::run;
 use mon_sim::{Plan, Registers};
 
-/// So many events per run, before it comes to rest.
+/// Number of events per run before the faults end.
 const EVENTS: u64 = 5_000;
 
 #[test]

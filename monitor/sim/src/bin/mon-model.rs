@@ -1,4 +1,4 @@
-//! The model from the command line: how many states, and that none is broken.
+//! Command line of the model checker: explores each scenario and reports state counts and violations.
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -9,21 +9,21 @@ use mon_core::bug::Bug;
 use mon_sim::model::{Reduction, Scenario, Search, Verdict};
 
 #[derive(Parser)]
-#[command(name = "cargo xtask model", about = "The core driven exhaustively: three members, small budgets")]
+#[command(name = "cargo xtask model", about = "Model-check the consensus core with three members and small fault budgets")]
 struct Arguments {
-    /// States per scenario, at most.
+    /// Maximum number of states per scenario.
     #[arg(long, default_value_t = 1_500_000)]
     states: usize,
-    /// Only these scenarios.
+    /// Run only this scenario. May be repeated.
     #[arg(long)]
     scenario: Vec<String>,
-    /// Every order of everything, also of steps that commute.
+    /// Disable partial-order reduction: explore every order of steps, even of steps that commute.
     #[arg(long)]
     unreduced: bool,
-    /// How many scenarios are gone through at the same time.
+    /// Number of scenarios to explore in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// A planted bug, which must then be found.
+    /// Enable this planted bug. The run then succeeds only if the bug is found.
     #[arg(long)]
     bug: Option<String>,
 }
@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         Some(wanted) => match Bug::ALL.iter().find(|bug| format!("{bug:?}") == *wanted) {
             Some(bug) => Some(*bug),
             None => {
-                eprintln!("no planted bug is called {wanted}: see monitor/core/src/bug.rs");
+                eprintln!("unknown planted bug {wanted}: see monitor/core/src/bug.rs");
                 return ExitCode::FAILURE;
             }
         },
@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     if broken.into_inner() == bug.is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Whether something does not hold.
+/// Explores a scenario and prints the result. Returns whether an invariant was violated.
 fn explore(search: Search, scenario: &Scenario, bug: Option<Bug>) -> bool {
     let start = Instant::now();
     plant(None);
@@ -72,8 +72,8 @@ fn explore(search: Search, scenario: &Scenario, bug: Option<Bug>) -> bool {
         scenario.name, found.states, found.steps, found.depth, found.members, found.asked,
     );
     text += &match &found.verdict {
-        Verdict::Complete => "all of them, nothing broken".to_owned(),
-        Verdict::Bounded => "nothing broken so far; there are more".to_owned(),
+        Verdict::Complete => "all states explored, no violation".to_owned(),
+        Verdict::Bounded => "state limit reached, no violation".to_owned(),
         Verdict::Broken { why, .. } => format!("BROKEN: {why}"),
     };
     if let Verdict::Broken { way, .. } = &found.verdict {

@@ -1,4 +1,5 @@
-//! The administrator: sets the cluster up, keeps changing it, and in the end undoes what keeps it from serving.
+//! The simulated administrator: sets up the cluster, keeps changing it, and finally repairs what keeps it from
+//! serving.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,12 +20,12 @@ const FILE_SYSTEMS: [&str; 2] = ["f", "g"];
 
 #[derive(Debug)]
 pub(super) struct Administrator {
-    /// Steps that must succeed. The commands of a step are sent together, when those of the one before are answered.
+    /// Steps that must succeed. A step's commands are sent together, once those of the previous step have replies.
     setup: VecDeque<Vec<Value>>,
-    /// Unanswered commands by their numbers. Each new session gets them again.
+    /// Commands without a reply, by tid. They are resent in each new session.
     open: BTreeMap<u64, Value>,
     last_tid: u64,
-    /// The pools that it has made and not deleted, besides those of file systems. No name is used twice.
+    /// Pools created and not yet deleted, excluding those of file systems. No name is reused.
     pools: VecDeque<String>,
 }
 
@@ -56,11 +57,11 @@ impl Program for Administrator {
 
     fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
         let Message::MonCommandAck(ack) = envelope.message else {
-            return Err(format!("{} was not asked for", envelope.message.name()));
+            return Err(format!("{} was not requested", envelope.message.name()));
         };
         let Some(command) = self.open.remove(&envelope.tid) else { return Ok(()) };
         if ack.code != 0 && !self.setup.is_empty() {
-            return Err(format!("{command} is refused: {}", ack.message));
+            return Err(format!("{command} was rejected: {}", ack.message));
         }
         if self.open.is_empty() && self.setup.pop_front().is_some() {
             self.tick(turn);
@@ -74,7 +75,7 @@ impl Program for Administrator {
         }
         let mut pools = maps.osdmap().into_iter().flat_map(|map| map.pools.iter());
         if let Some((id, _)) = pools.find(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
-            return Some(format!("waits for the groups of pool {id}"));
+            return Some(format!("waits for the PGs of pool {id}"));
         }
         maps.fsmap().into_iter().flat_map(|map| map.filesystems.values()).find_map(|fs| {
             let fs = &fs.mds_map;
@@ -112,7 +113,7 @@ impl Administrator {
             0..3 => {
                 let name = format!("p{}", self.last_tid);
                 self.pools.push_back(name.clone());
-                // Twice, as two scripts would that need the same pool.
+                // Sent twice, as by two scripts that need the same pool.
                 return vec![create_pool(&name); 2];
             }
             3..6 => return self.pools.pop_front().iter().map(|name| delete_pool(name)).collect(),
@@ -128,7 +129,7 @@ impl Administrator {
     }
 }
 
-/// What only a person can undo.
+/// Returns the commands that repair what only an administrator can repair.
 fn repairs(maps: &DaemonMaps) -> Vec<Value> {
     let out = maps.osdmap().into_iter().flat_map(|map| map.existing()).filter(|(_, osd)| !osd.is_in());
     let mut commands: Vec<_> =
@@ -138,7 +139,7 @@ fn repairs(maps: &DaemonMaps) -> Vec<Value> {
         let repaired = |rank| json!({"prefix": "mds repaired", "role": format!("{name}:{rank}")});
         commands.extend(fs.damaged.iter().map(repaired));
         commands.extend((!fs.is_joinable()).then(|| set(name, "joinable", true)));
-        // A daemon that follows a rank takes no other, and all may be needed.
+        // A standby-replay daemon takes no other rank, and all daemons may be needed.
         let is_followed = fs.up.keys().any(|rank| fs.follower(*rank).is_some());
         commands.extend(is_followed.then(|| set(name, "allow_standby_replay", false)));
     }

@@ -1,4 +1,4 @@
-//! A manager: sends beacons, serves when the map says so, and starts again when it was replaced.
+//! A simulated manager: sends beacons, becomes active when the mgrmap says so, and restarts when it is replaced.
 
 use mon_core::event::ClientInfo;
 use mon_types::encode::Decode;
@@ -12,7 +12,7 @@ use crate::node::fsid;
 
 #[derive(Debug, Default)]
 pub(super) struct Manager {
-    /// The first epoch that it does not have.
+    /// The first mgrmap epoch not yet received.
     next: u32,
     is_active: bool,
 }
@@ -35,10 +35,10 @@ impl Program for Manager {
     }
 
     fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
-        let Message::MgrMap(told) = envelope.message else {
-            return Err(format!("{} was not asked for", envelope.message.name()));
+        let Message::MgrMap(message) = envelope.message else {
+            return Err(format!("{} was not requested", envelope.message.name()));
         };
-        let map = MgrMap::from_bytes(&told.map.0).map_err(|error| error.to_string())?;
+        let map = MgrMap::from_bytes(&message.map.0).map_err(|error| error.to_string())?;
         if map.epoch.0 == u32::MAX {
             turn.exits = true;
             return if self.is_active { Ok(()) } else { Err("is told to restart as a standby".into()) };

@@ -1,4 +1,5 @@
-//! A metadata server: stands by, takes a rank through its states, and starts again when it is no longer in the map.
+//! A simulated MDS: starts as a standby, takes a rank through its states, and restarts when it is removed from the
+//! map.
 
 use mon_core::event::ClientInfo;
 use mon_types::encode::Decode;
@@ -15,11 +16,11 @@ use crate::node::fsid;
 
 #[derive(Debug)]
 pub(super) struct MetadataServer {
-    /// The newest map that it has.
+    /// The newest mdsmap epoch received.
     epoch: MapEpoch,
-    /// What that map says of it.
+    /// This daemon's state in that map.
     state: MdsState,
-    /// What its beacons ask for.
+    /// The state requested in its beacons.
     wanted: MdsState,
     seq: u64,
 }
@@ -53,9 +54,9 @@ impl Program for MetadataServer {
 
     fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
         let map = match envelope.message {
-            Message::MdsMap(told) => MdsMap::from_bytes(&told.encoded).map_err(|error| error.to_string())?,
+            Message::MdsMap(message) => MdsMap::from_bytes(&message.encoded).map_err(|error| error.to_string())?,
             Message::MdsBeacon(_) => return Ok(()),
-            other => return Err(format!("{} was not asked for", other.name())),
+            other => return Err(format!("{} was not requested", other.name())),
         };
         if map.epoch <= self.epoch {
             return Ok(());
@@ -69,7 +70,7 @@ impl Program for MetadataServer {
         let committed = turn.maps.fs.get(&map.epoch).and_then(|map| map.daemon(gid));
         if committed.is_none_or(|committed| (committed.state, committed.rank) != (info.state, info.rank)) {
             return Err(format!(
-                "is told to be {}, which fsmap {} does not say",
+                "was sent state {}, which differs from fsmap {}",
                 info.state.name(),
                 map.epoch
             ));
@@ -95,7 +96,7 @@ impl MetadataServer {
         Self { epoch: MapEpoch(0), state: MdsState::BOOT, wanted: MdsState::BOOT, seq: 0 }
     }
 
-    /// What it asks for when the work of its present state is done.
+    /// Returns the state to request once the work of the current state is done.
     fn next_state(&self, turn: &mut Turn<'_>) -> MdsState {
         let is_unlucky = !turn.calm && self.state != MdsState::BOOT && turn.rng.random_bool(0.01);
         match self.state {

@@ -1,4 +1,4 @@
-//! An OSD: boots, follows the map, makes placement groups, and reports others, with or without reason.
+//! A simulated OSD: boots, follows the OSD map, creates PGs, and reports other OSDs as failed, truthfully or not.
 
 use std::collections::BTreeSet;
 
@@ -21,11 +21,11 @@ use crate::node::fsid;
 #[derive(Debug)]
 pub(super) struct Osd {
     id: OsdId,
-    /// The newest map that it has.
+    /// The newest OSD map epoch received.
     epoch: MapEpoch,
-    /// Groups that it has made, of pools that are still being made. Each new session hears of them again.
+    /// PGs that this OSD has created in pools still being created. They are reported again in each new session.
     created: BTreeSet<PgId>,
-    /// A report that is on its way for a long time.
+    /// A failure report that is delayed for a long time.
     late_report: Option<MOSDFailure>,
 }
 
@@ -63,7 +63,7 @@ impl Program for Osd {
 
     fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
         match envelope.message {
-            Message::OsdMap(told) => self.take_maps(turn.maps, &told),
+            Message::OsdMap(message) => self.take_maps(turn.maps, &message),
             Message::OsdPgCreate2(order) => {
                 for pg in order.pgs.keys().map(|shard| shard.pg) {
                     if self.created.insert(pg) {
@@ -72,7 +72,7 @@ impl Program for Osd {
                 }
                 Ok(())
             }
-            other => Err(format!("{} was not asked for", other.name())),
+            other => Err(format!("{} was not requested", other.name())),
         }
     }
 
@@ -125,7 +125,8 @@ impl Osd {
         turn.exits = true;
     }
 
-    /// Says that another does not answer, refuses connections, or answers again. A monitor cannot tell whether it is true.
+    /// Reports another OSD as unresponsive, refusing connections, or alive again. A monitor cannot verify the
+    /// report.
     fn report(&mut self, turn: &mut Turn<'_>, map: &OsdMap) {
         let target = OsdId(turn.rng.random_range(0..OSDS));
         let Some(addrs) = map.addrs(target).filter(|_| target != self.id && map.is_up(target)) else {
@@ -151,18 +152,19 @@ impl Osd {
         }
     }
 
-    /// Maps may come twice, and ahead of the subscription. The subscription itself must leave no gap, which `lacks` shows.
-    fn take_maps(&mut self, maps: &DaemonMaps, told: &MOSDMap) -> Finding {
-        for (epoch, bytes) in &told.incremental_maps {
+    /// Handles OSD maps. They may arrive twice, and ahead of the subscription. The subscription itself must leave
+    /// no gap, which `waiting_for` checks.
+    fn take_maps(&mut self, maps: &DaemonMaps, message: &MOSDMap) -> Finding {
+        for (epoch, bytes) in &message.incremental_maps {
             let epoch = MapEpoch(*epoch);
             if maps.osd.get(&epoch).is_none_or(|stored| stored.incremental != bytes) {
-                return Err(format!("is sent a step to osdmap {epoch} that was not committed"));
+                return Err(format!("was sent an incremental for osdmap {epoch} that was not committed"));
             }
             if epoch == self.epoch.next() {
                 self.epoch = epoch;
             }
         }
-        for (epoch, bytes) in &told.maps {
+        for (epoch, bytes) in &message.maps {
             let epoch = MapEpoch(*epoch);
             if maps.osd.get(&epoch).is_none_or(|stored| Some(stored.checksum) != OsdMap::full_crc(bytes)) {
                 return Err(format!("is sent an osdmap {epoch} that was not committed"));

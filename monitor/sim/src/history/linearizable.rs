@@ -1,5 +1,5 @@
-//! Searches for an order of one register's operations that explains every answer: the algorithm of Wing and Gong, with
-//! Lowe's memory of failed attempts.
+//! Searches for an order of one register's operations that explains every result. This is the algorithm of Wing and
+//! Gong, with Lowe's memoization of failed attempts.
 //!
 //! Operations are taken from a list of calls and returns, sorted by time. Every operation that was called before the
 //! first remaining return may be next. If an operation's return is reached before it was taken, the last choice was
@@ -26,23 +26,23 @@ pub struct Contradiction {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use]
 pub enum Verdict {
-    /// An order explains every answer.
+    /// An order explains every result.
     Explained,
-    /// The search was given up: too many operations of unknown outcome leave too many orders.
+    /// The search hit its limit: too many operations with unknown outcome allow too many orders.
     Undecided,
 }
 
 /// Searches for an order of one register's operations that starts with an empty register.
 ///
 /// # Errors
-/// When there is none.
+/// When no such order exists.
 pub fn check_key(operations: &[Operation]) -> Result<Verdict, Contradiction> {
     let operations = relevant(operations);
     Search::new(&operations).run(TRIED_MAX)
 }
 
-/// Leaves out operations that cannot matter: reads without an answer, and writes of unknown outcome that nobody saw and
-/// no operation could depend on. Any order with such a write is also valid without it.
+/// Drops operations that cannot matter: reads without a reply, and writes with unknown outcome that no client saw
+/// and no operation could depend on. Any order with such a write is also valid without it.
 fn relevant(operations: &[Operation]) -> Vec<Operation> {
     let seen = seen(operations);
     let emptied = operations.iter().any(|operation| {
@@ -59,9 +59,9 @@ fn relevant(operations: &[Operation]) -> Vec<Operation> {
     operations.iter().copied().filter(matters).collect()
 }
 
-/// Values that a client saw, or that a swap expected.
+/// Returns the values that a client saw or a swap expected.
 fn seen(operations: &[Operation]) -> BTreeSet<Value> {
-    let told = operations.iter().filter_map(|operation| match operation.outcome {
+    let returned = operations.iter().filter_map(|operation| match operation.outcome {
         Outcome::Held(value) => value,
         Outcome::Written | Outcome::Differed | Outcome::Unknown => None,
     });
@@ -69,7 +69,7 @@ fn seen(operations: &[Operation]) -> BTreeSet<Value> {
         Action::Swap(expected, _) => expected,
         Action::Read | Action::Write(_) | Action::Remove => None,
     });
-    told.chain(expected).collect()
+    returned.chain(expected).collect()
 }
 
 /// A call or return in the list.
@@ -85,13 +85,13 @@ struct Entry {
 #[derive(Debug, Clone, Copy)]
 struct Choice {
     call: usize,
-    /// What the register held before.
+    /// The register's value before the operation.
     held: Option<Value>,
-    /// Whether those of unknown outcome had their turn.
+    /// Whether the search had moved on to operations with unknown outcome.
     unknowns: bool,
-    /// What the register held before the operation of unknown outcome that was taken just before.
+    /// The register's value before the preceding operation, if that had an unknown outcome.
     without: Option<Option<Value>>,
-    /// Whether nothing else needs to be tried in its place.
+    /// Whether no alternative to this choice needs to be tried.
     is_free: bool,
 }
 
@@ -99,10 +99,10 @@ struct Search<'a> {
     operations: &'a [Operation],
     /// Entry 0 is the list's head.
     entries: Vec<Entry>,
-    /// Where an operation's return is; none for unknown outcomes.
+    /// Index of each operation's return entry; `None` for unknown outcomes.
     returns: Vec<Option<usize>>,
     returns_left: usize,
-    /// The operation called before that does the same, where nobody can tell the two apart. It goes first.
+    /// For each operation, an indistinguishable one that was called earlier and must be taken first.
     twins: Vec<Option<usize>>,
 }
 
@@ -110,7 +110,7 @@ impl<'a> Search<'a> {
     fn new(operations: &'a [Operation]) -> Self {
         let mut moments = Vec::new();
         for (index, operation) in operations.iter().enumerate() {
-            // At the same time calls come first: such operations overlap.
+            // At equal times calls sort first, so such operations overlap.
             moments.push((operation.invoked, false, index));
             if operation.outcome != Outcome::Unknown {
                 moments.push((operation.returned, true, index));
@@ -141,8 +141,8 @@ impl<'a> Search<'a> {
         let mut held: Option<Value> = None;
         // Operations whose outcome is known come first: few histories need those that may never have happened.
         let mut unknowns = false;
-        // And each of those comes right before what could not be without it: anywhere else it can be left out, or moved
-        // past what only looks.
+        // An operation with unknown outcome is placed only directly before one that depends on it. Anywhere else it
+        // can be dropped, or moved past read-only operations.
         let mut without: Option<Option<Value>> = None;
         let mut at = self.entries[0].next;
         let mut best: Option<Contradiction> = None;
@@ -237,18 +237,18 @@ impl<'a> Search<'a> {
     }
 }
 
-/// How many pairs of operations done and value held are tried, at some hundred bytes each. Contradictions show long
-/// before; a history that this does not decide would take all memory.
+/// Maximum number of memoized (operation set, value) pairs, at a few hundred bytes each. Contradictions appear much
+/// earlier, and a history that is still undecided would use all memory.
 const TRIED_MAX: usize = 1_000_000;
 
-/// What the register holds after an operation; none when the answer does not fit.
+/// Returns the register's value after an operation, or `None` if the result is inconsistent with `held`.
 fn step(held: Option<Value>, operation: &Operation) -> Option<Option<Value>> {
     match (operation.action, operation.outcome) {
-        (Action::Read, Outcome::Held(told)) => (told == held).then_some(held),
+        (Action::Read, Outcome::Held(returned)) => (returned == held).then_some(held),
         (Action::Write(value), Outcome::Written | Outcome::Unknown) => Some(Some(value)),
         (Action::Remove, Outcome::Written | Outcome::Unknown) => Some(None),
         (Action::Swap(expected, _), Outcome::Differed) => (expected != held).then_some(held),
-        (Action::Swap(expected, value), Outcome::Held(told)) if told == held => {
+        (Action::Swap(expected, value), Outcome::Held(returned)) if returned == held => {
             Some(if expected == held { Some(value) } else { held })
         }
         (Action::Swap(expected, value), Outcome::Unknown) => {
@@ -261,17 +261,17 @@ fn step(held: Option<Value>, operation: &Operation) -> Option<Option<Value>> {
     }
 }
 
-/// Whether an operation changed nothing. Where the answer of one fits it may come at once: in every order that explains
-/// the rest it can be moved there.
+/// Whether an operation changed nothing. If its result fits, it can be taken at once: any order that explains the
+/// rest stays valid when it is moved there.
 fn is_look(operation: &Operation) -> bool {
     match (operation.action, operation.outcome) {
         (_, Outcome::Differed) | (Action::Read, Outcome::Held(_)) => true,
-        (Action::Swap(expected, _), Outcome::Held(told)) => expected != told,
+        (Action::Swap(expected, _), Outcome::Held(returned)) => expected != returned,
         _ => false,
     }
 }
 
-/// Whether an operation would have gone otherwise where the register held something else.
+/// Whether an operation would have behaved differently if the register had held `other`.
 fn depends(other: Option<Value>, held: Option<Value>, operation: &Operation) -> bool {
     match step(other, operation) {
         None => true,
@@ -279,8 +279,8 @@ fn depends(other: Option<Value>, held: Option<Value>, operation: &Operation) -> 
     }
 }
 
-/// Of operations with unknown outcomes whose effects nobody saw any order is as good as that of their calls; trying all
-/// of them takes for ever.
+/// Links indistinguishable operations: those with unknown outcome whose effects no client saw. Their call order is
+/// as good as any other, and trying all orders would take too long.
 fn twins(operations: &[Operation]) -> Vec<Option<usize>> {
     let seen = seen(operations);
     let mut calls: Vec<usize> = (0..operations.len()).collect();
@@ -304,8 +304,8 @@ struct Taken {
     held: Vec<bool>,
     /// A random number for each operation.
     marks: Vec<u128>,
-    /// Those of the taken ones together: what was tried remembers this instead of all of them. That two sets of a
-    /// million have the same one is less likely than that the machine errs.
+    /// XOR of the marks of the taken operations, memoized instead of the set. A collision among a million sets is
+    /// less likely than a hardware error.
     sum: u128,
 }
 
@@ -346,13 +346,13 @@ mod tests {
         op(client, Action::Write(Value(value)), (begun, 0), Outcome::Unknown)
     }
 
-    fn read(client: usize, told: u64, span: (u64, u64)) -> Operation {
-        op(client, Action::Read, span, Outcome::Held((told > 0).then_some(Value(told))))
+    fn read(client: usize, returned: u64, span: (u64, u64)) -> Operation {
+        op(client, Action::Read, span, Outcome::Held((returned > 0).then_some(Value(returned))))
     }
 
-    fn swap(client: usize, expected: u64, value: u64, told: u64, span: (u64, u64)) -> Operation {
+    fn swap(client: usize, expected: u64, value: u64, returned: u64, span: (u64, u64)) -> Operation {
         let some = |n: u64| (n > 0).then_some(Value(n));
-        op(client, Action::Swap(some(expected), Value(value)), span, Outcome::Held(some(told)))
+        op(client, Action::Swap(some(expected), Value(value)), span, Outcome::Held(some(returned)))
     }
 
     #[test]
@@ -367,7 +367,7 @@ mod tests {
             &[lost_write(1, 1, 0), write(2, 2, (1, 2)), read(3, 2, (3, 4)), read(3, 1, (5, 6))],
             &[lost_write(1, 1, 0), read(3, 0, (3, 4))],
             &[write(1, 1, (0, 1)), swap(2, 1, 2, 1, (2, 3)), swap(3, 1, 3, 2, (4, 5)), read(1, 2, (6, 7))],
-            // Two that touch overlap.
+            // Two operations whose intervals touch count as overlapping.
             &[write(1, 1, (0, 5)), read(2, 0, (5, 6))],
         ];
         for history in good {
@@ -375,7 +375,7 @@ mod tests {
         }
     }
 
-    /// Found by the other checker: the write was left out because no answer shows its value.
+    /// Found by the other checker: the write was dropped because no result shows its value.
     #[test]
     fn an_unknown_write_that_an_unknown_swap_built_upon_counts() {
         let lost_swap = op(2, Action::Swap(Some(Value(1)), Value(21)), (10, 0), Outcome::Unknown);
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_that_is_given_up_says_so() {
+    fn a_search_that_hits_its_limit_is_undecided() {
         let writes: Vec<Operation> = (1..6).map(|n| lost_write(n as usize, n, 0)).collect();
         let reads = (1..6).rev().zip(1..).map(|(n, at)| read(9, n, (10 * at, 10 * at + 1)));
         let history: Vec<Operation> = writes.into_iter().chain(reads).collect();
@@ -396,13 +396,13 @@ mod tests {
     }
 
     #[test]
-    fn bad_histories_do_not() {
+    fn bad_histories_fail() {
         let bad: &[&[Operation]] = &[
             // A stale read, a value from nowhere, a read that goes back.
             &[write(1, 1, (0, 1)), read(2, 0, (2, 3))],
             &[read(2, 7, (2, 3))],
             &[write(1, 1, (0, 10)), read(2, 1, (1, 2)), read(3, 0, (3, 4))],
-            // A lost update: both swaps say that they found 1.
+            // A lost update: both swaps report that they found 1.
             &[write(1, 1, (0, 1)), swap(2, 1, 2, 1, (2, 5)), swap(3, 1, 3, 1, (2, 5))],
             // An unknown write cannot take effect twice.
             &[
@@ -412,7 +412,7 @@ mod tests {
                 read(2, 2, (5, 6)),
                 read(2, 1, (7, 8)),
             ],
-            // Nor before it was begun.
+            // Nor can it take effect before its call.
             &[read(2, 1, (0, 1)), lost_write(1, 1, 2)],
         ];
         for history in bad {

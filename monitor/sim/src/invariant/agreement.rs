@@ -1,4 +1,4 @@
-//! A version has one value, whoever commits it and whenever.
+//! A version has the same value on every monitor, at all times.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Invariant for Agreement {
             let value = hash(&value);
             let chosen = *self.chosen.entry(version).or_insert(value);
             if chosen != value {
-                return Err(format!("commits another value of version {version} than was chosen before"));
+                return Err(format!("commits a different value for version {version} than was chosen before"));
             }
         }
         Ok(())

@@ -1,8 +1,9 @@
-//! A request is carried out once: commands, membership operations with an id, log entries.
+//! A request is applied once. This covers commands, membership operations with an ID, and log entries.
 //!
-//! Every write has its own value, so the same value twice under a key means the same command twice: [`Twice`]. Beside
-//! stock monitors commands are applied at least once, as in Ceph, and such registers are left out of the history. A
-//! client that repeats a request uses the same numbers for commands and log entries, and the same ids for operations.
+//! Every write has a unique value, so the same value twice under a key means that a command ran twice: [`Twice`].
+//! In a quorum with a ceph-mon, commands are applied at least once, as in Ceph, and such registers are excluded
+//! from the history. A client that retries uses the same tids for commands, sequence numbers for log entries, and
+//! IDs for operations.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +12,13 @@ use mon_types::log::LogEntryKey;
 use super::committed_log::{CommittedLog, CommittedValue};
 use super::{Finding, Invariant};
 
-/// The log service recognises duplicates by its newest entries only. It always has at least so many.
+/// The log service detects duplicates only among its newest entries, of which it keeps at least this many.
 const LOG_MEMORY: u64 = 50;
 
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct AppliedOnce {
-    /// The place of each entry in the log.
+    /// The position of each entry in the log.
     logged: BTreeMap<(String, LogEntryKey), u64>,
     entries: u64,
 }
@@ -43,7 +44,7 @@ impl Invariant for AppliedOnce {
         }
         for entry in chosen.log.iter().flat_map(|(_, entries)| entries) {
             self.entries += 1;
-            // Entries of monitors have numbers of their process, which start again with it.
+            // The sequence numbers of a monitor's own entries restart with its process.
             if !entry.message.starts_with("user ") {
                 continue;
             }

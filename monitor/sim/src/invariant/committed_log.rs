@@ -25,18 +25,18 @@ pub struct CommittedLog {
     pub last: Version,
     /// Versions of the key/value service.
     pub kv: BTreeMap<u64, Delta>,
-    /// For each of them, the value that made it.
+    /// The key/value version that each Paxos value created.
     kv_versions: BTreeMap<Version, u64>,
     /// Monmaps by epoch.
     pub maps: BTreeMap<u64, MonMap>,
     pub daemon_maps: DaemonMaps,
     /// Versions of the cluster log.
     pub log: BTreeMap<u64, Vec<LogEntry>>,
-    /// Membership operations that were done, by their ids.
+    /// IDs of the completed membership operations.
     pub operations: BTreeSet<String>,
-    /// The value that carried out each command, by the command's identity.
+    /// The Paxos version that applied each command, by the command's identity.
     pub done: BTreeMap<String, Version>,
-    /// The version that each service has.
+    /// The current version of each service.
     pub services: BTreeMap<&'static str, u64>,
     /// Config keys that were set to the same value twice.
     pub twice: BTreeSet<String>,
@@ -46,22 +46,22 @@ pub struct CommittedLog {
 /// One committed value, decoded.
 #[derive(Debug, Default)]
 pub struct CommittedValue {
-    /// The value's number.
+    /// The value's Paxos version.
     pub version: Version,
-    /// The last version of each service, as the value says.
+    /// The last version of each service, as written by the value.
     pub services: BTreeMap<&'static str, u64>,
-    /// Its changes of config keys.
+    /// The value's changes to config keys.
     pub kv: Vec<(u64, Delta)>,
-    /// Its monmap.
+    /// The monmaps in the value.
     pub maps: Vec<MonMap>,
     pub daemon_maps: DaemonMaps,
-    /// Its entries of the cluster log.
+    /// The cluster log entries in the value.
     pub log: Vec<(u64, Vec<LogEntry>)>,
-    /// Ids of membership operations whose results it stores.
+    /// IDs of the membership operations whose results the value stores.
     pub operations: Vec<String>,
-    /// Identities of commands whose results it stores.
+    /// Identities of the commands whose results the value stores.
     pub done: Vec<String>,
-    /// The config keys that it writes or removes, not counting what its delta says.
+    /// The config keys that the value writes or removes, independently of its delta.
     pub touched: BTreeSet<String>,
 }
 
@@ -78,7 +78,7 @@ impl CommittedLog {
         for version in self.last.0 + 1..=last.0 {
             let bytes = store.read("paxos", &version.to_string()).map_err(|error| error.to_string())?;
             let Some(bytes) = bytes else {
-                return Err(format!("nobody has shown value {version}, and its first owner lacks it"));
+                return Err(format!("value {version} is missing from the first store that committed it"));
             };
             let value = Transaction::from_bytes(&bytes).map_err(|error| error.to_string())?;
             values.push(CommittedValue::read(Version(version), &value)?);
@@ -107,31 +107,31 @@ impl CommittedLog {
         self.services.extend(chosen.services);
     }
 
-    /// The newest version of the key/value service.
+    /// Returns the newest version of the key/value service.
     #[must_use]
     pub fn kv_last(&self) -> u64 {
         self.kv.last_key_value().map_or(0, |(version, _)| *version)
     }
 
-    /// The newest monmap.
+    /// Returns the newest monmap.
     #[must_use]
     pub fn map(&self) -> Option<&MonMap> {
         self.maps.last_key_value().map(|(_, map)| map)
     }
 
-    /// The newest monmap's epoch.
+    /// Returns the newest monmap's epoch.
     #[must_use]
     pub fn map_epoch(&self) -> u64 {
         self.maps.last_key_value().map_or(0, |(epoch, _)| *epoch)
     }
 
-    /// The changes of config keys in the value that carried out a command; none if it was never carried out.
+    /// Returns the config key changes in the value that applied a command, or `None` if it was never applied.
     #[must_use]
     pub fn changed_by(&self, mark: &str) -> Option<&Delta> {
         self.kv.get(self.kv_versions.get(self.done.get(mark)?)?)
     }
 
-    /// All config keys as of a version of the key/value service.
+    /// Returns all config keys as of a version of the key/value service.
     #[must_use]
     pub fn kv_at(&self, version: u64) -> BTreeMap<String, Bytes> {
         let mut state = BTreeMap::new();
@@ -194,7 +194,7 @@ impl CommittedValue {
         if key == "last_committed"
             && let Some(service) = SERVICES.into_iter().find(|service| *service == prefix)
         {
-            let bytes = value.as_ref().try_into().map_err(|_| format!("{prefix}/{key} is no number"))?;
+            let bytes = value.as_ref().try_into().map_err(|_| format!("{prefix}/{key} is not a number"))?;
             self.services.insert(service, u64::from_le_bytes(bytes));
         }
         Ok(())

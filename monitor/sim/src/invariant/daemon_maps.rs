@@ -1,4 +1,4 @@
-//! The maps of OSDs, managers and file systems in committed values, read from their bytes.
+//! The OSD maps, mgrmaps and FS maps in committed values, decoded from their bytes.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use mon_types::fsmap::FsMap;
 use mon_types::id::MapEpoch;
 use mon_types::mgrmap::MgrMap;
 
-/// The maps of one value, or of all so far. Their keys are the numbers under which they are stored.
+/// The maps of one value, or of all values so far, keyed by the epoch under which they are stored.
 #[derive(Debug, Default)]
 pub struct DaemonMaps {
     pub osd: BTreeMap<MapEpoch, StoredOsdMap>,
     pub fs: BTreeMap<MapEpoch, FsMap>,
-    /// Only the newest.
+    /// The newest mgrmap.
     pub mgr: Option<MgrMap>,
 }
 
@@ -22,20 +22,20 @@ pub struct DaemonMaps {
 #[derive(Debug, Default)]
 pub struct StoredOsdMap {
     pub map: OsdMap,
-    /// Of the whole map's bytes.
+    /// CRC of the encoded full map.
     pub checksum: u32,
-    /// The step from the epoch before.
+    /// The encoded incremental from the previous epoch.
     pub incremental: Bytes,
 }
 
 impl DaemonMaps {
-    /// The newest OSD map.
+    /// Returns the newest OSD map.
     #[must_use]
     pub fn osdmap(&self) -> Option<&OsdMap> {
         self.osd.values().next_back().map(|stored| &stored.map)
     }
 
-    /// The newest map of file systems.
+    /// Returns the newest FS map.
     #[must_use]
     pub fn fsmap(&self) -> Option<&FsMap> {
         self.fs.values().next_back()
@@ -47,7 +47,7 @@ impl DaemonMaps {
         let Ok(epoch) = full.unwrap_or(key).parse().map(MapEpoch) else { return Ok(()) };
         match (prefix, full) {
             ("osdmap", None) => self.osd.entry(epoch).or_default().incremental = value.clone(),
-            // One without its step is an old map that trimming writes again.
+            // A full map without its incremental is an old one that trimming rewrites.
             ("osdmap", Some(_)) => {
                 if let Some(stored) = self.osd.get_mut(&epoch) {
                     stored.map = OsdMap::from_bytes(value)?;

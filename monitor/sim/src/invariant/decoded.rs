@@ -52,7 +52,7 @@ impl Invariant for Decoded {
         }
         let map = stored_map(at.store).map_err(|error| error.to_string())?;
         if let Some(map) = map.filter(|map| map != services.monmap()) {
-            return Err(format!("goes by monmap {}, but stores {}", services.monmap().epoch, map.epoch));
+            return Err(format!("uses monmap {}, but stores {}", services.monmap().epoch, map.epoch));
         }
         let learners = at.store.read("moncluster", "learners").map_err(|error| error.to_string())?;
         let learners: BTreeMap<String, AddrVec> =

@@ -1,4 +1,4 @@
-//! Stores with the same version have the same content, in everything that is agreed on.
+//! Stores at the same version have the same replicated content.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use mon_types::id::Version;
 
 use super::{Disk, Finding, Invariant, Subject};
 
-/// Prefixes of agreed content that are small enough to compare each time.
+/// Replicated prefixes that are small enough to compare after each commit.
 const PREFIXES: [&str; 11] = [
     "auth",
     "config",

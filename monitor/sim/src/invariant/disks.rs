@@ -1,5 +1,5 @@
-//! The numbers on every disk that invariants need: as the process sees them, and as a power cut would leave them. They
-//! are kept independently of the core.
+//! The on-disk state that invariants need, as the process sees it and as a power loss would leave it. It is tracked
+//! independently of the core.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -9,16 +9,16 @@ use mon_types::id::{Epoch, MapEpoch, Pn, Version};
 use mon_types::kv::{KvRead, Op, Transaction};
 use mon_types::monmap::MonMap;
 
-/// The numbers on one disk.
+/// The consensus state on one disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Facts {
     /// The election epoch.
     pub epoch: Epoch,
-    /// The highest number that was promised.
+    /// The highest proposal number promised.
     pub accepted_pn: Pn,
-    /// The highest number that was proposed under.
+    /// The highest proposal number used as a leader.
     pub last_pn: Pn,
-    /// The last accepted value: version, number, and a hash of the content.
+    /// The last accepted value: version, proposal number, and a hash of the content.
     pub pending: (Version, Pn, u64),
     /// The oldest value.
     pub first: Version,
@@ -26,11 +26,11 @@ pub struct Facts {
     pub last: Version,
     /// The newest monmap, committed or from a peer.
     pub map: MapEpoch,
-    /// Whether a sync is under way.
+    /// Whether a sync is in progress.
     pub in_sync: bool,
     /// Whether a sync was requested.
     pub forced: bool,
-    /// What the present sync must restore: the version, and the accepted value (as in `pending`).
+    /// What the current sync must restore: the last committed version, and the accepted value's version and hash.
     pub kept: (Version, Version, u64),
 }
 
@@ -103,7 +103,7 @@ impl Facts {
         facts
     }
 
-    /// Updates the numbers after a write.
+    /// Updates the state after a write.
     fn read_again(&mut self, store: &MemoryStore, transaction: &Transaction) {
         let (mut pending, mut map, mut sync) = (false, false, false);
         for op in transaction.ops() {
@@ -175,8 +175,8 @@ impl Facts {
     }
 }
 
-/// A store in memory cannot fail, and invalid numbers count as missing: the core's own checks are tested with damaged
-/// stores.
+/// Reads an integer. A memory store cannot fail, and an invalid integer counts as missing, because the core's own
+/// checks are tested with damaged stores.
 fn number(store: &MemoryStore, prefix: &str, key: &str) -> u64 {
     store.read_u64(prefix, key).ok().flatten().unwrap_or(0)
 }
@@ -185,7 +185,7 @@ fn hash_of(store: &MemoryStore, prefix: &str, key: &str) -> u64 {
     store.read(prefix, key).ok().flatten().map_or(0, |value| hash(&value))
 }
 
-/// Hash of a value; the same in every run.
+/// Returns a hash of a value that is the same in every run.
 #[must_use]
 pub(super) fn hash(value: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
@@ -219,7 +219,7 @@ mod tests {
     ];
 
     #[test]
-    fn what_a_write_has_changed_is_read_again() {
+    fn incremental_update_matches_a_full_read() {
         let (store, mut facts) = (MemoryStore::new(), Facts::default());
         let mut writes = Vec::new();
         for value in [3, 7, 3] {

@@ -1,5 +1,5 @@
-//! Nothing that depends on a write leaves before the write is durable. Looked at from the disk's side: what a
-//! message says of promises, acceptances and epochs must be what a power cut at this moment would leave.
+//! No message that depends on a write is sent before the write is durable. The promises, accepts and epochs in a
+//! message must survive a power loss at the moment it is sent.
 
 use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp, SyncOp};
 
@@ -19,9 +19,9 @@ impl Invariant for Durability {
         match &message.message {
             Message::Paxos(m) => paxos(&durable, m),
             Message::Election(m) if m.epoch > durable.epoch => {
-                Err(format!("says {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch))
+                Err(format!("sends {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch))
             }
-            // A peer that copies it may throw away its own for that.
+            // A peer that syncs from this store may discard its own.
             Message::Sync(m) if m.op == SyncOp::Cookie && m.last_committed > durable.last => {
                 Err(format!("offers its store up to {}, but has {} on disk", m.last_committed, durable.last))
             }
@@ -40,7 +40,7 @@ fn paxos(durable: &Facts, m: &MMonPaxos) -> Finding {
         PaxosOp::Collect if !promised || durable.last_pn < m.pn => {
             Err(format!("collects under {}, but has {} on disk", m.pn, durable.last_pn))
         }
-        // A refusal names a number that is higher than any promise.
+        // A rejection carries a number higher than any promise.
         PaxosOp::Last if !promised && m.pn.0 != durable.accepted_pn.0 + 100 => {
             Err(format!("promises {}, but has {} on disk", m.pn, durable.accepted_pn))
         }

@@ -43,7 +43,7 @@ impl Invariant for Exits {
         // A message that waited for a write may leave a moment later.
         let still_out = at.consensus.is_some_and(|consensus| consensus.has_exited());
         match takes_part && still_out && m.epoch > *left {
-            true => Err(format!("takes part in epoch {}, but was told to stay out in epoch {left}", m.epoch)),
+            true => Err(format!("takes part in epoch {}, but exited the quorum in epoch {left}", m.epoch)),
             false => Ok(()),
         }
     }

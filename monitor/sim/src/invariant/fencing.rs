@@ -1,5 +1,5 @@
-//! A manager or metadata server that loses its place may still run and write. So it is on the blocklist by then, in the
-//! OSD map that its successor waits for. Only a metadata server that has stopped its rank itself is spared.
+//! A manager or MDS that is replaced may still run and write. So it must be blocklisted by then, in the OSD map
+//! that its successor waits for. Only an MDS that has stopped its rank itself is exempt.
 
 use std::collections::BTreeSet;
 

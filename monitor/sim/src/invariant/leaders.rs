@@ -21,7 +21,7 @@ pub struct Leaders {
     now: BTreeMap<usize, Term>,
 }
 
-/// What a leader leads.
+/// A leader's term.
 #[derive(Debug, Clone, Copy)]
 struct Term {
     epoch: Epoch,
@@ -62,7 +62,7 @@ impl Invariant for Leaders {
             ));
         }
         if consensus.rank().is_some_and(|rank| !view.members.contains(&rank)) {
-            return Err(format!("is {} of a quorum that does not hold it", role.as_str()));
+            return Err(format!("is {} of a quorum that does not include it", role.as_str()));
         }
         // In Ceph's elections a vote may be given twice, so this depends on timing.
         if role == Role::Leader && view.all_ours {

@@ -22,7 +22,7 @@ impl Invariant for Learners {
             Message::Election(m) => matches!(m.op, ElectionOp::Ack | ElectionOp::Victory),
             _ => false,
         };
-        // A message from the time of its vote may wait for a write, and leave after the map has removed the member.
+        // A message queued while the monitor was a voter may wait for a write, and be sent after its removal.
         match votes && consensus.view().is_some_and(|view| view.learner) {
             true => Err(format!("votes without being a member: message {}", message.message.kind())),
             false => Ok(()),

@@ -1,6 +1,6 @@
-//! A removed monitor stops early only if the others can do without it: a majority of the new map has that map on disk,
-//! and every value of the removed monitor. It decides by the map that others show when asked, so a committed map must
-//! survive a power cut by then.
+//! A removed monitor exits early only if the others no longer need it: a majority of the new monmap has that monmap
+//! on disk, and every value of the removed monitor. It decides by the monmaps in their probe replies, so a
+//! committed monmap must be durable by then.
 
 use mon_types::encode::Decode;
 use mon_types::id::Version;
@@ -24,7 +24,7 @@ impl Invariant for Leavers {
     fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
         let Message::Probe(m) = &message.message else { return Ok(()) };
         let Disk { seen, durable } = at.disk();
-        // A map from a peer, or from an unfinished copy, is passed on before it is written. It counts for nothing
+        // A monmap from a peer, or from an unfinished sync, is passed on before it is written. It does not count
         // without the values.
         if m.op != ProbeOp::Reply || seen.map == durable.map || m.paxos_last_version == Version(0) {
             return Ok(());
@@ -51,7 +51,7 @@ impl Invariant for Leavers {
         match able.len() > map.size() / 2 {
             true => Ok(()),
             false => Err(format!(
-                "goes when only {able:?} of {:?} have epoch {} and value {last}",
+                "exits when only {able:?} of {:?} have epoch {} and value {last}",
                 map.ranks, map.epoch
             )),
         }

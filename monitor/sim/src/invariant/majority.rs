@@ -1,5 +1,5 @@
-//! When a version is first known to be committed, a majority of the monmap before it has it on disk. If it changes the
-//! monmap, so many of the remaining members have it that every majority of the new map includes one.
+//! When a version is first known to be committed, a majority of the preceding monmap has it on disk. If it changes
+//! the monmap, enough of the remaining members have it that every majority of the new monmap includes one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub struct Majority {
     newest: Version,
     /// Values that were seen early.
     waiting: BTreeMap<Version, bytes::Bytes>,
-    /// What a commit without a value stands for.
+    /// Proposed values, to resolve commits that carry no value.
     offered: BTreeMap<(Version, Pn), bytes::Bytes>,
 }
 
@@ -83,8 +83,8 @@ impl Invariant for Majority {
 }
 
 impl Majority {
-    /// The leader is the first to say that a value is chosen. Then a majority has accepted it under its number or a
-    /// later one. An acceptance under an earlier number does not count.
+    /// Checks that a majority has accepted a value under the leader's proposal number or a later one, when the
+    /// leader announces it as chosen. An accept under an earlier number does not count.
     fn accepted_under(&self, at: &Subject<'_>, version: Version, pn: Pn, value: u64) -> Finding {
         let accepted = |name: &&String| {
             let facts = at.disks.of(index_of(name)).durable;
@@ -94,7 +94,7 @@ impl Majority {
         match count > self.members.len() / 2 {
             true => Ok(()),
             false => {
-                Err(format!("says that {version} is chosen under {pn}, under which {count} accepted it"))
+                Err(format!("announces that {version} is chosen under {pn}, under which {count} accepted it"))
             }
         }
     }
@@ -106,7 +106,7 @@ impl Majority {
             let has = |name: &&String| disks.of(index_of(name)).durable.holds(version, known);
             let holders: BTreeSet<&String> = self.members.iter().filter(has).collect();
             let map = map_in(&value);
-            // With two members, phase 1 hears both. So the remaining one may commit the removal of the other.
+            // With two members, phase 1 includes both. So the remaining one may commit the removal of the other.
             let survives = self.members.len() == 2
                 && map.as_ref().is_some_and(|map| {
                     let stays = |name: &String| map.rank_of(name).is_some();
@@ -137,7 +137,7 @@ impl Majority {
     }
 }
 
-/// The monmap in a value, if there is one.
+/// Returns the monmap in a value, if any.
 pub(crate) fn map_in(value: &[u8]) -> Option<MonMap> {
     let changes = Transaction::from_bytes(value).ok()?;
     changes.ops().iter().rev().find_map(|op| match op {

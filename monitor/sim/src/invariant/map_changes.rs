@@ -1,7 +1,7 @@
 //! Every majority of a new monmap includes a member that knows of the change, and an operation with an expected epoch
 //! happens in that epoch.
 //!
-//! Operations of the simulator have the expected epoch in their ids (`...-e7`).
+//! The simulator's operations carry the expected epoch in their IDs (`...-e7`).
 
 use std::collections::BTreeSet;
 
@@ -30,12 +30,12 @@ impl Invariant for MapChanges {
         let (old, new) = (names(old), names(new));
         let staying = old.intersection(&new).count();
         let majority = new.len() / 2 + 1;
-        // So many of the remaining members must know of it; all but one less than a majority may be new.
+        // Enough members must remain that the new ones cannot form a majority on their own.
         if staying + majority <= new.len() {
-            return Err(format!("epoch {} makes {new:?} of {old:?}: too few stay", epoch + 1));
+            return Err(format!("epoch {} changes {old:?} to {new:?}: too few stay", epoch + 1));
         }
         if new.difference(&old).count() > 1 || old.difference(&new).count() > 1 {
-            return Err(format!("epoch {} makes {new:?} of {old:?}: more than one change", epoch + 1));
+            return Err(format!("epoch {} changes {old:?} to {new:?}: more than one change", epoch + 1));
         }
         Ok(())
     }

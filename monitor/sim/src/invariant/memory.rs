@@ -1,4 +1,4 @@
-//! The state of a process that takes part is not older than its disk.
+//! The in-memory state of a participating process is not older than its disk.
 
 use mon_core::consensus::Role;
 
@@ -23,7 +23,7 @@ impl Invariant for Memory {
         };
         match !counts || disk.in_sync || last >= disk.last {
             true => Ok(()),
-            false => Err(format!("goes by version {last}, but its disk has {}", disk.last)),
+            false => Err(format!("is at version {last}, but its disk has {}", disk.last)),
         }
     }
 }

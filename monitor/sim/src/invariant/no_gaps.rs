@@ -1,5 +1,5 @@
-//! There is every committed version from the first to the last. Their number never falls except by a sync, which must
-//! end where it began or later.
+//! Every committed version from the first to the last exists. `last_committed` never decreases except during a
+//! sync, which must end at or after the version where it began.
 
 use mon_types::kv::KvRead;
 
@@ -8,7 +8,7 @@ use super::{Disk, Finding, Invariant, Subject};
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct NoGaps {
-    /// The versions of each node before its present sync.
+    /// The last committed version of each node before its current sync.
     floors: std::collections::BTreeMap<usize, u64>,
 }
 
@@ -54,7 +54,7 @@ impl Invariant for NoGaps {
     }
 }
 
-/// Every version from the first to the last has its value.
+/// Checks that every version in `from..=to` has a value.
 fn whole(at: &Subject<'_>, from: u64, to: u64) -> Finding {
     for version in from..=to {
         if !at.store.read("paxos", &version.to_string()).is_ok_and(|value| value.is_some()) {

@@ -1,5 +1,5 @@
-//! An epoch of the OSD map has one checksum: in the stored map, in the step to it, in the map that an OSD makes by that
-//! step, and in the memory of every monitor. An OSD that finds another asks for whole maps from then on.
+//! An OSD map epoch has one checksum: in the stored map, in its incremental, in the map that an OSD builds from the
+//! incremental, and in every monitor's memory. An OSD that finds a mismatch requests full maps from then on.
 
 use std::collections::BTreeMap;
 
@@ -27,9 +27,9 @@ impl Invariant for OsdChecksums {
         for (epoch, stored) in &chosen.daemon_maps.osd {
             let step = Incremental::from_bytes(&stored.incremental).map_err(|error| error.to_string())?;
             let before = committed.daemon_maps.osdmap().cloned().unwrap_or_default();
-            let made = before.apply(&step).map_err(|error| format!("the step to osdmap {epoch}: {error}"))?;
+            let made = before.apply(&step).map_err(|error| format!("the incremental for osdmap {epoch}: {error}"))?;
             if step.full_crc != stored.checksum || checksum(&made) != Some(stored.checksum) {
-                return Err(format!("the step to osdmap {epoch} does not lead to the map that is stored"));
+                return Err(format!("the incremental for osdmap {epoch} does not lead to the map that is stored"));
             }
             self.committed.insert(*epoch, stored.checksum);
         }
@@ -45,7 +45,7 @@ impl Invariant for OsdChecksums {
         let Some(map) = at.services.map(|services| services.osdmap()) else { return Ok(()) };
         let is_new = map.epoch > MapEpoch(0) && self.compared.insert(at.node, map.epoch) != Some(map.epoch);
         match is_new && checksum(map) != self.committed.get(&map.epoch).copied() {
-            true => Err(format!("goes by an osdmap {} that is not the committed one", map.epoch)),
+            true => Err(format!("uses an osdmap {} that is not the committed one", map.epoch)),
             false => Ok(()),
         }
     }

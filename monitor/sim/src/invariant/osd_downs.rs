@@ -1,5 +1,6 @@
-//! An OSD is marked down only for a cause: it asked for that, another process booted under its number, or since it last
-//! came up one peer found its port closed or two missed it. No run is long enough for beacons to be overdue.
+//! An OSD is marked down only for a cause: it requested that, another process booted with its ID, or since it last
+//! came up one peer's connection was refused or two peers reported missed heartbeats. No run is long enough for
+//! beacons to be overdue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,14 +21,14 @@ pub struct OsdDowns {
     said: BTreeMap<OsdId, Said>,
 }
 
-/// What was said to monitors of one OSD.
+/// The messages about one OSD that monitors were sent.
 #[derive(Debug, Default)]
 struct Said {
     booted_at: BTreeSet<AddrVec>,
     stopped_at: BTreeSet<AddrVec>,
-    /// The newest map by which a peer found its port closed.
+    /// The newest map epoch in which a peer reported a refused connection.
     refused: MapEpoch,
-    /// The newest map by which each peer missed it.
+    /// The newest map epoch in which each peer reported missed heartbeats.
     missed: BTreeMap<String, MapEpoch>,
 }
 

@@ -1,4 +1,5 @@
-//! A pool is made once, however often the command arrives, and counts as made only when OSDs have made all of its groups.
+//! A pool is created once, however often the command arrives, and counts as created only when OSDs have created all
+//! of its PGs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use super::{Finding, Invariant};
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct Pools {
-    /// All that there ever were. The administrator uses no name twice.
+    /// All pools that ever existed. The administrator never reuses a name.
     by_name: BTreeMap<String, PoolId>,
     created: BTreeSet<PgId>,
 }
@@ -34,12 +35,12 @@ impl Invariant for Pools {
         for (id, pool) in map.pools.iter() {
             let name = map.name_of_pool(*id);
             if let Some(first) = self.by_name.insert(name.clone(), *id).filter(|first| first != id) {
-                return Err(format!("pool {name} was made as {first}, and again as {id}"));
+                return Err(format!("pool {name} was created as {first}, and again as {id}"));
             }
             let missing =
                 (0..pool.pg_num).map(|seed| PgId::new(*id, seed)).find(|pg| !self.created.contains(pg));
             if let Some(pg) = missing.filter(|_| !pool.flags.contains(PoolFlags::CREATING)) {
-                return Err(format!("pool {name} counts as made, but no OSD has made {pg}"));
+                return Err(format!("pool {name} counts as created, but no OSD has created {pg}"));
             }
         }
         Ok(())

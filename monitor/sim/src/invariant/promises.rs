@@ -1,4 +1,5 @@
-//! Promises and election epochs on a disk never fall: not by a write, and not by a power cut below what was synced.
+//! Promises and election epochs on a disk never decrease: neither by a write, nor by a power loss below what was
+//! fsynced.
 
 use super::{Disk, Facts, Finding, Invariant, Subject};
 

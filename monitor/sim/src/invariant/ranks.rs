@@ -1,5 +1,5 @@
-//! A rank of a file system has at most one daemon, and a daemon one place. A rank is held, failed or damaged, and only one
-//! of these.
+//! A rank of a file system has at most one daemon, and a daemon appears once in the map. A rank is exactly one of
+//! held, failed or damaged.
 
 use std::collections::BTreeSet;
 

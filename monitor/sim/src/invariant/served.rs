@@ -1,4 +1,4 @@
-//! A half-synced store, or a process without a quorum, serves nothing that is agreed on.
+//! A half-synced store, or a process without a quorum, serves no replicated data.
 
 use mon_types::message::{Envelope, MMonCommandAck, MRoute, Message, RawMessage};
 
@@ -7,15 +7,15 @@ use super::{Finding, Invariant, Subject};
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct Served {
-    /// Answers that leaders have sent for clients of other members. A member may pass such an answer on, whatever
+    /// Replies that leaders have sent for clients of other members. A member may relay such a reply, whatever has
     /// happened to its own store meanwhile.
     routed: Vec<(usize, RawMessage)>,
-    /// The same for the texts of those that went in bundles.
+    /// The texts of such replies that were sent in bundles.
     bundled: Vec<(usize, String)>,
 }
 
 impl Served {
-    /// Whether it is one of them. Each excuses one answer, as texts come again.
+    /// Whether `ack` matches a bundled reply, which is then consumed. Each excuses one reply, because texts repeat.
     fn takes_bundled(&mut self, node: usize, ack: &MMonCommandAck) -> bool {
         let found = self.bundled.iter().rposition(|(to, text)| *to == node && *text == ack.message);
         found.filter(|_| ack.output.is_empty()).map(|at| self.bundled.remove(at)).is_some()

@@ -1,5 +1,5 @@
-//! A value raises a service by one version or not at all, and contains that version: the changes of a round are
-//! completely in one value, or in none.
+//! A value advances a service by at most one version, and contains that version: the changes of a round are either
+//! entirely in one value or in none.
 
 use super::committed_log::{CommittedLog, CommittedValue, SERVICES};
 use super::{Finding, Invariant};
@@ -35,10 +35,10 @@ impl Invariant for ServiceVersions {
                 return Err(format!("value {value} carries {service} {carried:?}, but says {after}"));
             }
         }
-        let told: Vec<&String> = chosen.kv.iter().flat_map(|(_, delta)| delta.keys()).collect();
-        if told.len() != chosen.touched.len() || told.iter().any(|key| !chosen.touched.contains(*key)) {
+        let in_delta: Vec<&String> = chosen.kv.iter().flat_map(|(_, delta)| delta.keys()).collect();
+        if in_delta.len() != chosen.touched.len() || in_delta.iter().any(|key| !chosen.touched.contains(*key)) {
             return Err(format!(
-                "value {value} changes {:?}, but its delta tells of {told:?}",
+                "value {value} changes {:?}, but its delta has {in_delta:?}",
                 chosen.touched
             ));
         }

@@ -1,6 +1,6 @@
-//! A store that is half synced, or that is to be synced anew, takes part in nothing and is no source for others. What
-//! its member had accepted and nobody has decided outlives the sync, and nothing that others accepted takes its place.
-//! And nobody syncs who need not: a store is given up only where others no longer keep what it lacks, and values are
+//! A store that is half synced or has a pending forced sync takes no part in consensus and serves no syncs. An
+//! undecided value that its member had accepted survives the sync, and is not replaced by one that others accepted.
+//! No member syncs needlessly: a store is wiped only if the others have trimmed what it lacks, and values are
 //! copied only by a member that lacks more of them than the configuration allows.
 
 use std::collections::BTreeSet;
@@ -16,17 +16,17 @@ use crate::node::name;
 /// See the module documentation.
 #[derive(Debug)]
 pub struct Syncs {
-    /// Machines whose process found the order to sync when it started. While it runs on, the order is for the next.
+    /// Machines whose process found `force_sync` at its start. If it is set later, it applies to the next start.
     bound: BTreeSet<usize>,
     /// How many values a member may lack without a sync.
     drift: u64,
-    /// The highest first version on any disk, and the newest version that any monitor told of when it was probed.
+    /// The highest first version on any disk, and the newest version in any probe message.
     first: Version,
     told: Version,
 }
 
 impl Syncs {
-    /// With `paxos_max_join_drift`.
+    /// Creates the invariant. `drift` is `paxos_max_join_drift`.
     #[must_use]
     pub fn new(drift: u64) -> Self {
         Self { bound: BTreeSet::new(), drift, first: Version(0), told: Version(0) }
@@ -59,7 +59,7 @@ impl Invariant for Syncs {
         self.first = self.first.max(now.first);
         match (before.in_sync, now.in_sync) {
             (false, true) if !before.forced && self.first <= before.last.next() => Err(format!(
-                "gives up a store that has {}, and everybody keeps what comes after",
+                "wipes a store at version {}, although no peer has trimmed past it",
                 before.last
             )),
             (false, true) => keeps_accepted(&before, &now),
@@ -98,13 +98,14 @@ impl Invariant for Syncs {
     }
 }
 
-/// A member that was removed never obeys an order to sync. As long as its store is whole others may need it.
+/// Whether the subject has been removed. It never runs a forced sync, and others may need its store while that is
+/// complete.
 fn is_leaving(at: &Subject<'_>) -> bool {
     let map = at.consensus.map(|consensus| consensus.monmap());
     !at.disk().seen.in_sync && map.is_some_and(|map| map.rank_of(&name(at.node)).is_none())
 }
 
-/// A sync begins: others may count on what was accepted here.
+/// Checks that the start of a sync preserves the accepted value, on which others may rely.
 fn keeps_accepted(before: &Facts, now: &Facts) -> Finding {
     let (accepted, _, value) = before.pending;
     let (_, kept, kept_value) = now.kept;
@@ -114,7 +115,7 @@ fn keeps_accepted(before: &Facts, now: &Facts) -> Finding {
     }
 }
 
-/// A sync ends: beyond what is committed there is what was kept, or nothing where nothing was.
+/// Checks that the end of a sync restores the preserved uncommitted value, and adds no other.
 fn brings_back(at: &Subject<'_>, before: &Facts, now: &Facts) -> Finding {
     let next = now.last.next();
     let value = at.store.read("paxos", &next.to_string()).ok().flatten();
@@ -129,16 +130,17 @@ fn brings_back(at: &Subject<'_>, before: &Facts, now: &Facts) -> Finding {
 }
 
 impl Syncs {
-    /// Whether a copy of values that is asked for is needed.
+    /// Checks that a requested sync of recent values is needed.
     fn is_needed(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
         match &message.message {
             Message::Probe(m) => self.told = self.told.max(m.paxos_last_version),
-            // Whoever does not copy compares a peer's newest values with its own.
+            // A monitor that is not syncing sends this to compare a peer's newest values with its own.
             Message::Sync(m) if m.op == SyncOp::CookieRecent => {
                 let copies = |consensus: &Consensus| {
                     consensus.role() == Role::Synchronizing && consensus.rank().is_some()
                 };
-                // It names fewer, so that what both have is compared first.
+                // The request understates the version so that common values are compared first. Use the disk's
+                // version.
                 let last = at.disk().seen.last;
                 if at.consensus.is_some_and(copies) && last.0 + self.drift >= self.told.0 {
                     return Err(format!(
@@ -153,7 +155,7 @@ impl Syncs {
     }
 
     fn is_worthless(&self, at: &Subject<'_>) -> bool {
-        // The only member of a map has nobody to sync from, and goes on.
+        // The only member of a monmap has no peer to sync from, and continues.
         let alone = at.consensus.is_some_and(|consensus| consensus.monmap().size() == 1);
         at.disk().seen.in_sync || self.bound.contains(&at.node) && !alone
     }

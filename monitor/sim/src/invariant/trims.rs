@@ -1,5 +1,5 @@
-//! As many committed values are kept as configured, because members that lack fewer need no full sync; and not many
-//! more, as disks are finite.
+//! At least the configured number of committed values is kept, so that members that lack fewer need no full sync.
+//! Not many more are kept, to bound disk usage.
 
 use mon_core::config::Config;
 
@@ -13,11 +13,11 @@ pub struct Trims {
 }
 
 impl Trims {
-    /// At least `paxos_min` are kept, and with `paxos_trim_min` more, some must be removed soon.
+    /// Creates the invariant: at least `paxos_min` values are kept, and trimming is due at `paxos_trim_min` more.
     #[must_use]
     pub fn new(config: &Config) -> Self {
         let kept_min = config.paxos_min;
-        // The value that removes them counts as well, and one from before that which is proposed again.
+        // Allow for the trimming value itself, and for one re-proposed value before it.
         Self { kept_min, kept_max: kept_min + config.paxos_trim_min + 2 }
     }
 }

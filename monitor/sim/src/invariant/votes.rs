@@ -1,5 +1,5 @@
-//! A member acknowledges one candidate per epoch, also after a restart; and a winner was acknowledged by every member
-//! of its quorum. This holds without stock monitors; in Ceph's elections both depend on timing.
+//! A member acks one candidate per epoch, even across a restart, and a winner was acked by every member of its
+//! quorum. This holds without ceph-mon. In Ceph's elections both depend on timing.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use mon_types::monmap::MonMap;
 use super::{Finding, Invariant, Subject};
 use crate::node::{index_of, name};
 
-/// Metadata of a message that shows that its sender follows our rules.
+/// The metadata key that identifies the sender as moncluster.
 const OURS: &str = "moncluster";
 
 /// See the module documentation.
@@ -33,7 +33,7 @@ impl Invariant for Votes {
     fn sent_to(&mut self, at: &Subject<'_>, to: usize, message: &Envelope) -> Finding {
         let Message::Election(m) = &message.message else { return Ok(()) };
         if !m.metadata.contains_key(OURS) {
-            // A stock monitor may acknowledge a better candidate after a worse one.
+            // ceph-mon may ack a better candidate after a worse one.
             return Ok(());
         }
         match m.op {
@@ -54,8 +54,8 @@ impl Invariant for Votes {
 
 impl Votes {
     fn victory(&self, at: &Subject<'_>, m: &MMonElection) -> Finding {
-        // The ranks belong to the map in the message: the winner may have a newer one when its disk lets the message
-        // go.
+        // The ranks refer to the monmap in the message. The winner may have a newer one by the time the epoch is on
+        // disk and the message is sent.
         let Ok(map) = MonMap::from_bytes(&m.monmap) else {
             return Err("claims victory without a monmap".to_owned());
         };
@@ -63,10 +63,10 @@ impl Votes {
         for rank in &m.quorum {
             let voter = map.name_of(*rank).map_or(usize::MAX, index_of);
             let given = self.given.get(&(epoch, voter)).copied();
-            let for_us = given == Some(at.node) || voter == at.node && given.is_none();
-            if !for_us {
+            let voted_for_winner = given == Some(at.node) || voter == at.node && given.is_none();
+            if !voted_for_winner {
                 return Err(format!(
-                    "claims epoch {} with {}, who gave no vote for it",
+                    "claims epoch {} with {}, which did not vote for it",
                     m.epoch,
                     name(voter)
                 ));

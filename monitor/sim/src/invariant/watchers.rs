@@ -33,11 +33,11 @@ impl Invariant for Watchers {
         for (version, delta) in versions {
             let before = self.told.insert(at.node, version);
             if before.is_some_and(|before| before >= version) {
-                return Err(format!("tells its watchers of version {version} of the keys again"));
+                return Err(format!("notifies its watchers of version {version} of the keys again"));
             }
             if committed.kv.get(&version) != Some(&delta) {
                 return Err(format!(
-                    "tells its watchers {delta:?}, which version {version} of the keys is not"
+                    "notifies its watchers of {delta:?}, which differs from version {version} of the keys"
                 ));
             }
         }

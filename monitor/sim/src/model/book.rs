@@ -1,5 +1,5 @@
-//! What must be remembered of the past to tell whether something does not hold: who led when, who acknowledged whom,
-//! and what was committed as which version. All of it only grows.
+//! The history needed to check the invariants: the leader of each epoch, the votes, and the value of each committed
+//! version. It only grows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,22 +14,22 @@ pub(super) struct Book {
     leaders: BTreeMap<u32, usize>,
     votes: BTreeMap<(usize, u32), usize>,
     chosen: BTreeMap<u64, Choice>,
-    /// The members with a vote in what is chosen next.
+    /// The members that vote on the next value.
     voters: Voters,
 }
 
 type Voters = Arc<BTreeSet<usize>>;
 
-/// What was chosen as a version.
+/// The value chosen for a version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Choice {
     value: u64,
-    /// The members whose acceptance it took, and where it changes the map, who has to know of it from then on.
+    /// The members that voted on the value and, if it changes the monmap, the new members.
     voters: Voters,
     after: Option<Voters>,
 }
 
-/// A value's bytes, by their hash.
+/// The bytes of each value, by hash.
 pub(super) type Values = BTreeMap<u64, bytes::Bytes>;
 
 impl Book {
@@ -37,7 +37,7 @@ impl Book {
         Self { voters: Arc::new(voters.collect()), ..Self::default() }
     }
 
-    /// Notes what a member is after a step, and to whom it gave its votes.
+    /// Records a member's state and votes after a step, and checks them against the history.
     pub(super) fn note(
         &mut self,
         index: usize,
@@ -62,7 +62,7 @@ impl Book {
         for (version, value) in facts.seen.values.iter().filter(|(version, _)| committed.contains(version)) {
             match self.chosen.get(version) {
                 Some(chosen) if chosen.value == *value => {}
-                Some(_) => return Err(format!("{} holds another version {version}", name(index))),
+                Some(_) => return Err(format!("{} has a different value for version {version}", name(index))),
                 None => self.choose(*version, *value, values),
             }
         }
@@ -78,13 +78,13 @@ impl Book {
         self.chosen.insert(version, Choice { value, voters, after });
     }
 
-    /// Every version is on the disks, power or not, of a majority of who had a vote in it; and where it changes the map,
-    /// of so many of the new one that no majority of that can miss it.
+    /// Checks that every version is durable on a majority of its voters. A monmap change must also be durable on
+    /// enough new members that no new majority can miss it.
     pub(super) fn look_at_disks<'a>(&self, disk: impl Fn(usize) -> &'a Disk) -> Result<(), String> {
         for (version, Choice { value, voters, after }) in &self.chosen {
             let holds = |index: &&usize| disk(**index).holds(*version, *value);
             let (count, of) = (voters.iter().filter(holds).count(), voters.len());
-            // Of two, the one that stays may commit what takes the other out.
+            // With two members, the remaining one may commit the removal of the other.
             let survives = of == 2 && after.is_some() && count == 1;
             if count <= of / 2 && !survives {
                 return Err(format!("version {version} is committed, and {count} of {of} have it on disk"));

@@ -1,6 +1,6 @@
-//! All members, messages and pasts that were met so far, each once and by a number, and what every event made of a
-//! member. A state is a handful of these numbers. What one member does is the same whatever the others are, so the core
-//! is asked once per member and event, however many states they meet in.
+//! Interns all member states, messages and ledgers seen so far, and caches the outcome of each event at each member
+//! state. A state is a handful of these IDs. A member's behavior does not depend on the others, so the core runs
+//! once per member state and event, however many states contain them.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasherDefault, DefaultHasher, Hash, Hasher};
@@ -20,10 +20,10 @@ use crate::history::{Action, Key, Value};
 use crate::node::{addrs, index_of_addrs};
 use crate::process::{Change, Request};
 
-/// A member, message or past by its number.
+/// The ID of an interned member state, message or ledger.
 pub(super) type Id = u32;
 
-/// What is on its way on a link.
+/// An item in flight on a link.
 #[derive(Debug, Clone)]
 pub(super) enum Item {
     Message(Box<Envelope>),
@@ -31,13 +31,13 @@ pub(super) enum Item {
     Up,
 }
 
-/// What happens to one member.
+/// An event at one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum ModelEvent {
     Arrival(u8, Id),
     Write,
     Timer,
-    /// Time passes until so many milliseconds.
+    /// Advances the clock to this time in milliseconds.
     Pass(u32),
     Cut,
     Boot,
@@ -45,13 +45,13 @@ pub(super) enum ModelEvent {
     Change(u8, u8),
 }
 
-/// What came of it.
+/// The result of an event.
 #[derive(Debug, Clone)]
 pub(super) struct Outcome {
     pub(super) member: Id,
     pub(super) sends: Box<[(u8, Id)]>,
     pub(super) votes: Box<[(u32, usize)]>,
-    /// Whether the past has to be written on.
+    /// Whether the ledger must be updated.
     pub(super) is_news: bool,
     pub(super) broken: Option<Box<str>>,
 }
@@ -59,11 +59,11 @@ pub(super) struct Outcome {
 /// See the module documentation.
 #[derive(Debug)]
 pub(super) struct Catalogue {
-    /// With the number of what a power cut would leave on its disk.
+    /// Member states, each with its facts and the ID of its durable disk state.
     members: Vec<(Member, Facts, Id)>,
     member_ids: HashMap<u128, Id>,
     disks: HashMap<Disk, Id>,
-    /// With the term that each belongs to.
+    /// Link items, each with the term that it belongs to.
     items: Vec<(Item, Option<u32>)>,
     item_ids: HashMap<u128, Id>,
     queues: Queues,
@@ -71,7 +71,7 @@ pub(super) struct Catalogue {
     book_ids: HashMap<u128, Id>,
     outcomes: Vec<Outcome>,
     outcome_ids: Map<(Id, ModelEvent), Id>,
-    /// Which book follows another after an outcome, and which were compared with which disks.
+    /// The ledger that follows each ledger and outcome, and the ledgers and disks already checked together.
     next_books: Map<(Id, Id), Id>,
     sound: HashSet<(Id, [Id; MEMBERS_MAX]), BuildHasherDefault<Numbers>>,
     values: Values,
@@ -102,19 +102,19 @@ impl Catalogue {
         catalogue
     }
 
-    /// A link with nothing on it.
+    /// An empty link.
     pub(super) const NOTHING: Id = Queues::NOTHING;
     pub(super) const DOWN: Id = 0;
     pub(super) const UP: Id = 1;
 
-    /// Forgets what came of everything: from here on the core may behave otherwise.
+    /// Clears the cached outcomes, because the core may behave differently from here on.
     pub(super) fn forget_outcomes(&mut self) {
         self.outcomes.clear();
         self.outcome_ids.clear();
         self.next_books.clear();
     }
 
-    /// How many different members were met, and how many outcomes.
+    /// Returns the number of distinct member states and outcomes.
     pub(super) fn sizes(&self) -> (usize, usize) {
         (self.members.len(), self.outcomes.len())
     }
@@ -172,22 +172,22 @@ impl Catalogue {
         &self.queues
     }
 
-    /// What is on a link once it holds one more.
+    /// Returns the queue with `item` appended.
     pub(super) fn queue_with(&mut self, queue: Id, item: Id) -> Id {
-        // What belongs to no term counts as later than any.
+        // An item without a term counts as later than any term.
         let term = self.items[item as usize].1.unwrap_or(u32::MAX);
         self.queues.with(queue, item, term)
     }
 
-    /// What comes of an event at a member.
-    pub(super) fn outcome(&mut self, member: Id, happening: ModelEvent) -> Id {
-        if let Some(id) = self.outcome_ids.get(&(member, happening)) {
+    /// Returns the outcome of an event at a member state.
+    pub(super) fn outcome(&mut self, member: Id, event: ModelEvent) -> Id {
+        if let Some(id) = self.outcome_ids.get(&(member, event)) {
             return *id;
         }
-        let outcome = self.find_out(member, happening);
+        let outcome = self.find_out(member, event);
         let id = self.outcomes.len() as Id;
         self.outcomes.push(outcome);
-        self.outcome_ids.insert((member, happening), id);
+        self.outcome_ids.insert((member, event), id);
         id
     }
 
@@ -195,9 +195,9 @@ impl Catalogue {
         &self.outcomes[id as usize]
     }
 
-    fn find_out(&mut self, id: Id, happening: ModelEvent) -> Outcome {
+    fn find_out(&mut self, id: Id, event: ModelEvent) -> Outcome {
         let mut member = self.member_of(id).clone();
-        let done = self.happen(&mut member, happening);
+        let done = self.happen(&mut member, event);
         let mut votes = Vec::new();
         let mut sends = Vec::new();
         for (to, message) in done.sends {
@@ -222,8 +222,8 @@ impl Catalogue {
         }
     }
 
-    fn happen(&self, member: &mut Member, happening: ModelEvent) -> Done {
-        match happening {
+    fn happen(&self, member: &mut Member, event: ModelEvent) -> Done {
+        match event {
             ModelEvent::Arrival(from, item) => {
                 let peer = addrs(usize::from(from));
                 member.handle(match &self.items[item as usize].0 {
@@ -249,7 +249,7 @@ impl Catalogue {
         }
     }
 
-    /// Writes a past on by what came of a step.
+    /// Returns the ledger updated with a step's outcome.
     pub(super) fn write_on(&mut self, book: Id, index: usize, outcome: Id) -> Result<Id, String> {
         if let Some(next) = self.next_books.get(&(book, outcome)) {
             return Ok(*next);
@@ -262,7 +262,7 @@ impl Catalogue {
         Ok(next)
     }
 
-    /// Whether what was committed is on disks enough.
+    /// Checks that every committed value is on enough disks.
     pub(super) fn look_at_disks(&mut self, book: Id, members: [Id; MEMBERS_MAX]) -> Result<(), String> {
         let disks = members.map(|member| self.members[member as usize].2);
         if !self.sound.contains(&(book, disks)) {
@@ -282,7 +282,7 @@ impl Catalogue {
     }
 }
 
-/// 128 bits of a thing.
+/// Returns a 128-bit hash of a value.
 pub(super) fn hash_of(thing: &impl Hash) -> u128 {
     let part = |salt: u8| {
         let mut hasher = DefaultHasher::new();

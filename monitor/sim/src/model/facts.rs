@@ -1,4 +1,4 @@
-//! What is looked at of one member: its disk, what a power cut would leave of it, and what it takes itself for.
+//! The observed state of one member: its disk, what a power loss would leave of it, and its role.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,7 +9,7 @@ use mon_types::kv::KvRead;
 
 use crate::node::index_of;
 
-/// One disk, as far as it is looked at.
+/// The checked contents of one disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Disk {
     pub(super) first: u64,
@@ -18,7 +18,7 @@ pub(super) struct Disk {
     pub(super) values: BTreeMap<u64, u64>,
     pub(super) accepted_pn: u64,
     pub(super) last_pn: u64,
-    /// Version and number of what was accepted last.
+    /// Version and proposal number of the last accepted value.
     pub(super) pending: (u64, u64),
     pub(super) epoch: u64,
 }
@@ -26,23 +26,23 @@ pub(super) struct Disk {
 /// See the module documentation.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Facts {
-    /// Whether there is a process.
+    /// Whether the process is running.
     pub(super) runs: bool,
-    /// Whether its disk has something to do.
+    /// Whether writes are pending.
     pub(super) writes: bool,
-    /// Whether a message that is nothing inside a term leaves once it is done.
+    /// Whether a message that belongs to no term is waiting for a pending write.
     pub(super) has_news: bool,
-    /// Whether it leads and may propose.
+    /// Whether the member leads and may propose.
     pub(super) proposes: bool,
-    /// In which epoch it leads, and with how many.
+    /// If the member leads: the epoch and the quorum size.
     pub(super) leads: Option<(u32, usize)>,
-    /// The quorum that it is in: epoch and leader.
+    /// The epoch and leader of the member's quorum.
     pub(super) quorum: Option<(u32, usize)>,
-    /// The members of the map that it goes by.
+    /// The members of its current monmap.
     pub(super) map: Vec<usize>,
     pub(super) seen: Disk,
     pub(super) durable: Disk,
-    /// What does not hold of it alone.
+    /// A violation that concerns only this member.
     pub(super) broken: Option<String>,
 }
 
@@ -82,7 +82,7 @@ impl Disk {
     }
 
     pub(super) fn read(store: &MemoryStore) -> Self {
-        // A memory store fails only where it was told to.
+        // A memory store fails only on an injected error.
         let number = |prefix, key| store.read_u64(prefix, key).ok().flatten().unwrap_or(0);
         let values = store.scan("paxos", "", 1000).unwrap_or_default();
         let values = values.into_iter().filter_map(|(key, value)| Some((key.parse().ok()?, hash(&value))));
@@ -97,13 +97,13 @@ impl Disk {
         }
     }
 
-    /// Whether it has a value, or had it before it was trimmed.
+    /// Whether the disk has a value, or had it before it was trimmed.
     pub(super) fn holds(&self, version: u64, value: u64) -> bool {
         self.values.get(&version) == Some(&value) || self.last >= version && self.first > version
     }
 }
 
-/// A value by its hash, the same in every run.
+/// Returns a hash of a value that is the same in every run.
 pub(super) fn hash(value: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);

@@ -30,28 +30,28 @@ pub(super) struct Member {
     index: usize,
     config: Config,
     store: MemoryStore,
-    /// None once it has stopped by itself, or has died.
+    /// `None` once the process has halted or died.
     process: Option<Registers>,
     durability: DurabilityQueue,
-    /// What is on its way to the disk, and what got there last.
+    /// Pending writes, and the last completed one.
     writes: VecDeque<(WriteId, Transaction, bool)>,
     persisted: WriteId,
     clock: Duration,
 }
 
-/// What a step made a member do to others.
+/// The effects of a step on other members.
 #[derive(Debug, Default)]
 pub(super) struct Done {
-    /// Messages that leave, in order.
+    /// Messages sent, in order.
     pub(super) sends: Vec<(AddrVec, Box<Envelope>)>,
-    /// What does not hold.
+    /// The violation, if any.
     pub(super) broken: Option<String>,
 }
 
 impl Member {
     pub(super) fn new(index: usize, map: &MonMap, config: Config) -> Self {
         let store = MemoryStore::new();
-        // A memory store fails only where it was told to.
+        // A memory store fails only on an injected error.
         let _made = store.apply(&[Registers::mkfs(map)], true);
         Self {
             index,
@@ -65,7 +65,7 @@ impl Member {
         }
     }
 
-    /// Starts the process over what the disk holds.
+    /// Starts the process from the disk's contents.
     pub(super) fn boot(&mut self) -> Done {
         let identity = Node::<Registers>::new(self.index, Clock::default()).identity;
         let seed = [self.index as u8; 32];
@@ -78,7 +78,7 @@ impl Member {
         }
     }
 
-    /// The power goes: what was not synced is lost.
+    /// Simulates a power loss, which drops writes that were not fsynced.
     pub(super) fn cut(&mut self) -> Done {
         self.process = None;
         self.durability = DurabilityQueue::default();
@@ -104,7 +104,7 @@ impl Member {
         turn.done
     }
 
-    /// The disk is done with the oldest write.
+    /// Completes the oldest pending write.
     pub(super) fn write(&mut self) -> Done {
         let Some((id, transaction, sync)) = self.writes.pop_front() else { return Done::default() };
         let _applied = self.store.apply(&[transaction], sync);
@@ -112,7 +112,7 @@ impl Member {
         self.handle(Event::Persisted(id))
     }
 
-    /// Time passes until the next timer is due.
+    /// Advances the clock to the next timer and fires it.
     pub(super) fn wake(&mut self) -> Done {
         if let Some(due) = self.process.as_ref().and_then(Process::next_deadline) {
             self.clock = self.clock.max(due);
@@ -120,7 +120,7 @@ impl Member {
         self.handle(Event::Deadline)
     }
 
-    /// Time passes until this moment, and nothing fires yet.
+    /// Advances the clock to `until` without firing timers.
     pub(super) fn pass(&mut self, until: Duration) -> Done {
         self.clock = self.clock.max(until);
         Done::default()
@@ -153,11 +153,12 @@ impl Member {
         facts
     }
 
-    /// Equal for members that behave alike from here on. Numbers of writes are names: they count from the last one
-    /// that the disk has done, and those before it are all alike.
+    /// Returns a hash that is equal for members with the same future behavior. Write IDs are renumbered relative to
+    /// the last completed write, and all earlier ones count as equal.
     pub(super) fn fingerprint(&self) -> u128 {
         let mut text = String::with_capacity(16 << 10);
-        // Writing to a string cannot fail. The generator of random pauses is not shown; the pauses that it gave are.
+        // Writing to a string cannot fail. The backoff's random generator is not in the text, but the backoffs it
+        // produced are.
         let _written =
             write!(text, "{:?} {:?} {:?} {:?}", self.process, self.durability, self.writes, self.clock);
         let text = renumbered(&text, self.persisted.0);
@@ -189,7 +190,7 @@ impl Member {
         done.sends.push((to, message));
     }
 
-    /// The highest number that a promise on its way to the disk is to.
+    /// Returns the highest proposal number in a pending promise write.
     fn promising(&self) -> u64 {
         let ops = self.writes.iter().flat_map(|(_, transaction, _)| transaction.ops());
         let numbers = ops.filter_map(|op| match op {
@@ -240,7 +241,7 @@ impl Driver for Turn<'_> {
     }
 }
 
-/// A text in which writes are numbered from `done` on.
+/// Returns `text` with write IDs renumbered relative to `done`.
 fn renumbered(text: &str, done: u64) -> String {
     const MARK: &str = "WriteId(";
     let mut parts = text.split(MARK);

@@ -1,35 +1,35 @@
-//! What is on its way on links, by number: a queue is known by its content, so that two states with the same on their
-//! links have the same numbers there.
+//! Interned link queues. A queue is identified by its content, so two states with the same items in flight have the
+//! same queue IDs.
 
 use super::catalogue::Id;
 use crate::hash::Map;
 
-/// All queues that were met so far, each once.
+/// All distinct queues seen so far.
 #[derive(Debug)]
 pub(super) struct Queues {
     all: Vec<Queue>,
-    /// Which queue another becomes with an item at its end.
+    /// The queue that results from appending an item to a queue.
     longer: Map<(Id, Id), Id>,
 }
 
-/// One of them: its oldest item, and the queue that is left without it.
+/// A queue: its oldest item, and the queue that remains without it.
 #[derive(Debug, Clone, Copy, Default)]
 struct Queue {
     first: Id,
     rest: Id,
-    /// The latest term of all in it.
+    /// The latest term of any item in the queue.
     term: u32,
 }
 
 impl Queues {
-    /// The queue with nothing in it.
+    /// The empty queue.
     pub(super) const NOTHING: Id = 0;
 
     pub(super) fn new() -> Self {
         Self { all: vec![Queue::default()], longer: Map::default() }
     }
 
-    /// A queue with one more at its end, which belongs to this term.
+    /// Returns `queue` with `item` appended. The item belongs to `term`.
     pub(super) fn with(&mut self, queue: Id, item: Id, term: u32) -> Id {
         if let Some(longer) = self.longer.get(&(queue, item)) {
             return *longer;
@@ -47,13 +47,13 @@ impl Queues {
         id
     }
 
-    /// The oldest item of a queue, and what is left without it.
+    /// Returns the oldest item of a queue, and the remaining queue.
     pub(super) fn split(&self, queue: Id) -> (Id, Id) {
         let Queue { first, rest, term: _ } = self.all[queue as usize];
         (first, rest)
     }
 
-    /// The latest term that something in a queue belongs to.
+    /// Returns the latest term of any item in a queue.
     pub(super) fn latest_term(&self, queue: Id) -> u32 {
         self.all[queue as usize].term
     }
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_content_is_the_same_number_however_it_came_about() {
+    fn equal_queues_have_equal_ids() {
         let mut queues = Queues::new();
         let long = queue(&mut queues, &[7, 0, 3, 5]);
         let (first, rest) = queues.split(long);

@@ -1,5 +1,5 @@
-//! Which steps suffice: where nobody else can touch what may happen at one member next, the others may wait until it
-//! has happened. monitor/sim/src/model.rs argues why nothing is missed.
+//! Partial-order reduction: if no other member can affect one member's next steps, the others may wait until those
+//! have happened. monitor/sim/src/model.rs explains why no violation is missed.
 
 use super::catalogue::Catalogue;
 use super::state::{Budget, State, Step};
@@ -7,16 +7,16 @@ use super::state::{Budget, State, Step};
 /// Whether steps that commute are tried in one order only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reduction {
-    /// Every order of everything.
+    /// Explore every order of steps.
     Off,
-    /// Members whose next steps nobody else can touch go first.
+    /// Members whose next steps no other member can affect go first.
     On,
 }
 
-/// A step with where it leads.
+/// A step and the state that it leads to.
 pub(super) type Next = (Step, State);
 
-/// A step after which something does not hold.
+/// A step that violates an invariant.
 #[derive(Debug)]
 pub(super) struct Broken {
     pub(super) step: Step,
@@ -24,14 +24,14 @@ pub(super) struct Broken {
 }
 
 impl State {
-    /// Everything that can come next.
+    /// Returns all successor states.
     pub(super) fn all_next(&self, catalogue: &mut Catalogue) -> Result<Vec<Next>, Broken> {
         let steps = self.steps(catalogue);
         let leader = self.calm_under(catalogue);
         self.next_by(catalogue, leader, steps)
     }
 
-    /// What can come next at the first member whose steps alone suffice.
+    /// Returns an ample set: the successors at the first member whose steps alone suffice.
     pub(super) fn ample(&self, catalogue: &mut Catalogue) -> Result<Option<Vec<Next>>, Broken> {
         let Budget { writes: _, changes: _, cuts, deaths, resets, timers } = self.budget;
         if cuts > 0 || deaths > 0 || resets > 0 || timers > 0 {
@@ -62,7 +62,7 @@ impl State {
             let next = self.after(catalogue, step).map_err(|why| Broken { step, why })?;
             if leader.is_some() && leader != next.calm_under(catalogue) {
                 let why =
-                    "a quorum is disturbed though nothing disturbs it: monitor/sim/src/model.rs, \"calm\"";
+                    "the quorum changed in a calm state: see monitor/sim/src/model.rs, \"calm\"";
                 return Err(Broken { step, why: why.into() });
             }
             all.push((step, next));
@@ -70,9 +70,9 @@ impl State {
         Ok(all)
     }
 
-    /// Whether nothing that the others do without this member can change what may happen at it next.
+    /// Whether no steps of the other members alone can change this member's next steps.
     fn is_closed(&self, catalogue: &Catalogue, leader: Option<u8>, index: u8, steps: &[Step]) -> bool {
-        // A budget is everybody's.
+        // All members share the budget.
         if !steps.iter().all(|step| matches!(step, Step::Arrive(..) | Step::Write(_))) {
             return false;
         }
@@ -93,8 +93,8 @@ impl State {
         true
     }
 
-    /// The leader of the quorum that everybody is in, where nothing is on its way that could disturb it. Then peons
-    /// speak to the leader alone.
+    /// Returns the leader if the state is calm: all members are in one quorum, and nothing in flight could disturb
+    /// it. Then peons send only to the leader.
     fn calm_under(&self, catalogue: &Catalogue) -> Option<u8> {
         let Budget { writes: _, changes, cuts, deaths, resets, timers } = self.budget;
         if changes + cuts + deaths + resets + timers > 0 || !catalogue.changes.is_empty() {
@@ -108,7 +108,7 @@ impl State {
         is_calm.then_some(leader as u8)
     }
 
-    /// Whether what must hold can be better after a step: then it must be looked at before it too.
+    /// Whether a step is visible: it could hide a violation, so the state before it must be checked too.
     fn is_seen(&self, catalogue: &Catalogue, next: &Self, index: u8) -> bool {
         let (before, after) = (catalogue.facts(self.member(index)), catalogue.facts(next.member(index)));
         before.durable.values != after.durable.values

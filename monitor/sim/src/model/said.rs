@@ -1,20 +1,22 @@
-//! What a message says of promises, acceptances and epochs must be what a power cut at this moment would leave.
+//! Message checks: the promises, accepts and epochs in a message must survive a power loss at the moment it is
+//! sent.
 
 use mon_types::message::{ElectionOp, Envelope, MMonPaxos, Message, PaxosOp};
 
 use super::facts::Disk;
 
-/// Whether a message says something of its sender's disk.
+/// Whether a message implies durable state on its sender.
 pub(super) fn speaks_of_disk(message: &Envelope) -> bool {
     matches!(message.message, Message::Paxos(_) | Message::Election(_) | Message::Heartbeat(_))
 }
 
-/// What is wrong with a message that leaves while the disk is like this, and a promise to a number on its way there.
+/// Returns a violation if a message claims more than `durable` holds. `promising` is the number of a pending
+/// promise.
 pub(super) fn unfounded(durable: &Disk, promising: u64, message: &Envelope) -> Option<String> {
     match &message.message {
         Message::Paxos(m) => paxos(durable, promising, m),
         Message::Election(m) => (u64::from(m.epoch.0) > durable.epoch)
-            .then(|| format!("says {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch)),
+            .then(|| format!("sends {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch)),
         Message::Heartbeat(m) => (m.pn.0 > durable.accepted_pn)
             .then(|| format!("leads under {}, but has {} on disk", m.pn, durable.accepted_pn)),
         _ => None,
@@ -29,7 +31,7 @@ fn paxos(durable: &Disk, promising: u64, m: &MMonPaxos) -> Option<String> {
         PaxosOp::Collect if !promised || durable.last_pn < pn => {
             Some(format!("collects under {pn}, but has {} on disk", durable.last_pn))
         }
-        // A refusal names a number that is higher than any promise.
+        // A rejection carries a number higher than any promise.
         PaxosOp::Last if !promised && (promising >= pn || pn != durable.accepted_pn + 100) => {
             Some(format!("promises {pn}, but has {} on disk", durable.accepted_pn))
         }
@@ -47,7 +49,7 @@ fn paxos(durable: &Disk, promising: u64, m: &MMonPaxos) -> Option<String> {
     }
 }
 
-/// The epoch in which a message acknowledges a candidate.
+/// Returns the epoch of an election ack.
 pub(super) fn vote(message: &Envelope) -> Option<u32> {
     match &message.message {
         Message::Election(m) if m.op == ElectionOp::Ack => Some(m.epoch.0),
@@ -55,7 +57,7 @@ pub(super) fn vote(message: &Envelope) -> Option<u32> {
     }
 }
 
-/// The term that a message belongs to, where it is nothing outside of it.
+/// Returns the term of a message that has no effect outside that term.
 pub(super) fn term(message: &Envelope) -> Option<u32> {
     match &message.message {
         Message::Paxos(m) => Some(m.epoch.0),

@@ -1,4 +1,4 @@
-//! Where explorations start, and what may happen in them.
+//! Scenarios: the initial states of explorations, and their budgets.
 
 use std::time::Duration;
 
@@ -14,25 +14,25 @@ use super::state::{Budget, State, Step};
 use crate::node::{addrs, fsid, name};
 use crate::process::Change;
 
-/// Where an exploration starts.
+/// The initial state of an exploration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Start {
     /// Three members that were just started: elections.
     Fresh,
-    /// The same, but one of the three does not come up.
+    /// Like `Fresh`, but one of the three does not start.
     Pair,
     /// Two of three members have a quorum, and the third was just started.
     Join,
-    /// Three members and a leader: rounds, and phase 1 of who follows.
+    /// Three members with a leader: Paxos rounds, and phase 1 of the next leader.
     Quorum,
-    /// Three members, a leader and a learner that takes the place of one: two changes of the monmap.
+    /// Three members with a leader, and a learner that replaces one of them: two monmap changes.
     Learner,
-    /// The same with two members and the learner, which is small enough to be gone through whole.
+    /// Like `Learner`, with two members. This is small enough to explore completely.
     Couple,
 }
 
 impl Start {
-    /// How many have a vote at first.
+    /// Returns the initial number of voters.
     fn voters(self) -> usize {
         if self == Self::Couple { 2 } else { 3 }
     }
@@ -42,21 +42,21 @@ impl Start {
     }
 }
 
-/// A start with a budget.
+/// An initial state with a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scenario {
-    /// What it is called.
+    /// The name on the command line.
     pub name: &'static str,
-    /// Where it starts.
+    /// The initial state.
     pub start: Start,
-    /// What may happen.
+    /// The faults and requests that may happen.
     pub budget: Budget,
 }
 
 const NONE: Budget = Budget { writes: 0, changes: 0, cuts: 0, deaths: 0, resets: 0, timers: 0 };
 
 impl Scenario {
-    /// All of them.
+    /// All scenarios.
     pub const ALL: &[Self] = &[
         Self::new("start", Start::Fresh, NONE),
         Self::new("start-timer", Start::Fresh, Budget { timers: 1, ..NONE }),
@@ -79,10 +79,10 @@ impl Scenario {
         Self { name, start, budget }
     }
 
-    /// The state that it starts from.
+    /// Builds the initial state.
     ///
     /// # Panics
-    /// When the core does not get there by itself.
+    /// When the core does not reach that state by itself.
     pub(super) fn begin(&self, catalogue: &mut Catalogue) -> State {
         let voters = self.start.voters();
         let mut map = MonMap { fsid: fsid(), ..MonMap::default() };
@@ -134,8 +134,8 @@ impl Scenario {
     }
 }
 
-/// Timers that each mean something when they fire alone: what is said every so often is so seldom that it counts as
-/// never, and a leader, an answer or a vote is missed as soon as its timer fires once.
+/// Returns a config in which each timer matters on its own. Periodic messages are so rare that they never occur,
+/// and a leader, reply or vote times out as soon as its timer fires once.
 fn config(learner: bool) -> Config {
     let (second, never) = (Duration::from_secs(1), Duration::from_secs(1_000_000));
     Config {
@@ -150,13 +150,13 @@ fn config(learner: bool) -> Config {
         timecheck_interval: never,
         scrub_interval: Duration::ZERO,
         learner,
-        // Time passes in jumps here, which are no measure of a disk.
+        // Time advances in jumps here, so it cannot measure disk latency.
         sync_time_max: Duration::ZERO,
         ..Config::default()
     }
 }
 
-/// The way to a start.
+/// Drives the members to a scenario's initial state.
 struct Path<'a> {
     catalogue: &'a mut Catalogue,
     state: State,
@@ -164,12 +164,12 @@ struct Path<'a> {
 }
 
 impl Path<'_> {
-    fn happen(&mut self, index: u8, happening: ModelEvent) {
-        let happened = self.state.happen(self.catalogue, index, happening);
+    fn happen(&mut self, index: u8, event: ModelEvent) {
+        let happened = self.state.happen(self.catalogue, index, event);
         happened.unwrap_or_else(|why| panic!("broken before the start: {why}"));
     }
 
-    /// Starts a member. What is due at once is not what an exploration is about.
+    /// Starts a member and fires its immediately due timers, which are not worth exploring.
     fn boot(&mut self, index: u8) {
         self.happen(index, ModelEvent::Boot);
         self.happen(index, ModelEvent::Timer);
@@ -180,8 +180,8 @@ impl Path<'_> {
         self.state = after.unwrap_or_else(|why| panic!("broken before the start: {why}"));
     }
 
-    /// The kindest order: messages and disks at once. Then the quorum stands for a while, in time that is the same for
-    /// all, so that an election may follow at once.
+    /// Reaches a stable quorum in the most benign order, with messages and writes completing at once. Then time
+    /// advances equally for all members, so that no backoff delays the next election.
     fn come_to_rest(&mut self) {
         for _ in 0..100 {
             self.calm();
@@ -194,7 +194,7 @@ impl Path<'_> {
             self.pass(Duration::from_millis(250));
             self.calm();
         }
-        assert!(self.is_at_rest(), "the members do not come to rest");
+        assert!(self.is_at_rest(), "the members do not settle");
     }
 
     fn calm(&mut self) {
@@ -204,7 +204,7 @@ impl Path<'_> {
         }
     }
 
-    /// Time passes for all; whoever leads is first to do what is due.
+    /// Advances all clocks. The leader fires its due timers first.
     fn pass(&mut self, time: Duration) {
         let clock = |index| self.catalogue.member_of(self.state.member(index)).clock();
         let until = self.state.indices().map(clock).max().unwrap_or_default() + time;
@@ -223,7 +223,7 @@ impl Path<'_> {
         self.catalogue.member_of(self.state.member(index)).consensus()
     }
 
-    /// Whether all who run, but for the learner, are in one quorum that has committed something.
+    /// Whether all running voters are in one quorum that has committed a value.
     fn is_at_rest(&self) -> bool {
         let running: Vec<&Consensus> = (0..self.voters).filter_map(|index| self.consensus(index)).collect();
         let leads = |consensus: &&Consensus| {

@@ -1,4 +1,4 @@
-//! Goes through all states, each once.
+//! Depth-first search that visits each state once.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -8,62 +8,62 @@ use super::reduction::{Broken, Next, Reduction};
 use super::scenario::Scenario;
 use super::state::{State, Step};
 
-/// How far to go.
+/// The parameters of a search.
 #[derive(Debug, Clone, Copy)]
 pub struct Search {
-    /// After how many states to stop.
+    /// Maximum number of states.
     pub states_max: usize,
-    /// Which orders are left out.
+    /// Whether to use partial-order reduction.
     pub reduction: Reduction,
 }
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// How many different states there were.
+    /// Number of distinct states.
     pub states: usize,
-    /// How many steps led to them.
+    /// Number of steps taken.
     pub steps: usize,
-    /// How many steps the longest way had.
+    /// Length of the longest path, in steps.
     pub depth: usize,
-    /// How many different members there were in them, and how often one was asked what it does.
+    /// Number of distinct member states.
     pub members: usize,
-    /// See [`Self::members`].
+    /// Number of events that the core was run for.
     pub asked: usize,
-    /// What it means.
+    /// The verdict.
     pub verdict: Verdict,
 }
 
-/// What a search means.
+/// The verdict of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// There are no more states within the budget.
     Complete,
-    /// There are, beyond the number of states.
+    /// The search stopped at the state limit.
     Bounded,
-    /// Something does not hold after these steps.
+    /// An invariant is violated.
     Broken {
-        /// The way there.
+        /// The steps that lead to the violation.
         way: Vec<Step>,
-        /// What does not hold.
+        /// A description of the violation.
         why: String,
     },
 }
 
-/// How many scouts there are, and what part of the bound each may use.
+/// Number of short preliminary searches (scouts), and the divisor of the state limit that each gets.
 const SCOUTS: u64 = 32;
 const SCOUT_SHARE: usize = 100;
-/// Makes numbers of scouts differ in all their bits.
+/// Spreads a scout's index over all bits.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// A state on the way that is being followed, with what was not tried yet.
+/// A state on the current path, with its untried successors.
 struct Open {
     fingerprint: u64,
     left: Vec<Next>,
 }
 
 impl Search {
-    /// Depth first, so that only one way is in memory.
+    /// Explores a scenario depth first, so that only one path is in memory.
     #[must_use]
     pub fn run(self, scenario: &Scenario) -> Found {
         let mut catalogue = Catalogue::new();
@@ -71,7 +71,7 @@ impl Search {
         self.run_in(&mut catalogue, start)
     }
 
-    /// As [`Self::run`], with the core as it is after `prepare`, which the way to the start is not.
+    /// Like [`Self::run`], but calls `prepare` between building the initial state and the search.
     #[must_use]
     pub fn run_with(self, scenario: &Scenario, prepare: impl FnOnce()) -> Found {
         let mut catalogue = Catalogue::new();
@@ -80,8 +80,8 @@ impl Search {
         self.run_in(&mut catalogue, start)
     }
 
-    /// Depth first stays in one corner of a space that is larger than the bound. So scouts go first, each a little way
-    /// and in an order of its own.
+    /// A depth-first search stays in one corner of a space larger than the limit. So short scouts run first, each
+    /// in its own order.
     fn run_in(self, catalogue: &mut Catalogue, start: State) -> Found {
         let scout = Self { states_max: self.states_max / SCOUT_SHARE, ..self };
         for order in 1..=SCOUTS {
@@ -141,8 +141,8 @@ impl Search {
         found
     }
 
-    /// What can come next, in an order that differs from state to state, so that a search that ends early has been
-    /// everywhere a little.
+    /// Returns a state's successors, in an order that varies by state, so that a search that stops early has
+    /// sampled broadly.
     fn expand(
         self,
         catalogue: &mut Catalogue,
@@ -153,7 +153,7 @@ impl Search {
         if self.reduction == Reduction::On
             && let Some(ample) = state.ample(catalogue)?
         {
-            // Members must not wait for ever: not in a circle.
+            // Cycle condition: an ample set that closes a cycle could starve the other members.
             let is_circle = |next: &Next| on_way.contains(&next.1.fingerprint()) || next.1 == *state;
             if !ample.iter().any(is_circle) {
                 return Ok(ample);
@@ -170,7 +170,7 @@ impl Search {
 
 type Seen = HashSet<u64, BuildHasherDefault<AsItIs>>;
 
-/// Fingerprints are spread evenly already.
+/// An identity hasher, because fingerprints are already evenly distributed.
 #[derive(Default)]
 struct AsItIs(u64);
 

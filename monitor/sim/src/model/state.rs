@@ -1,4 +1,4 @@
-//! A state of the model, what can happen in it, and what comes of that.
+//! A state of the model, its possible steps, and their results.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use super::catalogue::{Catalogue, Id, ModelEvent};
 use crate::hash::Numbers;
 use crate::node::name;
 
-/// How many members there can be.
+/// Maximum number of members.
 pub(super) const MEMBERS_MAX: usize = 4;
 
-/// What may still go wrong or be asked for.
+/// The remaining faults and requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Budget {
     /// Values that are proposed.
@@ -20,13 +20,13 @@ pub struct Budget {
     pub cuts: u8,
     /// Members that die and do not come back.
     pub deaths: u8,
-    /// Sessions that are made anew, with what was on its way lost.
+    /// Session resets, which lose the messages in flight.
     pub resets: u8,
     /// Timers that fire.
     pub timers: u8,
 }
 
-/// One thing that happens.
+/// One step of the model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// The oldest message on a link arrives.
@@ -35,23 +35,23 @@ pub enum Step {
     Write(u8),
     /// A timer fires.
     Timer(u8),
-    /// The power of a member goes and comes back.
+    /// A member loses power and restarts.
     Cut(u8),
     /// A member dies for good.
     Die(u8),
-    /// A session is made anew.
+    /// A session is reset.
     Reset(u8, u8),
     /// A leader proposes.
     Propose(u8),
-    /// A leader is asked for the next change of the monmap.
+    /// A leader receives the request for the next monmap change.
     Change(u8),
 }
 
-/// Members, the past, what is on its way, and what is left of the budget. All by number: see [`Catalogue`].
+/// The members, the ledger, the messages in flight, and the remaining budget. All are interned: see [`Catalogue`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct State {
     members: [Id; MEMBERS_MAX],
-    /// What is on its way, by link.
+    /// The queue in flight on each link.
     links: [Id; MEMBERS_MAX * MEMBERS_MAX],
     book: Id,
     pub(super) budget: Budget,
@@ -85,28 +85,28 @@ impl State {
         self.links[link(from, to)] != Catalogue::NOTHING
     }
 
-    /// Everything that is on its way, by link.
+    /// Returns the queue in flight on each link.
     pub(super) fn links(&self) -> &[Id] {
         &self.links
     }
 
-    /// Equal for states from which the same can happen, as far as numbers of 64 bits can tell.
+    /// Returns a 64-bit hash of the state.
     pub(super) fn fingerprint(&self) -> u64 {
         Numbers::of(self)
     }
 
-    /// Everything that can happen now.
+    /// Returns all possible steps.
     pub(super) fn steps(&self, catalogue: &Catalogue) -> Vec<Step> {
         self.indices().flat_map(|index| self.steps_of(catalogue, index)).collect()
     }
 
-    /// Everything that can happen at one member now. What happens to two belongs to the first.
+    /// Returns the possible steps of one member. A step that involves two belongs to the first.
     pub(super) fn steps_of(&self, catalogue: &Catalogue, index: u8) -> impl Iterator<Item = Step> {
         let runs = move |index: u8| catalogue.facts(self.member(index)).runs;
         let (facts, budget) = (catalogue.facts(self.member(index)), &self.budget);
         let mail = self.indices().filter(move |from| self.has_mail(*from, index));
         let others = self.indices().filter(move |other| *other > index && budget.resets > 0 && runs(*other));
-        let wishes = [
+        let local_steps = [
             (facts.writes, Step::Write(index)),
             (budget.timers > 0, Step::Timer(index)),
             (budget.cuts > 0, Step::Cut(index)),
@@ -114,13 +114,13 @@ impl State {
             (facts.proposes && budget.writes > 0, Step::Propose(index)),
             (facts.proposes && budget.changes > 0, Step::Change(index)),
         ];
-        let wishes = wishes.into_iter().filter(|(may, _)| *may).map(|(_, step)| step);
+        let local_steps = local_steps.into_iter().filter(|(may, _)| *may).map(|(_, step)| step);
         let mail = mail.map(move |from| Step::Arrive(from, index));
         let resets = others.map(move |other| Step::Reset(index, other));
-        mail.chain(resets).chain(wishes).take_while(move |_| facts.runs)
+        mail.chain(resets).chain(local_steps).take_while(move |_| facts.runs)
     }
 
-    /// What comes of one of them, or what does not hold then.
+    /// Returns the state after a step, or the violation that it causes.
     pub(super) fn after(&self, catalogue: &mut Catalogue, step: Step) -> Result<Self, String> {
         let mut next = *self;
         match step {
@@ -173,12 +173,12 @@ impl State {
         Ok(next)
     }
 
-    /// What was said before anybody listened is lost.
+    /// Drops all messages in flight, as if sent before their receivers listened.
     pub(super) fn forget_mail(&mut self) {
         self.links = [Catalogue::NOTHING; MEMBERS_MAX * MEMBERS_MAX];
     }
 
-    /// Two members that run are connected.
+    /// Connects two running members.
     pub(super) fn meet(&mut self, catalogue: &mut Catalogue, one: u8, other: u8) {
         self.push(catalogue, one, other, Catalogue::UP);
         self.push(catalogue, other, one, Catalogue::UP);
@@ -193,10 +193,10 @@ impl State {
         &mut self,
         catalogue: &mut Catalogue,
         index: u8,
-        happening: ModelEvent,
+        event: ModelEvent,
     ) -> Result<(), String> {
         let before = self.member(index);
-        let id = catalogue.outcome(before, happening);
+        let id = catalogue.outcome(before, event);
         let outcome = catalogue.outcome_of(id);
         if let Some(why) = &outcome.broken {
             return Err(why.to_string());
@@ -214,7 +214,7 @@ impl State {
             catalogue.look_at_disks(self.book, self.members)?;
         }
         if catalogue.facts(before).runs && !catalogue.facts(after).runs {
-            // Its sessions close. What it has said still arrives.
+            // Its sessions close. Messages already sent still arrive.
             for other in self.living_others(catalogue, index) {
                 self.clear(other, index);
                 self.push(catalogue, index, other, Catalogue::DOWN);
@@ -253,7 +253,7 @@ impl fmt::Display for Step {
             Self::Timer(index) => write!(f, "{} wakes", name(index)),
             Self::Cut(index) => write!(f, "{} loses power", name(index)),
             Self::Die(index) => write!(f, "{} dies", name(index)),
-            Self::Reset(one, other) => write!(f, "{} and {} meet anew", name(one), name(other)),
+            Self::Reset(one, other) => write!(f, "{} and {} reconnect", name(one), name(other)),
             Self::Propose(index) => write!(f, "{} proposes", name(index)),
             Self::Change(index) => write!(f, "{} changes the map", name(index)),
         }

@@ -1,4 +1,4 @@
-//! Checks answers, and what they mean for the history.
+//! Checks replies, and derives their outcome for the history.
 
 use mon_types::message::{MMonCommandAck, MMonGetVersionReply, Message};
 
@@ -15,11 +15,11 @@ const ABSENT: i32 = -2;
 /// `ECANCELED`
 const DIFFERS: i32 = -125;
 
-/// The outcome for the history; none if the request was not about a register.
+/// The outcome for the history, or `None` if the request was not about a register.
 pub type Meaning = Option<Outcome>;
 
 impl Users {
-    /// Checks a command's answer when it leaves a process: what it claims must be committed.
+    /// Checks a command's reply when a process sends it: whatever it acknowledges must be committed.
     pub fn judge_leaving(
         &self,
         user: usize,
@@ -35,7 +35,7 @@ impl Users {
         }
         let id = self.list[user].global_id.filter(|_| self.known_again);
         let mark = id.map(|id| format!("{}/{:x}/{tid:x}", self.list[user].entity(), id.0));
-        // Also one that found nothing to remove: a late copy of it may find something.
+        // This includes a removal that found no key, because a late duplicate of it might find one.
         if *action == Action::Remove && mark.as_ref().is_some_and(|mark| !committed.done.contains_key(mark)) {
             return Err(format!("'rm {}' is acknowledged, but no value names it", register(*key)));
         }
@@ -45,7 +45,7 @@ impl Users {
         let name = register(*key);
         let written = match mark {
             Some(mark) => committed.changed_by(&mark).is_some_and(|delta| delta.contains_key(&name)),
-            // Beside stock monitors, values do not name their commands.
+            // In a quorum with a ceph-mon, values do not record their commands.
             None => committed.kv.range(asked.kv_version + 1..).any(|(_, delta)| delta.contains_key(&name)),
         };
         if !written {
@@ -61,7 +61,7 @@ impl Users {
         }
     }
 
-    /// Handles a command's answer.
+    /// Handles a command's reply.
     pub fn take_ack(
         &mut self,
         user: usize,
@@ -70,7 +70,7 @@ impl Users {
     ) -> Result<(Asked, Meaning), String> {
         let this = &mut self.list[user];
         let Some(asked) = this.open.remove(&tid) else {
-            return Err(format!("an answer to {tid}, which waits for none: {:?}", ack.cmd));
+            return Err(format!("unexpected reply to tid {tid}: {:?}", ack.cmd));
         };
         let Message::MonCommand(question) = &asked.message else {
             return Err(format!("a command's answer to {:?}", asked.op));
@@ -82,7 +82,7 @@ impl Users {
         let permitted = this.profile.permits(&asked.op);
         if (ack.code == DENIED) == permitted {
             let profile = this.profile;
-            return Err(format!("{profile:?} is told {} for {:?}: {}", ack.code, asked.op, ack.message));
+            return Err(format!("{profile:?} received {} for {:?}: {}", ack.code, asked.op, ack.message));
         }
         if !permitted {
             return Ok((asked, None));
@@ -140,7 +140,7 @@ impl Users {
         Ok((asked, meaning))
     }
 
-    /// Handles the answer to "what is the newest epoch of the monmap".
+    /// Handles the reply to a request for the newest monmap epoch.
     pub fn take_version(
         &mut self,
         user: usize,
@@ -151,7 +151,7 @@ impl Users {
         let asks =
             |asked: &Asked| matches!(&asked.message, Message::MonGetVersion(m) if m.handle == reply.handle);
         let Some(tid) = this.open.iter().find(|(_, asked)| asks(asked)).map(|(tid, _)| *tid) else {
-            return Err(format!("a version under handle {}, which waits for none", reply.handle));
+            return Err(format!("unexpected version reply with handle {}", reply.handle));
         };
         let Some(asked) = this.open.remove(&tid) else { return Ok(()) };
         self.answered += 1;
@@ -170,7 +170,7 @@ impl Users {
     pub fn take_log_ack(&mut self, user: usize, tid: u64, committed: &CommittedLog) -> Result<(), String> {
         let this = &mut self.list[user];
         let Some(asked) = this.open.remove(&tid) else {
-            return Err(format!("log entries under {tid} are acknowledged, which wait for nothing"));
+            return Err(format!("unexpected log ack with tid {tid}"));
         };
         let Message::Log(log) = &asked.message else {
             return Err(format!("log entries are acknowledged to {:?}", asked.op));
@@ -188,7 +188,7 @@ impl Users {
     }
 }
 
-/// The new revision after a swap.
+/// Returns the new revision from the output of a swap.
 fn swapped_at(output: &[u8]) -> Option<u64> {
     let answer: serde_json::Value = serde_json::from_slice(output).ok()?;
     answer["revision"].as_u64()

@@ -1,4 +1,4 @@
-//! Caps of users, and independently of the core what each of them permits.
+//! The caps of users, and a model of what they permit that is independent of the core.
 
 use mon_types::caps::MonCap;
 
@@ -19,7 +19,7 @@ pub enum CapsProfile {
 }
 
 impl CapsProfile {
-    /// All profiles; those with more rights occur more often.
+    /// All profiles. Those with more caps occur more often.
     pub const ALL: [Self; 8] = [
         Self::Admin,
         Self::Admin,
@@ -31,7 +31,7 @@ impl CapsProfile {
         Self::Nobody,
     ];
 
-    /// The caps for the core.
+    /// Returns the caps for the core.
     #[must_use]
     pub fn caps(self) -> MonCap {
         let text = match self {

@@ -1,6 +1,6 @@
-//! Checks subscriptions over all sessions of a user: in order, nothing twice, no gaps, nothing that was not committed,
-//! nothing that the caps forbid. They continue where they were, through any monitor. A full list of keys has every
-//! write that was acknowledged before the subscription.
+//! Checks subscriptions across all sessions of a user: updates arrive in order, once and without gaps, and contain
+//! nothing uncommitted or forbidden by the caps. A subscription resumes through any monitor. A full list of keys
+//! contains every write that was acknowledged before the subscription.
 
 use std::collections::BTreeMap;
 
@@ -21,9 +21,9 @@ const LOG_KEPT: u64 = 500;
 pub struct Stream {
     /// The first version that the user does not have.
     pub next: u64,
-    /// Whether it is for one time.
+    /// Whether this is a one-time subscription.
     pub once: bool,
-    /// Whether that one time has passed.
+    /// Whether the one-time subscription has been served.
     pub over: bool,
     /// The version of the config keys that was acknowledged to any user before the subscription was sent.
     pub kv_acknowledged: u64,
@@ -39,7 +39,7 @@ impl Stream {
     ) -> Result<(), String> {
         let version = told.version.0;
         if let Some(key) = told.data.keys().find(|key| !profile.may_see(key)) {
-            return Err(format!("{profile:?} is told of key {key}"));
+            return Err(format!("{profile:?} received key {key}"));
         }
         if version < self.next {
             return Err(format!("version {version} after it has everything before {}", self.next));
@@ -107,13 +107,13 @@ impl Stream {
         let whole = self.next > 0 && version - self.next < LOG_KEPT;
         if !chosen.ends_with(&told) || (chosen.len() > told.len() && whole) {
             let (next, told, chosen) = (self.next, told.len(), chosen.len());
-            return Err(format!("log {next}..{version} is told with {told} entries, of {chosen}"));
+            return Err(format!("log {next}..{version} was sent with {told} entries, of {chosen}"));
         }
         self.next = version + 1;
         Ok(())
     }
 
-    /// Whether something that was committed is missing.
+    /// Whether a committed update has not been received yet.
     #[must_use]
     pub fn lacks(&self, name: &str, profile: CapsProfile, committed: &CommittedLog) -> bool {
         if self.over {

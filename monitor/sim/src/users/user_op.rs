@@ -32,29 +32,29 @@ pub enum UserOp {
     Learners,
     /// Creates a key for an entity, or reads the existing one.
     Key { entity: String },
-    /// Asks for the newest epoch of the monmap.
+    /// Requests the newest epoch of the monmap.
     MapVersion,
-    /// Makes the leader hand over.
+    /// Makes the leader step down.
     StepDown,
 }
 
 /// Whether an operation may be sent again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Repeats {
-    /// Always: carrying it out twice does no harm.
+    /// Always, because the operation is idempotent.
     Always,
-    /// Under the same number, by which monitors recognise it.
+    /// Only with the same tid, by which monitors recognize it.
     UnderItsNumber,
-    /// Never: it would be carried out twice.
+    /// Never, because it would be applied twice.
     Never,
 }
 
 impl UserOp {
-    /// Whether it is safe to send it again, whatever happened to the first copy.
+    /// Returns when it is safe to resend the operation, whatever happened to the first copy.
     #[must_use]
     pub fn repeats(&self) -> Repeats {
         match self {
-            // A revision never returns, but a register may be empty again.
+            // A revision is never reused, but a register may become empty again.
             Self::Kv { action: Action::Swap(..), revision: 1.., .. }
             | Self::Kv { action: Action::Read, .. }
             | Self::Get { .. }
@@ -69,7 +69,7 @@ impl UserOp {
         }
     }
 
-    /// The operation on a register, if it is one.
+    /// Returns the register and action, if this is a register operation.
     #[must_use]
     pub fn on_register(&self) -> Option<(Key, Action)> {
         match self {

@@ -12,13 +12,13 @@ use crate::process::Process;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Ambush {
-    /// How long it waits.
+    /// When the ambush stops waiting.
     pub(super) until: Duration,
     /// When the fault ends.
     pub(super) end: Duration,
 }
 
-/// After so long, the start of a row of random times no longer matters.
+/// After this long, the start of a sequence of random poll times no longer affects their distribution.
 const FORGOTTEN: Duration = Duration::from_millis(5);
 
 impl<P: Process> World<P> {
@@ -42,12 +42,12 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// When an ambush checks again: at random times. Times before the next event are skipped, as nothing can have
-    /// changed by then.
+    /// Returns the next random poll time. Times before the next event are skipped, because nothing can have changed
+    /// by then.
     fn next_look(&mut self, until: Duration) -> Duration {
         let is_ambush = |what: &SimEvent| matches!(what, SimEvent::Repair(Repair::Ambush(_)));
         let changes = self.agenda.next_of(|what| !is_ambush(what)).map_or(until, |at| at.min(until));
-        // Moments of long ago have no say in where those near the next change lie.
+        // Much earlier poll times do not affect those near the next event.
         let mut again = self.now.max(changes.saturating_sub(FORGOTTEN));
         loop {
             again += Duration::from_micros(self.rng.random_range(100..1000));

@@ -1,4 +1,4 @@
-//! Requests of clients without sessions, through the admin socket of any process.
+//! Requests of sessionless clients, sent through the admin socket of any process.
 
 use mon_core::driver::Driver;
 use mon_core::event::RequestId;
@@ -17,7 +17,7 @@ impl<P: Process> World<P> {
         if machine.process.is_none() {
             return;
         }
-        self.trace.line(self.now, || format!("{} is asked ({id}): {request:?}", name(node)));
+        self.trace.line(self.now, || format!("{} receives request ({id}): {request:?}", name(node)));
         if let Err(violation) = self.invariants.asked(&self.nodes, node, id, &request) {
             self.violate(violation.invariant, violation.what);
         }

@@ -1,6 +1,6 @@
-//! Commands of an administrator in a healthy cluster, with their expected results. Each goes to the next member in
-//! turn, so that most are forwarded. While faults strike, little can be demanded of answers; here every command shows
-//! that is refused, does nothing, or prints the wrong result.
+//! Administrator commands in a healthy cluster, with their expected results. Each goes to the next member in turn,
+//! so that most are forwarded. During faults little can be required of replies, but here any command that is
+//! rejected, has no effect or prints the wrong result is detected.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::World;
 use crate::node::{addrs, fsid, name};
 use crate::process::{Process, Request};
 
-/// The command that waits for its answer.
+/// The command that is waiting for its reply.
 #[derive(Debug, Default)]
 pub(super) struct CommandCheck {
     waits_for: Option<u64>,
@@ -19,14 +19,14 @@ pub(super) struct CommandCheck {
 }
 
 impl CommandCheck {
-    /// Handles an answer. Returns false if it belongs to another request.
+    /// Handles a reply. Returns false if it belongs to another request.
     pub(super) fn takes(&mut self, id: u64, reply: &CommandReply) -> bool {
-        let ours = self.waits_for == Some(id);
-        if ours {
+        let is_awaited = self.waits_for == Some(id);
+        if is_awaited {
             self.waits_for = None;
             self.reply = Some(reply.clone());
         }
-        ours
+        is_awaited
     }
 }
 
@@ -34,7 +34,7 @@ impl CommandCheck {
 pub(super) enum Expect {
     /// Success.
     Do,
-    /// A refusal with this code.
+    /// Failure with this error code.
     Refuse(i32),
     /// Success with exactly this text.
     Say(String),
@@ -42,7 +42,7 @@ pub(super) enum Expect {
     Tell(String),
     /// Success, and the text does not contain this.
     Hide(&'static str),
-    /// Success, and the JSON has this value at this place.
+    /// Success, and the JSON has this value at this pointer.
     Hold(&'static str, Json),
 }
 
@@ -53,7 +53,7 @@ pub(super) const EINVAL: i32 = -22;
 const ENOSPC: i32 = -28;
 const ECANCELED: i32 = -125;
 
-/// Time limit of an answer.
+/// How long to wait for a reply.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// How long an earlier problem may still be reported.
 const GRACE: Duration = Duration::from_secs(60);
@@ -61,7 +61,7 @@ const GRACE: Duration = Duration::from_secs(60);
 impl<P: Process> World<P> {
     /// Runs all checks. All members are in quorum.
     pub(super) fn check_commands(&mut self) {
-        // Leases make peons wait with reads.
+        // With leases, reads on peons may have to wait.
         if !P::SERVICES || self.plan.config.stock_rule || self.violation.is_some() {
             return;
         }
@@ -99,13 +99,13 @@ impl<P: Process> World<P> {
         for _ in 0..members.len() {
             ask(self, json!({"prefix": "log last", "num": 100}), Expect::Tell(entry.clone()));
         }
-        // Members that were out are reported until the next check of health.
+        // Members that were out of quorum are reported until the next health check.
         let end = self.now + GRACE;
         let health = json!({"prefix": "health", "format": "json"});
-        let told = Expect::Hide("MON_DOWN");
+        let expected = Expect::Hide("MON_DOWN");
         while self.violation.is_none()
             && self.now < end
-            && self.try_question(members[0], health.clone(), &told).is_err()
+            && self.try_question(members[0], health.clone(), &expected).is_err()
         {
             self.wait_for(Duration::from_secs(1), |_| Some(String::new()));
         }
@@ -167,7 +167,7 @@ impl<P: Process> World<P> {
         if key.is_empty() || !made.contains(&key) {
             self.violate(
                 "commands",
-                format!("{WHO} was made as {made:?}, and its key is said to be {key:?}"),
+                format!("{WHO} was created as {made:?}, but its key is reported as {key:?}"),
             );
         }
         let caps = json!({"prefix": "auth caps", "entity": WHO, "caps": ["mon", "allow rw"]});
@@ -201,14 +201,14 @@ impl<P: Process> World<P> {
         ask(self, json!({"prefix": "mon rm", "name": GHOST}), Expect::Do);
         ask(self, follow(GHOST, &ghost, epoch + 7, "late"), Expect::Refuse(ECANCELED));
         ask(self, follow(GHOST, &ghost, epoch, "follow"), Expect::Do);
-        // The same id again: it was done, whatever the epoch is now.
+        // A repeated operation ID succeeds, whatever the epoch is now.
         ask(self, follow(GHOST, &ghost, epoch, "follow"), Expect::Do);
         ask(self, json!({"prefix": "mon learner ls", "format": "json"}), Expect::Tell(GHOST.into()));
-        // A learner without data replaces nobody.
+        // A learner without data cannot replace a voter.
         let swap = json!({"prefix": "mon replace", "voter": voter, "learner": GHOST});
         let refused = self.try_question_code(swap);
         if refused == 0 {
-            self.violate("commands", "a learner that never came takes the place of a voter".into());
+            self.violate("commands", "a learner that never connected replaced a voter".into());
         }
         ask(self, json!({"prefix": "mon learner rm", "name": GHOST}), Expect::Do);
         ask(self, json!({"prefix": "mon learner ls", "format": "json"}), Expect::Hide(GHOST));
@@ -216,7 +216,8 @@ impl<P: Process> World<P> {
         ask(self, question, must);
     }
 
-    /// When all disks are full the leader stays, reports it and refuses writes, until there is room again.
+    /// Checks that when all disks are full, the leader stays, reports it and rejects writes until there is free
+    /// space again.
     fn check_disk(&mut self, ask: &mut impl FnMut(&mut Self, Json, Expect) -> CommandReply) {
         let Some(leader) = self.leader() else { return };
         let set = || json!({"prefix": "config-key set", "key": "exam/full", "val": "a"});
@@ -275,7 +276,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Runs a command, and waits for the answer.
+    /// Runs a command and waits for the reply.
     fn answer_of(&mut self, node: usize, command: Json) -> Option<CommandReply> {
         if self.violation.is_some() {
             return None;

@@ -1,5 +1,5 @@
-//! The processes of OSDs, managers and metadata servers, and their sessions. A connection keeps order. What a daemon has
-//! sent may arrive after it has gone on to another monitor, or has died.
+//! The processes of OSDs, managers and MDS daemons, and their sessions. Connections are ordered. A daemon's
+//! messages may arrive after it has moved to another monitor, or has died.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::invariant::Finding;
 use crate::process::Process;
 use crate::users::Link;
 
-/// Numbers of the daemons' sessions start here, above those of users.
+/// First session ID of the daemons, above those of users.
 const SESSIONS: u64 = 1 << 32;
 
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Daemons {
     sessions_opened: u64,
 }
 
-/// Where one daemon runs.
+/// The host of one daemon.
 #[derive(Debug)]
 struct Host {
     daemon: Daemon,
@@ -33,7 +33,7 @@ struct Host {
 }
 
 impl Daemons {
-    /// None if the process has ended.
+    /// Returns whether a daemon has a session, or `None` if its process has exited.
     pub(super) fn has_session(&self, gid: GlobalId) -> Option<bool> {
         self.host_of(gid).map(|host| self.hosts[host].link.is_some())
     }
@@ -56,7 +56,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Lets a daemon do what it does every second, unless it dies or is cut off for a while.
+    /// Runs a daemon's once-a-second tick, unless it dies or is disconnected for a while.
     pub(super) fn daemon_turn(&mut self, host: usize) {
         let fate = if self.calm { None } else { Some(self.rng.random_range(0..100)) };
         let pause = match fate {
@@ -64,7 +64,7 @@ impl<P: Process> World<P> {
                 self.end_daemon(host);
                 (0, 15_000_000)
             }
-            // It comes back with what it knew, and may have been replaced by then.
+            // It returns with its old state, and may have been replaced by then.
             Some(1) => {
                 self.disconnect_daemon(host);
                 (0, 15_000_000)
@@ -118,14 +118,14 @@ impl<P: Process> World<P> {
         });
     }
 
-    /// It opens another session at its next turn.
+    /// Disconnects a daemon. It opens another session at its next turn.
     pub(super) fn move_daemon(&mut self, gid: GlobalId) {
         if let Some(host) = self.daemons.host_of(gid) {
             self.disconnect_daemon(host);
         }
     }
 
-    /// For good. Returns whether it ran.
+    /// Kills a daemon permanently. Returns whether it was running.
     pub(super) fn kill_daemon(&mut self, gid: GlobalId) -> bool {
         let Some(host) = self.daemons.host_of(gid) else { return false };
         self.end_daemon(host);
@@ -141,11 +141,11 @@ impl<P: Process> World<P> {
     fn end_daemon(&mut self, host: usize) {
         self.disconnect_daemon(host);
         if let Some((me, _)) = self.daemons.hosts[host].process.take() {
-            self.trace.line(self.now, || format!("{} at {} ends", me.entity, me.addrs));
+            self.trace.line(self.now, || format!("{} at {} exits", me.entity, me.addrs));
         }
     }
 
-    /// One step of a daemon that has a session.
+    /// Runs one step of a daemon that has a session.
     fn run_daemon(&mut self, host: usize, step: impl FnOnce(&mut dyn Program, &mut Turn<'_>) -> Finding) {
         let Host { process: Some((me, program)), link: Some(_), .. } = &mut self.daemons.hosts[host] else {
             return;
@@ -174,7 +174,7 @@ impl<P: Process> World<P> {
         self.plan_for(at, SimEvent::Session { node, life, event });
     }
 
-    /// Sends a word of a monitor to the daemon whose session this is, if there is one.
+    /// Sends a monitor's message to the daemon that owns the session, if any.
     pub(super) fn tell_daemon(&mut self, session: SessionId, word: Word) {
         let Some(host) = self.daemons.owner(session) else { return };
         let delay = self.micros(self.plan.weather.delay);
@@ -193,12 +193,12 @@ impl<P: Process> World<P> {
                 self.run_daemon(host, |program, turn| program.hear(turn, *envelope));
             }
             Word::Closed => self.daemons.hosts[host].link = None,
-            // Daemons bring their own.
+            // Daemons already have a global ID.
             Word::GlobalId(_) => {}
         }
     }
 
-    /// Without faults all OSDs must come up, all groups be made, and a manager and all ranks become active.
+    /// Checks that without faults all OSDs come up, all PGs are created, and a manager and all ranks become active.
     pub(super) fn wait_for_daemons(&mut self) {
         const PATIENCE: Duration = Duration::from_secs(90);
         let lack = |world: &Self| {

@@ -29,7 +29,7 @@ impl<P: Process> World<P> {
         self.plan_for(at, SimEvent::Disk { node, life });
     }
 
-    /// The disk is no longer slow, and does pending writes at normal speed.
+    /// Reschedules a disk's pending writes at normal speed, once it is no longer slow.
     pub(super) fn hurry_disk(&mut self, node: usize) {
         let (sync, write) = (self.plan.weather.sync, self.plan.weather.write);
         let Some(process) = &self.nodes[node].process else { return };
@@ -58,7 +58,7 @@ impl<P: Process> World<P> {
             let Some(process) = &mut machine.process else { return };
             let Some(write) = process.writes.pop_front_if(|write| write.at <= now) else { return };
             if std::mem::take(&mut machine.write_fails) {
-                // It is unknown what reached the disk, so the process must end at once.
+                // It is unknown what reached the disk, so the process must exit at once.
                 self.trace.line(self.now, || format!("{} cannot write", name(node)));
                 process.writes.push_front(write);
                 self.end(node, false);
@@ -69,7 +69,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Makes a disk nearly full. Returns whether a process was told.
+    /// Makes a disk nearly full. Returns whether a live process was notified.
     pub(super) fn fill_disk(&mut self, node: usize, until: Duration) -> bool {
         self.nodes[node].full = true;
         self.plan_for(until, SimEvent::Repair(Repair::MakeRoom(node)));
@@ -84,13 +84,13 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Tells a process how much space its disk has.
+    /// Reports the disk usage to a process.
     pub(super) fn measure_disk(&mut self, node: usize) {
         let bytes_available = if self.nodes[node].full { 10 } else { 900 };
         self.feed(node, Event::Disk(DiskUse { bytes_total: 1_000, bytes_available, bytes_store: 10 }));
     }
 
-    /// A forbidden action: an empty disk under the old name.
+    /// Replaces a monitor's disk with an empty one under the same name, which is unsafe.
     pub(super) fn wipe_in_place(&mut self, node: usize) {
         let Ok(Some(map)) = stored_map(&self.nodes[node].store) else { return };
         let fresh: Node<P> = new_node(node, &self.plan, &map, &mut self.rng);
@@ -102,7 +102,7 @@ impl<P: Process> World<P> {
         let applied = self.nodes[node].store.apply(std::slice::from_ref(&write.transaction), write.sync);
         if let Err(error) = applied {
             return self
-                .violate("disk", format!("simulated disks fail only where the world lets them: {error}"));
+                .violate("disk", format!("unexpected error from a simulated disk: {error}"));
         }
         self.check(|invariants, nodes| invariants.wrote(nodes, node, &write.transaction, write.sync));
     }

@@ -1,6 +1,6 @@
-//! The last phase of a run: in a cluster without faults one thing happens at a time, and each has a time limit. While
-//! random faults strike, nothing can be demanded of times; here everything shows that takes too long, or happens
-//! without need.
+//! The last phase of a run: in a healthy cluster, one fault happens at a time, and recovery has a time limit.
+//! During random faults no timing can be required, but here anything that takes too long or happens needlessly is
+//! detected.
 //!
 //! Every run checks that a quorum stays as it is and that a write takes one round. With the whole monitor it also
 //! checks commands (`command_checks.rs`). Every other run does one of the drills.
@@ -63,7 +63,7 @@ impl Drill {
         Self::DistantSites,
     ];
 
-    /// Whether the others must soon elect. Then the pauses between elections must be short again.
+    /// Whether the drill causes an election. If so, the election backoff must have reset first.
     fn elects(self) -> bool {
         match self {
             Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::StepDown | Self::Blackout => true,
@@ -72,15 +72,15 @@ impl Drill {
         }
     }
 
-    /// Whether the drill makes sense with so many members, under this rule, and with leaders that are chosen by
-    /// connection scores.
-    fn suits(self, members: usize, stock: bool, by_scores: bool) -> bool {
+    /// Whether the drill applies to this number of members, commit rule and election strategy.
+    fn suits(self, members: usize, ceph_mon_rule: bool, by_scores: bool) -> bool {
         match self {
             Self::Blackout => true,
-            // Stock leaders hand over to nobody, and stock peons follow whoever stands. By scores a peon with better
-            // ones takes over from a leader with a dead link, and candidates that call each other have no bound yet.
-            Self::StepDown | Self::LinkCut => members > 2 && !stock && !by_scores,
-            Self::Exit | Self::SlowDisks | Self::DistantSites => members > 2 && !stock,
+            // ceph-mon leaders do not hand over, and ceph-mon peons follow any candidate. With connection scores, a
+            // peon with better scores takes over from a leader with a dead link, and rounds between competing
+            // candidates have no bound yet.
+            Self::StepDown | Self::LinkCut => members > 2 && !ceph_mon_rule && !by_scores,
+            Self::Exit | Self::SlowDisks | Self::DistantSites => members > 2 && !ceph_mon_rule,
             Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::PeonCut | Self::PeonDies => {
                 members > 2
             }
@@ -88,7 +88,7 @@ impl Drill {
     }
 }
 
-/// The longest pause between elections.
+/// The maximum election backoff.
 const PAUSE: Duration = Duration::from_secs(8);
 const SHORT: Duration = Duration::from_secs(1);
 
@@ -98,13 +98,13 @@ struct Bounds {
     /// How long an undisturbed quorum is watched.
     rest: Duration,
     write: Duration,
-    /// Until another member leads after the leader has ended.
+    /// Until another member leads after the leader has exited.
     successor: Duration,
     /// Until another member leads after a hand-over.
     handover: Duration,
     /// Until another member leads if the leader is silent.
     silence: Duration,
-    /// Until the leader continues without a peon that has ended, or that is silent.
+    /// Until the leader continues without a peon that has exited, or that is silent.
     peon_gone: Duration,
     peon_silent: Duration,
     /// How long members are cut off or paused.
@@ -117,7 +117,7 @@ const OURS: Bounds = Bounds {
     rest: Duration::from_secs(3),
     write: Duration::from_millis(100),
     successor: Duration::from_millis(700),
-    // By connection scores the others may find another one better, and call each other first.
+    // With connection scores the others may prefer a different successor, which takes more rounds.
     handover: Duration::from_secs(4),
     silence: Duration::from_secs(4),
     peon_gone: Duration::from_millis(100),
@@ -126,8 +126,8 @@ const OURS: Bounds = Bounds {
     together: Duration::from_secs(6),
 };
 
-/// Beside stock monitors: leases of 5 s that are renewed every 3 s, 10 s until anybody is given up, and then somebody
-/// may have to wait for the leases of those who are missing.
+/// Time limits with a ceph-mon: leases last 5 s and are renewed every 3 s, peers time out after 10 s, and a new
+/// leader may then have to wait for the leases of the missing members.
 const STOCK: Bounds = Bounds {
     rest: Duration::from_secs(14),
     write: Duration::from_millis(100),
@@ -140,7 +140,7 @@ const STOCK: Bounds = Bounds {
     together: Duration::from_secs(60),
 };
 
-/// Whether all members are in quorum.
+/// A quorum that includes all members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Standing {
     leader: usize,
@@ -149,10 +149,10 @@ struct Standing {
 }
 
 impl<P: Process> World<P> {
-    /// Runs this phase.
+    /// Runs the drill phase.
     pub(super) fn drill(&mut self) {
-        let stock = self.plan.config.stock_rule;
-        let mut bounds = if stock { STOCK } else { OURS };
+        let ceph_mon_rule = self.plan.config.stock_rule;
+        let mut bounds = if ceph_mon_rule { STOCK } else { OURS };
         if self.plan.strategy == ElectionStrategy::Connectivity {
             // After a start, views must agree first, and a member that missed the first election waits for the leader's
             // next one.
@@ -165,7 +165,7 @@ impl<P: Process> World<P> {
         let Some(mut before) = self.standing() else { return };
         self.pass(bounds.rest);
         if let Some(grown) = self.standing().filter(|now| now.peons.len() > before.peons.len()) {
-            // Members that were told to join have joined by now.
+            // Members that were being added have joined by now.
             before = grown;
             self.pass(bounds.rest);
         }
@@ -186,7 +186,7 @@ impl<P: Process> World<P> {
         }
         let members = before.peons.len() + 1;
         let by_scores = self.plan.strategy == ElectionStrategy::Connectivity;
-        let suits = |drill: &Drill| drill.suits(members, stock, by_scores);
+        let suits = |drill: &Drill| drill.suits(members, ceph_mon_rule, by_scores);
         let drills: Vec<Drill> = Drill::ALL.into_iter().filter(suits).collect();
         let drill = drills[rng.random_range(0..drills.len())];
         let peon = before.peons.get(rng.random_range(0..members)).or_else(|| before.peons.first()).copied();
@@ -223,7 +223,7 @@ impl<P: Process> World<P> {
                 };
                 let left = (begun + bounds.peon_silent + SHORT).saturating_sub(self.now);
                 if self.wait_for(left, leads).is_some() {
-                    return self.fails(drill, format!("{} leads on alone", name(leader)));
+                    return self.fails(drill, format!("{} still leads without a majority", name(leader)));
                 }
             }
             Drill::LeaderDies => {
@@ -283,7 +283,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A peon restarts in bad weather. The quorum takes it in by at most two elections, and then stays.
+    /// Restarts a peon under high latency. The quorum must admit it within two elections, and then stay stable.
     ///
     /// Slow disks can cost a third: peons call their own election while the leader's proposal waits for its sync.
     fn rejoin_in(&mut self, drill: Drill, weather: Weather, standing: &Standing, peon: usize) {
@@ -301,7 +301,7 @@ impl<P: Process> World<P> {
         self.pass(PAUSE);
         self.plan.weather = Weather::FAIR;
         let _in_flight = self.wait_for(PAUSE, Self::lacks_quorum);
-        // By connection scores, candidates that call each other have no bound yet.
+        // With connection scores, rounds between competing candidates have no bound yet.
         let elections = if drill == Drill::SlowDisks { 3 } else { 2 };
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
             || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * elections);
@@ -310,11 +310,11 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Another member leads in time, and accepts a write.
+    /// Checks that another member leads in time and accepts a write.
     fn must_succeed(&mut self, drill: Drill, old: usize, within: Duration, bounds: Bounds) {
         let lack = |world: &Self| match world.leader() {
             Some(leader) if leader != old && world.can_propose(leader) => None,
-            Some(_) | None => Some(format!("nobody leads in the place of {}", name(old))),
+            Some(_) | None => Some(format!("no leader has replaced {}", name(old))),
         };
         if let Some(lack) = self.wait_for(within, lack) {
             return self.fails(drill, format!("{lack} after {within:?}"));
@@ -322,7 +322,7 @@ impl<P: Process> World<P> {
         self.write_in_time(drill, bounds.write);
     }
 
-    /// The leader continues without a peon in the same epoch, and accepts writes all the time.
+    /// Checks that the leader continues without a peon in the same epoch, and accepts writes throughout.
     fn must_go_on(
         &mut self,
         drill: Drill,
@@ -331,36 +331,36 @@ impl<P: Process> World<P> {
         within: Duration,
         bounds: Bounds,
     ) {
-        let stock = self.plan.config.stock_rule;
-        if !stock {
+        let ceph_mon_rule = self.plan.config.stock_rule;
+        if !ceph_mon_rule {
             self.write_in_time(drill, bounds.write);
         }
-        // Beside stock monitors the others elect, and wait for the leases of those who are missing.
+        // With a ceph-mon the others hold an election, and wait for the leases of the missing members.
         let counts = |world: &Self| match world.leader() {
             Some(leader) if !world.can_propose(leader) => Some(format!("{} waits", name(leader))),
-            _ => world.counts_in(peon).then(|| format!("{} is counted in", name(peon))),
+            _ => world.counts_in(peon).then(|| format!("{} is still in the quorum", name(peon))),
         };
         if let Some(lack) = self.wait_for(within, counts) {
             return self.fails(drill, format!("{lack} after {within:?}"));
         }
-        if !stock {
+        if !ceph_mon_rule {
             // As long as the others would wait.
             self.pass(SHORT);
         }
         self.write_in_time(drill, bounds.write);
         let epoch = self.epoch_of(standing.leader);
-        if !stock && epoch != Some(standing.epoch) {
+        if !ceph_mon_rule && epoch != Some(standing.epoch) {
             self.fails(drill, format!("epoch {} became {epoch:?} for one peon", standing.epoch));
         }
     }
 
-    /// Whether an earlier command applies at the next start, which then takes longer.
+    /// Whether a forced sync is pending, which makes the next start take longer.
     fn is_to_sync(&self, node: usize) -> bool {
         // A memory store cannot fail.
         self.nodes[node].store.read("mon_sync", "force_sync").is_ok_and(|mark| mark.is_some())
     }
 
-    /// A member that all reach, and that may lead, leads after a restart.
+    /// Checks that the best eligible member leads after a restart.
     fn best_must_lead(&mut self, drill: Drill, before: Epoch) {
         let Some(consensus) = self.leader().and_then(|leader| self.nodes[leader].core()).map(P::consensus)
         else {
@@ -396,7 +396,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A member that is being added, which takes an election.
+    /// Describes a member that is still being added, which takes an election.
     fn joins(&self) -> Option<String> {
         let map = self.leader().and_then(|leader| self.nodes[leader].core())?.consensus().monmap();
         let comes = |node: &usize| {

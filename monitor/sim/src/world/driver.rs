@@ -1,4 +1,4 @@
-//! Carries out the effects of a simulated process.
+//! Applies the effects of a simulated process.
 
 use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{Effect, Level};
@@ -9,10 +9,10 @@ use crate::node::name;
 use crate::plan::Micros;
 use crate::process::Process;
 
-/// Long enough for an election to come between.
+/// Range of a background job's duration: long enough for an election to happen meanwhile.
 const JOB_MICROS: Micros = (10, 200_000);
 
-/// The world, as one process has to do with it.
+/// The driver that connects one process to the world.
 pub(super) struct NodeDriver<'a, P> {
     world: &'a mut World<P>,
     node: usize,

@@ -16,7 +16,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(1);
 /// Daemons open a new session within a second.
 const RECONNECT: Duration = Duration::from_millis(1500);
 
-/// What stands between monitors and a process. Its global id decides.
+/// The firewall between the monitors and a daemon, chosen by the daemon's global ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Firewall {
     None,
@@ -54,7 +54,8 @@ impl<P: Process> World<P> {
         self.plan_for(at, SimEvent::Session { node, life, event });
     }
 
-    /// Takes a line of a monitor's log. The maps do not show whether a daemon left for a proof or for the beacon grace.
+    /// Checks a monitor's log line for a false failover. The maps do not show whether a daemon was removed because
+    /// of a probe or the beacon grace.
     pub(super) fn check_death(&mut self, line: &str) {
         let gid = line.strip_prefix("daemon with gid ").and_then(|rest| rest.split(' ').next()?.parse().ok());
         if gid.is_some_and(|gid| self.daemons.has_session(GlobalId(gid)).is_some()) {
@@ -62,7 +63,8 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// In a calm cluster: moves, an election and a monitor's restart replace nobody, and a kill does.
+    /// Checks that in a healthy cluster reconnects, an election and a monitor restart replace no daemon, and that a
+    /// kill does.
     pub(super) fn drill_failover(&mut self) {
         self.agenda.retain(|event| !matches!(event, SimEvent::Repair(_)));
         self.pass(RECONNECT * 2);
@@ -87,7 +89,7 @@ impl<P: Process> World<P> {
         let has_standby = maps.fsmap().is_some_and(|map| !map.standbys.is_empty());
         let mds = self.serving().into_iter().skip(1).take(1).filter(|_| has_standby);
         for gid in manager.map(GlobalId).into_iter().chain(mds).collect::<Vec<_>>() {
-            // The proof starts with a session that closes: a daemon that is still cut off has none.
+            // Fast failover starts with a session that closes, and a daemon that is still cut off has none.
             let can_be_proven = matches!(Firewall::of(gid), Firewall::None | Firewall::CutDrops)
                 && self.daemons.has_session(gid) == Some(true);
             if !can_be_proven || !self.kill_daemon(gid) {
@@ -101,7 +103,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// The active manager, then the active MDSs.
+    /// Returns the active manager, then the active MDS daemons.
     fn serving(&self) -> Vec<GlobalId> {
         let maps = &self.invariants.committed().daemon_maps;
         let daemons = maps.fsmap().into_iter().flat_map(|map| map.daemons());

@@ -1,4 +1,4 @@
-//! Begins and ends faults.
+//! Injects and ends faults.
 
 use std::time::Duration;
 
@@ -37,9 +37,9 @@ pub(super) enum Repair {
     /// Waits for a sync to interrupt.
     SyncCut(SyncCut),
     Enter(usize),
-    /// There is room on its disk again.
+    /// Frees space on a full disk.
     MakeRoom(usize),
-    /// A lost machine must leave the monmap, if a leader can be told.
+    /// Replaces a lost machine in the monmap, once a leader can take the request.
     Replace {
         old: usize,
         new: usize,
@@ -48,7 +48,7 @@ pub(super) enum Repair {
 }
 
 impl<P: Process> World<P> {
-    /// Plans the next fault.
+    /// Schedules the next fault.
     pub(super) fn draw_fault(&mut self, number: u64) {
         if number < self.plan.faults_max
             && let Some(fault) = self.plan.menu.draw(self.plan.seed, number)
@@ -74,7 +74,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Returns whether it happened.
+    /// Injects a fault. Returns whether it had an effect.
     fn strike(&mut self, fault: Fault) -> bool {
         let Fault { class, length, mut rng, .. } = fault;
         let count = self.nodes.len();
@@ -197,7 +197,7 @@ impl<P: Process> World<P> {
                 self.nodes[node].is_live()
             }
             Class::SyncForce => {
-                // Sometimes all members, so that there is none left to copy from.
+                // Sometimes all members, so that no provider is left.
                 let everybody = rng.random_bool(0.25);
                 let chosen = (0..count).filter(|n| everybody || *n == node || rng.random_bool(0.2));
                 let chosen: Vec<usize> = chosen.filter(|n| self.nodes[*n].is_live()).collect();
@@ -211,13 +211,14 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Values that only some members have accepted are what later leaders must handle.
+    /// Kills a process, with a power loss if `power`, until `until`. This leaves values that only some members have
+    /// accepted, which later leaders must handle.
     pub(super) fn strike_down(&mut self, node: usize, power: bool, until: Duration) -> bool {
         if self.nodes[node].process.is_none() {
             return false;
         }
         self.trace.line(self.now, || {
-            format!("{} is killed{}", name(node), if power { " with its power" } else { "" })
+            format!("{} is killed{}", name(node), if power { " by a power loss" } else { "" })
         });
         self.end(node, power);
         self.plan_for(until, SimEvent::Repair(Repair::Start(node)));
@@ -281,7 +282,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Sessions either survive, or are replaced.
+    /// Handles a restored link. Its session either survives or is replaced.
     fn mended(&mut self, from: usize, to: usize) {
         if self.rng.random_bool(0.3) {
             self.reset_session(from, to);
@@ -293,7 +294,7 @@ impl<P: Process> World<P> {
         if !self.nodes[node].paused {
             return;
         }
-        self.trace.line(self.now, || format!("{} runs on", name(node)));
+        self.trace.line(self.now, || format!("{} resumes", name(node)));
         self.nodes[node].paused = false;
         let life = self.nodes[node].life;
         // A process that continues sees its timer and its sockets in any order.
@@ -303,7 +304,7 @@ impl<P: Process> World<P> {
         let mut inbox =
             self.nodes[node].process.as_mut().map(|p| std::mem::take(&mut p.inbox)).unwrap_or_default();
         if self.plan.focus == Focus::Leases && self.rng.random() {
-            // The same for its sockets: it may hear clients before the monitors that would correct it.
+            // It may also read from clients before it reads from the monitors that would correct its state.
             let (clients, monitors): (Vec<Event>, Vec<Event>) = inbox.into_iter().partition(is_of_client);
             inbox = clients.into_iter().chain(monitors).collect();
         }
@@ -321,7 +322,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Loses a machine for good, but only if all members are in quorum and up to date.
+    /// Destroys a machine permanently, but only if all members are in quorum and up to date.
     fn lose_machine(&mut self, node: usize) -> bool {
         let Some(leader) = self.leader() else { return false };
         let Some(consensus) = self.nodes[leader].core().map(|core| core.consensus()) else { return false };
@@ -467,7 +468,7 @@ impl<P: Process> World<P> {
         self.ask(leader, Request::Members(change));
     }
 
-    /// The leader, and whether its map has this machine.
+    /// Returns the leader, and whether its monmap contains this machine.
     fn place_in_map(&self, node: usize) -> Option<(usize, bool)> {
         let leader = self.leader()?;
         let map = self.nodes[leader].core()?.consensus().monmap();

@@ -1,6 +1,6 @@
-//! A scripted fault for leases. A peon's wall clock is set back, and the peon is cut off. The leader dies, and the next
-//! leader continues without both as soon as the peon's lease must have ended. The peon gives its leader up only some
-//! seconds later; until then only the lease keeps it from returning old data.
+//! A scripted fault for leases. A peon's wall clock is set back, and the peon is cut off. The leader dies, and the
+//! next leader continues without both as soon as the peon's lease must have expired. The peon times its leader out
+//! only some seconds later. Until then only the lease keeps it from serving stale data.
 //!
 //! It needs five members, as three must remain.
 
@@ -10,7 +10,7 @@ use super::World;
 use crate::node::name;
 use crate::process::Process;
 
-/// How long the leader is down and the peon cut off: until the peon has given it up.
+/// How long the leader is down and the peon cut off: until the peon has timed the leader out.
 const CUT: Duration = Duration::from_secs(12);
 /// How far the wall clock is set back.
 const SET_BACK_MS: i64 = 60_000;

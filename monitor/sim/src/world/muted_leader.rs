@@ -1,6 +1,6 @@
-//! A scripted fault: a leader can still receive, but not send. It puts a forwarded write into a value that nobody else
-//! gets. The others elect a new leader, and the peon forwards the same write again. Then the old leader returns as a
-//! peon with the operation, and must leave it to the peon that forwarded it.
+//! A scripted fault: a leader can still receive, but not send. It puts a forwarded write into a value that no other
+//! member receives. The others elect a new leader, and the peon forwards the same write again. Then the old leader
+//! returns as a peon with the operation, and must leave it to the peon that forwarded it.
 
 use std::time::Duration;
 

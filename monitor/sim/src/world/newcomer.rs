@@ -1,4 +1,4 @@
-//! The last command checks: a machine follows as a learner, and may not get a vote yet.
+//! The last command checks: a new learner follows the leader, but may not be promoted yet.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::process::Process;
 
 /// How many machines have an address.
 const MACHINES_MAX: usize = 20;
-/// How long it may take to copy the store.
+/// Time limit for the learner's store sync.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// More values than a learner with a vote may lack.
+/// More versions than a learner may lack to be promoted.
 const LACKS: u32 = 12;
 
 impl<P: Process> World<P> {
-    /// A learner that lacks much replaces nobody, and no learner replaces the only voter.
+    /// Checks that a lagging learner cannot replace a voter, and that no learner can replace the only voter.
     pub(super) fn check_newcomer(&mut self) {
         let Some(leader) = self.leader() else { return };
         let Some(map) = self.nodes[leader].core().map(|core| core.consensus().monmap().clone()) else {

@@ -1,5 +1,5 @@
-//! A scripted fault: a leader is refused in the middle of a proposal and collects again in the same epoch, while an
-//! acceptance under its first number is still on its way.
+//! A scripted fault: a peon rejects the leader in the middle of a proposal. The leader collects again in the same
+//! epoch, while an accept under its first proposal number is still in flight.
 //!
 //! ```text
 //! old      leads, dies                         leads again, collects p      offers v under p | refused: collects p2
@@ -8,8 +8,8 @@
 //! slow                                                     accepts v under p: slow --------------------> too late
 //! ```
 //!
-//! It takes a number q above p, so `brief` must have the higher rank; and five members, so that phase 1 can do without
-//! `stubborn`, and a majority needs one of those that are slow.
+//! This needs a number q above p, so `brief` must have the higher rank. It also needs five members, so that phase 1
+//! can finish without `stubborn`, and a majority needs one of the slow members.
 
 use std::time::Duration;
 
@@ -29,17 +29,17 @@ pub(super) struct Refusal {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Stage {
-    /// The old leader is dead: who comes?
+    /// The old leader is dead, and an election is pending.
     Vacant,
-    /// The brief one leads, and nobody but one hears it.
+    /// `brief` leads, and only `stubborn` receives its messages.
     Brief,
-    /// It is dead, the old one must lead.
+    /// `brief` is dead, and `old` must lead again.
     Again,
-    /// It leads, and has collected from all but the stubborn one.
+    /// `old` leads, and has collected from all but `stubborn`.
     Collected { pn: u64 },
-    /// It has offered a value.
+    /// `old` has proposed a value.
     Offered { pn: u64 },
-    /// It has been refused.
+    /// `old` has received the rejection.
     Refused { pn: u64 },
 }
 
@@ -105,7 +105,7 @@ impl<P: Process> World<P> {
             }
             Stage::Collected { pn } => {
                 self.write_unheard(old);
-                // Of the others so many are slow that the rest is no majority.
+                // Delay enough of the others that the rest is not a majority.
                 let size = self.nodes[old].core()?.consensus().monmap().size();
                 for slow in rest.into_iter().skip(size / 2 + 1 - 2) {
                     self.net.clogged.insert((slow, old), TOO_LATE);
@@ -123,7 +123,7 @@ impl<P: Process> World<P> {
                 (self.promised(old) > pn).then_some(Stage::Refused { pn })
             }
             Stage::Refused { .. } if self.promised(stubborn) == self.promised(old) => {
-                // It has promised, and hears nothing of the offer.
+                // It has promised, and does not receive the proposal.
                 self.net.clogged.insert((old, stubborn), SLOWER);
                 None
             }

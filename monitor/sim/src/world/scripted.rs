@@ -14,8 +14,8 @@ use crate::process::{Process, Request};
 pub(super) const POLL_INTERVAL: Duration = Duration::from_micros(60);
 
 impl<P: Process> World<P> {
-    /// The machines of all members by rank, if this leader has all of them in its quorum and none follows the stock
-    /// rule; otherwise none.
+    /// Returns the machines of all members by rank, if this leader has all of them in a moncluster-only quorum.
+    /// Otherwise returns an empty list.
     pub(super) fn whole_quorum(&self, leader: usize) -> Vec<usize> {
         let view = self.nodes[leader].core().and_then(|core| core.consensus().view());
         if view.is_some_and(|view| view.all_ours) { self.full_quorum(leader) } else { Vec::new() }
@@ -35,7 +35,7 @@ impl<P: Process> World<P> {
     /// Requests a write whose outcome remains unknown.
     pub(super) fn write_unheard(&mut self, node: usize) {
         let action = Action::Write(self.clients.fresh());
-        self.trace.line(self.now, || format!("{} is offered something", name(node)));
+        self.trace.line(self.now, || format!("{} is sent a write", name(node)));
         self.ask(node, Request::Client(Key(0), action));
         self.clients.history.push(Operation {
             client: usize::MAX,
@@ -63,7 +63,7 @@ impl<P: Process> World<P> {
         self.number(node, "pending_pn")
     }
 
-    /// The version that this member has accepted without knowing whether it was chosen.
+    /// Returns the version that this member has accepted without knowing whether it was chosen.
     pub(super) fn undecided(&self, node: usize) -> Option<u64> {
         let next = self.committed(node) + 1;
         let is_there = |version: u64| {

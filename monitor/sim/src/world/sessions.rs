@@ -11,13 +11,13 @@ use crate::net::pair;
 use crate::node::name;
 use crate::process::Process;
 
-/// How often a refused connection is tried again.
+/// Retry interval of a refused connection.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// How long it takes until a connection is refused.
 const DIAL: Duration = Duration::from_micros(300);
 
-/// How long a connection lives if nothing passes.
+/// How long a connection survives without progress.
 const GIVES_UP: Duration = Duration::from_secs(15);
 
 impl<P: Process> World<P> {
@@ -69,8 +69,8 @@ impl<P: Process> World<P> {
         self.feed(to, Event::PeerMessage { peer, message });
     }
 
-    /// Holds a message on a cut link. Both ends give up a connection on which nothing moves for long, with its
-    /// messages.
+    /// Holds a message on a cut link. Both ends time out a connection that makes no progress, and its messages are
+    /// lost.
     fn hold(&mut self, link: (usize, usize), message: Box<Envelope>) {
         let (from, to) = link;
         self.net.held.entry(link).or_default().push_back(message);
@@ -82,7 +82,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Sends messages on that a cut link has held.
+    /// Sends the messages that a cut link has held.
     pub(super) fn release(&mut self, from: usize, to: usize) {
         if self.wire.is_some() {
             return self.wire_release(from, to);
@@ -105,12 +105,12 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Whether two have a session that works.
+    /// Whether two processes have a working session.
     pub(super) fn session_stands(&self, a: usize, b: usize) -> bool {
         self.wire.as_ref().map_or_else(|| self.net.is_up(a, b), |wire| wire.is_up(a, b))
     }
 
-    /// Starts to connect, unless that is under way.
+    /// Starts to connect, unless that is already in progress.
     pub(super) fn try_connect(&mut self, from: usize, to: usize) {
         // Real sessions do this themselves.
         if self.wire.is_some() || self.net.is_up(from, to) || !self.net.connecting.insert(pair(from, to)) {
@@ -126,7 +126,7 @@ impl<P: Process> World<P> {
         }
         let alive = |node: usize| self.nodes[node].process.is_some();
         if !self.net.is_whole(from, to) || !alive(from) && !alive(to) {
-            return; // It is tried again when the link is mended, or somebody starts.
+            return; // It is retried when the link is restored or a process starts.
         }
         if alive(from) && alive(to) {
             self.establish(from, to);
@@ -140,7 +140,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A session is open. Waiting messages are sent, or were lost with the earlier session.
+    /// Opens a session. Waiting messages are either sent, or lost with the earlier session.
     fn establish(&mut self, a: usize, b: usize) {
         let kept: Vec<_> = [(a, b), (b, a)].map(|link| (link, self.net.held.remove(&link))).into();
         self.net.open(a, b);
@@ -159,7 +159,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// One side ends a session; the other sees it closed.
+    /// Closes a session from one side. The other side sees it close.
     pub(super) fn drop_session(&mut self, node: usize, peer: usize) {
         if self.wire.is_some() {
             return self.wire_drop(node, peer);
@@ -167,7 +167,7 @@ impl<P: Process> World<P> {
         let under_way = self.net.connecting.contains(&pair(node, peer));
         let was_up = self.net.close(node, peer);
         if under_way {
-            // The other side may be making one, and goes on trying.
+            // The other side may be connecting, and keeps trying.
             self.net.connecting.insert(pair(node, peer));
         }
         if was_up && self.net.passes((node, peer)) {
@@ -175,25 +175,25 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A session is made anew between two that live.
+    /// Resets the session between two running processes.
     pub(super) fn reset_session(&mut self, a: usize, b: usize) {
         if self.wire.is_some() {
             return self.wire_break(a, b);
         }
-        // What waits for a session is in none.
+        // Messages that are waiting for a session are not affected.
         if self.net.is_up(a, b) {
             self.net.close(a, b);
             self.try_connect(a, b);
         }
     }
 
-    /// Tells a process that another cannot be reached, or that it has ended.
+    /// Notifies a process that a peer is unreachable or has exited.
     pub(super) fn tell_down(&mut self, node: usize, peer: usize) {
         let refused = self.nodes[peer].process.is_none() && self.net.is_whole(node, peer);
         self.tell_end(node, peer, &[refused]);
     }
 
-    /// A connection ended; if `refused` has two entries, another was tried.
+    /// Notifies a process of a closed connection. A second entry in `refused` is the result of a reconnect attempt.
     fn tell_end(&mut self, node: usize, peer: usize, refused: &[bool]) {
         let life = self.nodes[node].life;
         let mut at = self.now + self.micros(self.plan.weather.delay);
@@ -204,7 +204,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A process has ended: its connections close, what it had sent still arrives.
+    /// Closes the connections of a process that has exited. Messages already sent still arrive.
     pub(super) fn process_gone(&mut self, node: usize, power_cut: bool) {
         self.users_lose(node);
         if self.wire.is_some() {

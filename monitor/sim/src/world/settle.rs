@@ -13,7 +13,7 @@ use crate::plan::Weather;
 use crate::process::{Process, Request};
 use crate::register::stored_map;
 
-/// Time limit, in simulated time.
+/// Time limit for recovery, in simulated time.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl<P: Process> World<P> {
@@ -23,10 +23,10 @@ impl<P: Process> World<P> {
         self.plan.weather = Weather::FAIR;
         self.end_all_faults();
         let what_lacks = |world: &Self| world.lacks_quorum();
-        // Beside stock monitors elections take longer, and a new leader waits until leases have ended.
-        let patience = if self.plan.config.stock_rule { PATIENCE * 4 } else { PATIENCE };
-        if let Some(lack) = self.wait_for(patience, what_lacks) {
-            // Stock monitors compare connection scores to the last digit, and may each be best by some view.
+        // With a ceph-mon, elections take longer, and a new leader waits until leases have expired.
+        let timeout = if self.plan.config.stock_rule { PATIENCE * 4 } else { PATIENCE };
+        if let Some(lack) = self.wait_for(timeout, what_lacks) {
+            // ceph-mon compares connection scores exactly, so each monitor may be best in some view.
             let by_scores = self.plan.strategy == ElectionStrategy::Connectivity;
             if self.is_beyond_help() || self.plan.config.stock_rule && by_scores {
                 return;
@@ -36,7 +36,7 @@ impl<P: Process> World<P> {
         self.clients.give_up_all();
         for n in 0..10 {
             let fresh = self.clients.fresh();
-            if !self.write_and_wait(Action::Write(fresh), patience) {
+            if !self.write_and_wait(Action::Write(fresh), timeout) {
                 return self.violate("liveness: writes", format!("fresh write {n} was not acknowledged"));
             }
         }
@@ -65,7 +65,7 @@ impl<P: Process> World<P> {
             self.hurry_disk(node);
             self.make_room(node);
             if self.plan.config.stock_rule {
-                // Stock leases end by the wall clock: peons whose clock is ahead never read.
+                // ceph-mon leases expire by the wall clock, so a peon whose clock is ahead never serves reads.
                 self.nodes[node].clock.wall_ms = 0;
             }
             if self.nodes[node].paused {
@@ -83,10 +83,10 @@ impl<P: Process> World<P> {
     /// Runs until nothing is missing or the time limit has passed. Returns what is still missing.
     pub(super) fn wait_for(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         lack: impl Fn(&Self) -> Option<String>,
     ) -> Option<String> {
-        let end = self.now + patience;
+        let end = self.now + timeout;
         loop {
             let missing = lack(self)?;
             if self.violation.is_some() {
@@ -100,12 +100,12 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Whether too few members of the newest map exist: the administrator added a machine that had ended for good while
-    /// it was being removed.
+    /// Whether too few members of the newest monmap exist, because the administrator added a machine that had
+    /// exited permanently while it was being removed.
     fn is_beyond_help(&self) -> bool {
         let maps = self.nodes.iter().filter_map(|node| stored_map(&node.store).ok().flatten());
         let Some(map) = maps.max_by_key(|map| map.epoch) else { return false };
-        // A monitor that ended though no map on its disk let it go is not excused.
+        // A monitor that exited although its own monmap still contains it is not excused.
         let let_go = |node: &Node<P>| {
             let own = stored_map(&node.store).ok().flatten();
             node.gone && own.is_some_and(|own| own.rank_of(&node.identity.name).is_none())
@@ -114,7 +114,7 @@ impl<P: Process> World<P> {
         voters.filter(|node| !let_go(node)).count() < map.size() / 2 + 1
     }
 
-    /// Why not all members are in quorum.
+    /// Returns why not all members are in quorum, or `None` if they are.
     pub(super) fn lacks_quorum(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("there is no leader".into()) };
         let Some(consensus) = self.nodes[leader].core().map(|core| core.consensus()) else {
@@ -124,7 +124,7 @@ impl<P: Process> World<P> {
         for (index, node) in self.nodes.iter().enumerate() {
             let voter = map.rank_of(&node.identity.name);
             let Some(core) = node.core() else {
-                // A member whose machine is gone for good cannot come.
+                // A member whose machine is gone permanently cannot join.
                 continue;
             };
             let (role, epoch) = (core.consensus().role(), core.consensus().epoch());
@@ -134,17 +134,17 @@ impl<P: Process> World<P> {
             }
             let follows = consensus.learners().contains_key(&node.identity.name);
             if voter.is_none() && !follows && core.consensus().has_ever_joined() && self.may_learn(index) {
-                return Some(format!("{} was removed and goes on as {}", name(index), role.as_str()));
+                return Some(format!("{} was removed and continues as {}", name(index), role.as_str()));
             }
             if voter.is_some_and(|rank| !consensus.view().is_some_and(|view| view.members.contains(&rank))) {
-                return Some(format!("{} is not counted in", name(index)));
+                return Some(format!("{} is not in the quorum", name(index)));
             }
         }
         (!consensus.can_propose()).then(|| format!("{} is {}", name(leader), consensus.paxos_state()))
     }
 
-    /// Whether anybody whom this one knows by its own map is left to tell it of a newer one. Only real sessions call
-    /// again when the other side has hung up.
+    /// Whether a member of this monitor's own monmap is left to send it a newer one. Only real sessions reconnect
+    /// after the other side has closed.
     fn may_learn(&self, node: usize) -> bool {
         let Some(core) = self.nodes[node].core() else { return false };
         let map = core.consensus().monmap();
@@ -172,8 +172,8 @@ impl<P: Process> World<P> {
         None
     }
 
-    pub(super) fn write_and_wait(&mut self, action: Action, patience: Duration) -> bool {
-        let end = self.now + patience;
+    pub(super) fn write_and_wait(&mut self, action: Action, timeout: Duration) -> bool {
+        let end = self.now + timeout;
         while self.now < end && self.violation.is_none() {
             let Some(leader) = self.leader() else {
                 self.now += Duration::from_millis(10);
@@ -193,7 +193,7 @@ impl<P: Process> World<P> {
             {
                 return true;
             }
-            // Refused or lost: time goes on even where nothing else happens.
+            // Rejected or lost. Advance the time even if no event is pending.
             self.clients.give_up_all();
             self.now += Duration::from_millis(10);
         }
@@ -214,7 +214,7 @@ impl<P: Process> World<P> {
             for key in 0..self.plan.keys {
                 let id = self.ask(node, Request::Client(Key(key), Action::Read));
                 self.clients.expect(0, id, self.now, Key(key), Action::Read);
-                // One that finds out only now that it was removed stops, and owes no answer.
+                // A monitor that only now learns of its removal exits without replying.
                 let life = self.nodes[node].life;
                 let open = |world: &Self| {
                     let runs = world.nodes[node].life == life && world.nodes[node].process.is_some();

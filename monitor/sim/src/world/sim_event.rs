@@ -1,4 +1,4 @@
-//! What can be on the world's agenda, and which function handles it.
+//! The events in the world's queue, and their dispatch.
 
 use mon_core::event::{Event, SessionId};
 use mon_types::message::Envelope;
@@ -16,21 +16,21 @@ pub(super) enum SimEvent {
     Disk { node: usize, life: u64 },
     /// A message reaches its receiver.
     Arrives { from: usize, to: usize, number: u64, message: Box<Envelope> },
-    /// A process learns of a change of a session, or of the end of a job.
+    /// A session change or a finished job reaches a process.
     Session { node: usize, life: u64, event: Box<Event> },
     /// A process tries to connect.
     Connect { from: usize, to: usize },
     /// A request reaches a process.
     Asked { node: usize, life: u64, id: u64, request: Box<Request> },
-    /// An answer reaches a client.
+    /// A reply reaches a client.
     Answered { id: u64, reply: Box<mon_core::effect::CommandReply> },
-    /// A client's next operation, unless it was planned again.
+    /// A client's next operation, unless it was rescheduled.
     Client { client: usize, after: u64 },
-    /// A user's next operation, unless it was planned again.
+    /// A user's next operation, unless it was rescheduled.
     User { user: usize, turn: u64 },
     /// A message reaches a user.
     ToUser { user: usize, session: SessionId, word: Box<users::Word> },
-    /// A daemon's next second.
+    /// A daemon's once-a-second tick.
     Daemon { host: usize },
     /// A message reaches a daemon.
     ToDaemon { session: SessionId, word: Box<users::Word> },

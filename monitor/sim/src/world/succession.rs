@@ -28,19 +28,19 @@ pub(super) struct Succession {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Stage {
-    /// Those with the lowest ranks are dead: who leads when they are back?
+    /// The lowest ranks are dead. Waiting for a leader with a full quorum after their return.
     Prelude,
-    /// The first leader has been offered a value, and nobody hears it.
+    /// The first leader has been sent a write, and no peer receives its messages.
     Offered,
-    /// It is dead, with its value of this version: who comes?
+    /// The first leader is dead, with its own value for this version. An election is pending.
     Vacant { version: u64 },
-    /// The second leader has been offered a value.
+    /// The second leader has been sent a write.
     Second { second: usize, version: u64 },
 }
 
 /// Time limit of the whole fault.
 const PATIENCE: Duration = Duration::from_secs(6);
-/// Ranks that die first, and for how long.
+/// Number of ranks that die first, and for how long.
 const DEPOSED: usize = 2;
 const AWAY: Duration = Duration::from_millis(500);
 
@@ -124,7 +124,7 @@ impl<P: Process> World<P> {
         self.succeed(succession);
     }
 
-    /// Delays all messages of a member for longer than it lives.
+    /// Delays a member's messages to `listeners` until after it has died.
     fn muffle(&mut self, speaker: usize, listeners: &[usize]) {
         for listener in listeners {
             if *listener != speaker {

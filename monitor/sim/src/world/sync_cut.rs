@@ -1,5 +1,5 @@
-//! A fault that waits for what it brings about: a peon is told to take everything from the others, and dies at some
-//! moment in the midst of the copy, while the others go on writing. What it finds at its next start is of no version.
+//! A scripted fault: a peon gets `sync_force`, and is killed at some point during the copy while the others keep
+//! writing. At its next start its store matches no version.
 
 use std::time::Duration;
 
@@ -10,27 +10,27 @@ use super::faults::Repair;
 use super::{SimEvent, World};
 use crate::process::{Process, Request};
 
-/// How far it is.
+/// The state of the fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SyncCut {
-    /// When it is given up.
+    /// When the fault is abandoned.
     until: Duration,
     node: usize,
-    /// How long the copy may go on.
+    /// How long the copy may run before the kill.
     mercy: Duration,
-    /// When the copy was seen first.
+    /// When the copy was first seen.
     seen: Option<Duration>,
 }
 
-/// How often it looks around.
+/// Interval between checks for the copy.
 const GLANCE: Duration = Duration::from_millis(2);
-/// How long all of it may take.
+/// Time limit of the whole fault.
 const PATIENCE: Duration = Duration::from_secs(8);
-/// How long the killed one is away.
+/// How long the killed peon is down.
 const AWAY: Duration = Duration::from_millis(200);
 
 impl<P: Process> World<P> {
-    /// Begins it; says whether it can be.
+    /// Begins the fault. Returns false if that is impossible now.
     pub(super) fn begin_sync_cut(&mut self, node: usize, mercy: Duration) -> bool {
         let Some(leader) = self.leader() else { return false };
         if node == leader || !self.whole_quorum(leader).contains(&node) || !self.nodes[node].is_live() {
@@ -59,7 +59,7 @@ impl<P: Process> World<P> {
                 return;
             }
         } else if cut.seen.is_some() {
-            // It was quicker.
+            // The sync finished first.
             return;
         }
         self.wait_for_copy(cut);

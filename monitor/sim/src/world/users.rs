@@ -1,5 +1,5 @@
-//! Messages between users and processes. Their connections keep order and end with either side. Faults of the network
-//! between monitors do not affect them; users disconnect by themselves.
+//! Messages between users and processes. Their connections are ordered, and close when either side exits. Network
+//! faults between monitors do not affect them. Users disconnect by themselves.
 
 use std::time::Duration;
 
@@ -18,17 +18,17 @@ use crate::users::stream::Stream;
 use crate::users::user_op::{UserOp, choose};
 use crate::users::{Asked, Users};
 
-/// Numbers of requests for global ids start here, above those of the simulator.
+/// First request ID for global ID requests, above those of the simulator.
 const GLOBAL_IDS: u64 = 1 << 40;
-/// Numbers of users in the history start here, above those of clients without sessions.
+/// First client index of users in the history, above those of sessionless clients.
 const IN_HISTORY: usize = 1000;
 /// Limit of a user's open requests.
 const OPEN_MAX: usize = 4;
 /// How long a user waits before it tries another monitor, at most. Without a quorum, monitors close sessions after 5 s.
 const PATIENCE: Duration = Duration::from_secs(12);
-/// Topics that users subscribe to for one time, again and again.
+/// The topic that users repeatedly subscribe to one time.
 const ONCE: &str = "kv:r/2";
-/// Time limit of answers in a cluster without faults.
+/// Time limit for replies in a cluster without faults.
 const CALM_PATIENCE: Duration = Duration::from_secs(25);
 
 /// A message to a user or a daemon.
@@ -56,7 +56,7 @@ impl<P: Process> World<P> {
         self.plan_for(self.now + after, SimEvent::User { user, turn });
     }
 
-    /// Does a user's next operation.
+    /// Runs a user's next operation.
     pub(super) fn user_turn(&mut self, user: usize, turn: u64) {
         if self.users.list[user].turn != turn {
             return;
@@ -101,7 +101,7 @@ impl<P: Process> World<P> {
         leader.is_none_or(|leader| leader.consensus().monmap().rank_of(&name(node)).is_some())
     }
 
-    /// Opens a session with some monitor. The first time, and sometimes later, it needs a new global id.
+    /// Opens a session with a random monitor. The first time, and sometimes later, this needs a new global ID.
     fn log_in(&mut self, user: usize) {
         let node = self.rng.random_range(0..self.nodes.len());
         // In the last phase they use the monmap, as real clients do; before that they try any machine.
@@ -125,7 +125,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// The handshake is complete: sends open requests again, and continues subscriptions.
+    /// Completes the handshake: resends open requests and resumes subscriptions.
     fn enter(&mut self, user: usize) {
         let this = &self.users.list[user];
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
@@ -158,8 +158,8 @@ impl<P: Process> World<P> {
         if !self.users.list[user].profile.permits(&asked.op) {
             return;
         }
-        // Beside stock monitors no results are kept: a forwarded swap is repeated under the next leader, and may then
-        // conflict with its own effect.
+        // In a quorum with a ceph-mon no results are kept. A forwarded swap is repeated under the next leader, and
+        // may then conflict with its own effect.
         let outcome = match outcome {
             Outcome::Differed if self.plan.config.stock_rule => Outcome::Unknown,
             outcome => outcome,
@@ -217,7 +217,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Subscribes to one topic or all, from the right version on.
+    /// Subscribes to one topic or all, starting at the first version not yet received.
     fn subscribe(&mut self, user: usize, only: Option<&str>) {
         let this = &mut self.users.list[user];
         for (_, stream) in this.streams.iter_mut().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
@@ -272,7 +272,7 @@ impl<P: Process> World<P> {
         self.plan_for(at, SimEvent::ToUser { user, session, word: Box::new(word) });
     }
 
-    /// A process has ended, and its connections with it.
+    /// Closes the user sessions of a process that has exited.
     pub(super) fn users_lose(&mut self, node: usize) {
         for user in 0..self.users.list.len() {
             let link = self.users.list[user].link.as_ref().filter(|link| link.node == node);
@@ -332,7 +332,7 @@ impl<P: Process> World<P> {
             Message::KvData(_) | Message::MonMap(_) | Message::Log(_) => {
                 self.take_stream(user, &message).map_err(|what| ("streams", what))
             }
-            other => Err(("answers", format!("{} was not asked for", other.name()))),
+            other => Err(("answers", format!("{} was not requested", other.name()))),
         }
     }
 
@@ -341,7 +341,7 @@ impl<P: Process> World<P> {
         let this = &mut self.users.list[user];
         let profile = this.profile;
         let name = match message {
-            Message::KvData(told) => format!("kv:{}", told.prefix),
+            Message::KvData(update) => format!("kv:{}", update.prefix),
             Message::MonMap(_) => "monmap".into(),
             _ => "log-info".into(),
         };
@@ -349,14 +349,14 @@ impl<P: Process> World<P> {
             return Err(format!("{name} was not subscribed to, or is not permitted"));
         };
         if stream.over {
-            return Err(format!("{name} was asked for one time, and comes again"));
+            return Err(format!("{name} was subscribed to one time, but was sent again"));
         }
         stream.over = stream.once;
         match message {
-            Message::KvData(told) => stream.take_kv(told, profile, committed),
-            Message::Log(told) => stream.take_log(told, committed),
-            Message::MonMap(told) => {
-                let epoch = stream.take_map(told, committed)?;
+            Message::KvData(update) => stream.take_kv(update, profile, committed),
+            Message::Log(update) => stream.take_log(update, committed),
+            Message::MonMap(update) => {
+                let epoch = stream.take_map(update, committed)?;
                 self.users.map_told = self.users.map_told.max(epoch);
                 Ok(())
             }
@@ -364,7 +364,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// What users still lack in a cluster without faults.
+    /// Returns what a user is still waiting for in a cluster without faults.
     pub(super) fn users_lack(&self) -> Option<String> {
         let committed = self.invariants.committed();
         for user in &self.users.list {
@@ -385,13 +385,13 @@ impl<P: Process> World<P> {
         None
     }
 
-    /// Whether anything was written without the right to.
+    /// Returns a description of any value that was written without the caps for it.
     pub(super) fn trespass(&self) -> Option<String> {
         let values = self.invariants.committed().kv.values().flatten();
         values.into_iter().find_map(|(key, value)| {
             let number: u64 = std::str::from_utf8(value.as_ref()?).ok()?.parse().ok()?;
             let forbidden = self.users.forbidden.contains(&crate::history::Value(number));
-            forbidden.then(|| format!("{key} was set to {number} without the right to"))
+            forbidden.then(|| format!("{key} was set to {number} without the caps for it"))
         })
     }
 }

@@ -15,9 +15,9 @@ use crate::node::{addrs, index_of_addrs, name};
 use crate::process::Process;
 use crate::wire::{Chunk, End, Peer, Step, Wire, step};
 
-/// Failed calls in a row after which a session with a stranger is forgotten.
+/// Consecutive failed connection attempts after which a non-persistent session is dropped.
 const STRANGER_FAILURES_MAX: u32 = 10;
-/// When a handshake that stalls is looked at.
+/// When a stalled handshake is checked.
 const HANDSHAKE_MAX: Duration = Duration::from_millis(10_500);
 
 impl<P: Process> World<P> {
@@ -30,14 +30,14 @@ impl<P: Process> World<P> {
         self.wire.as_mut().map(|wire| wire.peer(node, peer, wall))
     }
 
-    /// A process says something to another.
+    /// Sends a message from one process to another.
     pub(super) fn wire_send(&mut self, from: usize, to: usize, message: &Envelope) {
         let now = self.mono(from);
         let Some(wire) = &mut self.wire else { return };
         let raw = wire.stamp((from, to), message.to_raw());
         let Some(peer) = self.wire_peer(from, to) else { return };
         if peer.session.send(now, raw).is_err() {
-            // A lossless session must not have gaps: another is begun.
+            // A lossless session must not have gaps, so start a new one.
             let kept = peer.kept;
             self.wire_drop(from, to);
             self.tell_down(from, to);
@@ -49,7 +49,7 @@ impl<P: Process> World<P> {
         self.pump(from, to);
     }
 
-    /// A process wants to stay connected.
+    /// Makes a session persistent.
     pub(super) fn wire_keep(&mut self, node: usize, peer: usize) {
         let now = self.mono(node);
         if let Some(peer) = self.wire_peer(node, peer) {
@@ -59,7 +59,7 @@ impl<P: Process> World<P> {
         self.pump(node, peer);
     }
 
-    /// A process forgets a session; what it said before still goes out.
+    /// Drops a session. Messages already sent still go out.
     pub(super) fn wire_drop(&mut self, node: usize, peer: usize) {
         self.pump(node, peer);
         let Some(wire) = &mut self.wire else { return };
@@ -70,7 +70,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Moves what a session has to say: events to its process, bytes to the network, calls to be made.
+    /// Drains a session's output: events to its process, bytes to the network, and connection attempts.
     fn pump(&mut self, node: usize, peer: usize) {
         if !self.nodes[node].is_live() {
             return;
@@ -132,7 +132,7 @@ impl<P: Process> World<P> {
         self.pump(node, peer);
     }
 
-    /// What a session has for its process. It comes by the process's queue, as in the daemon.
+    /// Delivers a session event through the process's queue, as in the daemon.
     fn session_event(&mut self, node: usize, peer: usize, event: SessionEvent) {
         let Some(wire) = &mut self.wire else { return };
         let event = match event {
@@ -141,7 +141,7 @@ impl<P: Process> World<P> {
                 if let Some(this) = wire.peers.get_mut(&(node, peer)) {
                     this.failures = 0;
                 }
-                let how = if opened.resumed { "goes on" } else { "is new" };
+                let how = if opened.resumed { "is resumed" } else { "is new" };
                 self.trace.line(self.now, || format!("session {} - {} {how}", name(node), name(peer)));
                 Event::PeerConnected { peer: opened.addrs, features: opened.features }
             }
@@ -152,7 +152,7 @@ impl<P: Process> World<P> {
                     Ok(message) => Event::PeerMessage { peer: addrs(peer), message: message.into() },
                     Err(what) => {
                         return self
-                            .violate("frames", format!("{} hears of {}: {what}", name(node), name(peer)));
+                            .violate("frames", format!("{} receives from {}: {what}", name(node), name(peer)));
                     }
                 }
             }
@@ -175,7 +175,7 @@ impl<P: Process> World<P> {
         self.plan_for(at, SimEvent::WireCall { from, to, life, attempt });
     }
 
-    /// A call reaches the other side, or does not.
+    /// Completes a connection attempt, successfully or not.
     pub(super) fn wire_call(&mut self, from: usize, to: usize, life: u64, attempt: u64) {
         if self.nodes[from].life != life {
             return;
@@ -216,7 +216,7 @@ impl<P: Process> World<P> {
         self.pump(from, to);
     }
 
-    /// A handshake may have taken too long.
+    /// Fails a handshake that has stalled.
     pub(super) fn wire_stall(&mut self, line: u64) {
         let stalled = |wire: &Wire, end: usize| {
             let line = wire.lines.get(&line)?;
@@ -229,7 +229,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Sends something on its way, from this node to the line's other end.
+    /// Sends a chunk from this node to the other end of the connection.
     fn put(&mut self, number: u64, from: usize, chunk: Chunk) {
         if let Chunk::Bytes(bytes) = &chunk
             && bytes.len() > 1
@@ -253,7 +253,7 @@ impl<P: Process> World<P> {
         self.plan_arrival(number, end);
     }
 
-    /// The next of what is under way to an end arrives after a while, unless a cut keeps it.
+    /// Schedules the arrival of the next chunk at one end, unless a cut link holds it.
     fn plan_arrival(&mut self, number: u64, end: usize) {
         let delay = self.micros(self.plan.weather.delay);
         let Some(line) = self.wire.as_mut().and_then(|wire| wire.lines.get_mut(&number)) else { return };
@@ -282,7 +282,7 @@ impl<P: Process> World<P> {
         let Some(chunk) = line.flow[end].pop_front() else { return };
         match (&mut line.ends[end], chunk) {
             (End::Gone, Chunk::Bytes(_)) => {
-                // Nobody is there: a machine that runs says so, one without power does not.
+                // The end is closed. A running machine resets the connection, and one without power does not.
                 if self.nodes[node].process.is_some() {
                     self.put(number, node, Chunk::End);
                 }
@@ -310,7 +310,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Closes one end; the other hears of it when everything before has arrived.
+    /// Closes one end. The other sees the close after all earlier bytes have arrived.
     fn close_end(&mut self, number: u64, node: usize) {
         let Some(wire) = &mut self.wire else { return };
         let Some(line) = wire.lines.get_mut(&number) else { return };
@@ -342,9 +342,9 @@ impl<P: Process> World<P> {
         Some(line.nodes[usize::from(line.nodes[0] == node)])
     }
 
-    /// Lets a handshake at one end go on as far as it can.
+    /// Advances the handshake at one end as far as possible.
     fn drive(&mut self, number: u64, node: usize) {
-        // A paused process goes on when it wakes.
+        // A paused process continues when it resumes.
         let stopped = self.nodes[node].paused;
         let Some(wire) = self.wire.as_mut().filter(|_| !stopped) else { return };
         let mode = wire.mode;
@@ -355,7 +355,7 @@ impl<P: Process> World<P> {
             return;
         };
         if caller && wire.peers.get(&(node, peer)).is_none_or(|peer| peer.call != Some(number)) {
-            // Given up, because the other's call was taken.
+            // Abandoned, because the peer's own connection was accepted.
             return self.close_end(number, node);
         }
         loop {
@@ -396,7 +396,8 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A call is judged by the session that it means; it comes back when the caller is told to say it differently.
+    /// Offers an incoming connection to the session that it identifies. Returns the connection if the caller must
+    /// identify again.
     fn judge(
         &mut self,
         number: u64,

@@ -1,4 +1,4 @@
-//! Connections break, stall, and end with their processes.
+//! Connections that break, stall, or close when their process exits.
 
 use rand::RngExt;
 
@@ -7,7 +7,8 @@ use crate::process::Process;
 use crate::wire::{Chunk, End};
 
 impl<P: Process> World<P> {
-    /// A connection breaks: of what is under way in it some may arrive, then both ends hear of it.
+    /// Breaks the connections between two processes. Some bytes in flight may still arrive, then both ends see the
+    /// close.
     pub(in crate::world) fn wire_break(&mut self, a: usize, b: usize) {
         let numbers = self.wire.as_ref().map(|wire| wire.between(a, b)).unwrap_or_default();
         for number in numbers {
@@ -21,7 +22,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Lets what a cut held go on its way.
+    /// Releases the bytes that a cut link held.
     pub(in crate::world) fn wire_release(&mut self, from: usize, to: usize) {
         let Some(wire) = &mut self.wire else { return };
         for number in wire.between(from, to) {
@@ -35,7 +36,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A process has ended. Its machine closes its connections, unless the power is gone.
+    /// Handles a process that has exited. Its machine closes its connections, unless it lost power.
     pub(in crate::world) fn wire_gone(&mut self, node: usize, power_cut: bool) {
         let Some(wire) = &mut self.wire else { return };
         wire.forget(node);
@@ -57,7 +58,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// A process runs on: what came meanwhile and what is due, in any order.
+    /// Resumes a paused process, which handles the bytes received meanwhile and its due timers in either order.
     pub(in crate::world) fn wire_resume(&mut self, node: usize) {
         let Some(wire) = &mut self.wire else { return };
         let peers: Vec<usize> =
