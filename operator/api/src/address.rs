@@ -2,12 +2,12 @@
 
 use crate::MSGR1_PORT;
 
-/// The msgr1 address that goes with a msgr2 address, both as `IP:PORT`.
+/// Returns the msgr1 address for a msgr2 address, both as `IP:PORT`.
 pub fn msgr1_address(address: &str) -> String {
     format!("{}:{MSGR1_PORT}", address.rsplit_once(':').map_or(address, |(ip, _)| ip))
 }
 
-/// `[v2:IP:PORT]`, or `[v2:IP:PORT,v1:IP:6789]`.
+/// Formats an address vector: `[v2:IP:PORT]` or `[v2:IP:PORT,v1:IP:6789]`.
 pub fn addrvec(address: &str, msgr1: bool) -> String {
     if msgr1 { format!("[v2:{address},v1:{}]", msgr1_address(address)) } else { format!("[v2:{address}]") }
 }

@@ -1,15 +1,15 @@
 //! Quorum arithmetic that the operator, the PodDisruptionBudget and the plugin share.
 
-/// How many of `size` monitors are a majority.
+/// Returns the majority of `size` monitors.
 pub const fn majority(size: u32) -> u32 {
     size / 2 + 1
 }
 
-/// How many members may be disrupted at a time: `maxUnavailable` of the PodDisruptionBudget.
+/// Returns `maxUnavailable` of the PodDisruptionBudget: the number of members that may be disrupted at once.
 ///
-/// `voters` is the size of the committed monmap, `replicas` what the spec asks for. While the cluster grows
-/// the budget follows the map, while it shrinks the spec: it is never larger than either allows. With
-/// one or two monitors it is 0, as each is needed.
+/// `voters` is the size of the committed monmap and `replicas` the size in the spec. The smaller one counts: the
+/// monmap during a scale-up, the spec during a scale-down. With one or two monitors the result is 0, because quorum
+/// needs all of them.
 pub fn disruption_budget(voters: u32, replicas: u32, unavailable_max: u32) -> u32 {
     let size = voters.min(replicas);
     unavailable_max.min(size.saturating_sub(majority(size)))

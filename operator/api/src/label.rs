@@ -1,24 +1,24 @@
 //! Labels, annotations and the finalizer that tie objects to a cluster.
 
-/// On everything: the MonCluster's name.
+/// Label on all objects: the MonCluster's name.
 pub const CLUSTER: &str = "moncluster.io/cluster";
-/// On everything that belongs to one member: its name.
+/// Label on all objects of one member: the member's name.
 pub const MEMBER: &str = "moncluster.io/member";
-/// On pods: what the member is, `bootstrap`, `learner` or `voter` (see the plan's `Role`).
+/// Pod label: the member's role, `bootstrap`, `learner` or `voter` (see the plan's `Role`).
 pub const ROLE: &str = "moncluster.io/role";
-/// On pods and StatefulSets: a hash of what the spec makes of them.
+/// On pods and StatefulSets: hash of the pod settings derived from the spec.
 pub const REVISION: &str = "moncluster.io/revision";
-/// Annotation of claims: the cluster's fsid, so that a lost MonCluster can be adopted again.
+/// PVC annotation: the cluster's fsid, which lets a recreated MonCluster adopt the PVC.
 pub const FSID: &str = "moncluster.io/fsid";
-/// Annotation of claims: the member's address, `IP:PORT`, for the same reason.
+/// PVC annotation: the member's address, `IP:PORT`, for adoption.
 pub const ADDRESS: &str = "moncluster.io/address";
-/// Annotation of claims whose member's address is reached from outside: the [`crate::ExposeType`].
+/// PVC annotation of an externally exposed member: the [`crate::ExposeType`].
 pub const EXPOSE: &str = "moncluster.io/expose";
-/// Annotation of claims whose member is gone for good: when they may be deleted. Such a claim is never adopted.
+/// PVC annotation of a removed member: the time after which the PVC may be deleted. Such a PVC is never adopted.
 pub const RETIRED_UNTIL: &str = "moncluster.io/retired-until";
 /// Annotation of a MonCluster: a [`crate::Request`].
 pub const REQUEST: &str = "moncluster.io/request";
 /// The finalizer of a MonCluster.
 pub const FINALIZER: &str = "moncluster.io/cleanup";
-/// The field owner of everything that the operator applies.
+/// The operator's field manager for server-side apply.
 pub const FIELD_OWNER: &str = "moncluster-operator";

@@ -1,7 +1,7 @@
-//! The MonCluster resource: spec, status, schema and the validated form of the spec; and the MonRecovery.
+//! The MonCluster and MonRecovery resources: spec, status, schema and validation.
 //!
-//! `crds/` is generated from here by `cargo xtask crds`. What the schema refuses and what
-//! [`ValidatedCluster`] refuses is the same; the second exists because an object may be older than the schema.
+//! `cargo xtask crds` generates `crds/` from this crate. The schema and [`ValidatedCluster`] reject the same specs.
+//! Both are needed, because an object may be older than the schema.
 
 mod address;
 mod disruption_budget;
@@ -9,12 +9,12 @@ pub mod label;
 mod moment;
 mod name;
 mod pod;
-// The derives repeat `pub` items; and each column has a type.
+// The derives generate `pub` items, and `type_` is repeated for each column.
 #[allow(unreachable_pub, clippy::duplicated_attributes)]
 mod recovery;
 mod request;
 mod span;
-// The derives repeat `pub` items in places of their own.
+// The derives generate unreachable `pub` items.
 #[allow(unreachable_pub)]
 mod spec;
 mod status;

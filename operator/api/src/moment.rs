@@ -1,4 +1,4 @@
-//! Points in time as Kubernetes writes them: UTC, whole seconds.
+//! Timestamps in the Kubernetes format: UTC, whole seconds.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,33 +11,33 @@ use serde::{Deserialize, Serialize};
 
 /// Whole seconds since 1970, written as `2026-11-23T01:02:03Z`.
 ///
-/// Whole, so that a moment that was written to a status and read again is the same moment.
+/// Without fractions, a timestamp is unchanged by a round trip through the status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Moment(i64);
 
-/// Text that is no point in time.
+/// Error for an invalid timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no time: write it like 2026-11-23T01:02:03Z")]
+#[error("'{0}' is not a valid timestamp: write it like 2026-11-23T01:02:03Z")]
 pub struct BadMoment(String);
 
 impl Moment {
-    /// From seconds since 1970; clamped to the years 0 to 9999.
+    /// Creates a timestamp from Unix seconds, clamped to the years 0 to 9999.
     pub fn from_unix_seconds(seconds: i64) -> Self {
         Self(seconds.clamp(SECONDS_MIN, SECONDS_MAX))
     }
 
-    /// Seconds since 1970.
+    /// Returns the seconds since 1970.
     pub const fn unix_seconds(self) -> i64 {
         self.0
     }
 
-    /// How long ago `earlier` was; zero when it is in the future.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is in the future.
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_secs(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
-    /// So much later.
+    /// Returns this timestamp plus `span`.
     #[must_use]
     pub fn after(self, span: Duration) -> Self {
         Self::from_unix_seconds(self.0.saturating_add(i64::try_from(span.as_secs()).unwrap_or(i64::MAX)))
@@ -62,7 +62,7 @@ impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match Timestamp::from_second(self.0) {
             Ok(time) => write!(f, "{time}"),
-            // Cannot be: every constructor clamps to what a timestamp holds.
+            // Unreachable: every constructor clamps to the range of `Timestamp`.
             Err(_) => write!(f, "@{}", self.0),
         }
     }
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ends_of_time_do_not_overflow() {
+    fn extreme_timestamps_do_not_overflow() {
         for seconds in [i64::MIN, i64::MAX] {
             let moment = Moment::from_unix_seconds(seconds);
             assert_eq!(moment.to_string().parse(), Ok(moment));

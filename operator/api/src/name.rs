@@ -1,4 +1,4 @@
-//! Names: of members, and of the objects that belong to them.
+//! Names of members and of their Kubernetes objects.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,20 +7,20 @@ use std::str::FromStr;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-/// A monitor's name: `a` to `z`, `aa` and so on. None is ever used twice in the life of a cluster.
+/// A monitor's name: `a` to `z`, `aa` and so on. A cluster never reuses a name.
 ///
-/// Names that are not of this form occur, too: a monmap may hold monitors that somebody else added.
+/// Other names are valid too: the monmap may contain monitors that the operator did not add.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct MemberName(String);
 
-/// Text that no monitor can be called.
+/// Error for an invalid monitor name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no name of a monitor: use letters, digits, dots and dashes, 63 at most")]
+#[error("'{0}' is not a valid monitor name: use letters, digits, dots and dashes, 63 at most")]
 pub struct BadMemberName(String);
 
 impl MemberName {
-    /// The name with this index: 0 is `a`, 25 is `z`, 26 is `aa`.
+    /// Returns the name for an index: 0 is `a`, 25 is `z`, 26 is `aa`.
     pub fn of_index(index: u32) -> Self {
         let mut rest = u64::from(index) + 1;
         let mut letters = Vec::new();
@@ -33,7 +33,7 @@ impl MemberName {
         Self(letters.iter().rev().map(|letter| char::from(*letter)).collect())
     }
 
-    /// The index that has this name; none for a name that we did not give.
+    /// Returns the index of this name, or `None` if the operator cannot have generated the name.
     pub fn index(&self) -> Option<u32> {
         let mut index = 0u64;
         for letter in self.0.bytes() {
@@ -45,7 +45,7 @@ impl MemberName {
         u32::try_from(index.checked_sub(1)?).ok()
     }
 
-    /// The name as text.
+    /// Returns the name as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -99,7 +99,7 @@ impl JsonSchema for MemberName {
 
 const LENGTH_MAX: u32 = 63;
 
-/// How the objects of one cluster are called. Everything that names an object asks here.
+/// The names of one cluster's Kubernetes objects. All object names are defined here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ObjectNames<'a> {
     /// The MonCluster's name.
@@ -112,18 +112,18 @@ impl ObjectNames<'_> {
         format!("{}-mon-{member}", self.cluster)
     }
 
-    /// The member's pod: what a StatefulSet with one replica calls it.
+    /// The member's pod, as named by a StatefulSet with one replica.
     pub fn pod(self, member: &MemberName) -> String {
         format!("{}-0", self.member(member))
     }
 
-    /// The member's PersistentVolumeClaim. We create it ourselves: a StatefulSet would quietly make an empty one
-    /// in the place of one that is lost, under an identity that has voted.
+    /// The member's PVC. The operator creates it: a StatefulSet would silently replace a lost PVC with an empty
+    /// one, under an identity that has already voted.
     pub fn claim(self, member: &MemberName) -> String {
         format!("{}-data", self.member(member))
     }
 
-    /// The Service that clients use: members in quorum.
+    /// The client Service, which selects the members in quorum.
     pub fn client_service(self) -> String {
         format!("{}-mons", self.cluster)
     }
@@ -138,17 +138,17 @@ impl ObjectNames<'_> {
         format!("{}-admin-keyring", self.cluster)
     }
 
-    /// The Secret with the key of `mon.`, made once.
+    /// The Secret with the key of `mon.`, created once.
     pub fn mon_keyring(self) -> String {
         format!("{}-mon-keyring", self.cluster)
     }
 
-    /// The Secret with the token of the monitors' HTTP endpoint, made once.
+    /// The Secret with the token of the monitors' HTTP endpoint, created once.
     pub fn token(self) -> String {
         format!("{}-mon-token", self.cluster)
     }
 
-    /// The Secret with the authority and the certificate of the monitors' HTTP endpoint.
+    /// The Secret with the CA and the certificate of the monitors' HTTP endpoint.
     pub fn tls(self) -> String {
         format!("{}-mon-tls", self.cluster)
     }
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn indices_and_names_are_the_same_thing() {
+    fn index_and_name_round_trip() {
         for (index, name) in [(0, "a"), (25, "z"), (26, "aa"), (27, "ab"), (701, "zz"), (702, "aaa")] {
             assert_eq!(MemberName::of_index(index).as_str(), name);
             assert_eq!(name.parse::<MemberName>().unwrap().index(), Some(index));

@@ -1,5 +1,5 @@
-//! The MonRecovery resource: people confirm that members are lost for good, and the operator lets the others go on without
-//! them. Nothing else makes a smaller monmap.
+//! The MonRecovery resource: an administrator confirms that members are permanently lost, and the operator restores
+//! quorum without them. Nothing else forces a smaller monmap.
 
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::MemberName;
 use crate::status::Candidate;
 
-/// Which members of which cluster are lost. As names of members are never used twice, an old MonRecovery confirms nothing
-/// about a later loss.
+/// The permanently lost members of a cluster. Member names are never reused, so an old MonRecovery cannot apply to
+/// a later failure.
 #[derive(CustomResource, KubeSchema, Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[kube(
     group = "moncluster.io",
@@ -20,7 +20,7 @@ use crate::status::Candidate;
     category = "ceph",
     status = "MonRecoveryStatus",
     derive = "PartialEq",
-    doc = "Lets the monitors that are left go on, where a majority of a MonCluster is lost for good, or the addresses of all.",
+    doc = "Restores the quorum of a MonCluster that has permanently lost a majority of its monitors, or all of their addresses.",
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.cluster"),
     printcolumn(name = "Lost", type_ = "string", json_path = ".spec.lost"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
@@ -35,50 +35,51 @@ use crate::status::Candidate;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MonRecoverySpec {
-    /// The MonCluster, in the same namespace.
+    /// Name of the MonCluster, in the same namespace.
     #[schemars(length(min = 1, max = 40))]
     pub cluster: String,
-    /// Members that are lost for good: their nodes are off or gone, and they must never run again. What they alone have
-    /// acknowledged is lost with them.
+    /// Members that are permanently lost: their nodes are powered off or deleted, and they must never run again.
+    /// Writes that only these members acknowledged are lost.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub lost: Vec<MemberName>,
-    /// Give the others new addresses, as they cannot have their own again: their volumes were brought to another Kubernetes
-    /// cluster, or its Services have other addresses now. Clients must be told of the new ones.
+    /// Assign new addresses to the surviving members. Use this if the old addresses are unavailable: the volumes
+    /// were moved to another Kubernetes cluster, or the Service IP range has changed. Clients must be reconfigured
+    /// with the new addresses.
     #[serde(default)]
     pub new_addresses: bool,
 }
 
-/// What became of it.
+/// Progress and result of a recovery.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MonRecoveryStatus {
-    /// How far it is.
+    /// Phase of the recovery.
     pub phase: RecoveryPhase,
-    /// What it waits for, or how it ended.
+    /// What the recovery is waiting for, or its result.
     #[schemars(length(max = 512))]
     pub message: String,
-    /// Who goes on, with the newest data first.
+    /// Surviving members, the one with the newest data first.
     #[schemars(length(max = 9))]
     pub survivors: Vec<Candidate>,
 }
 
-/// How far a recovery is.
+/// Phase of a recovery.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RecoveryPhase {
-    /// It cannot begin yet.
+    /// The recovery cannot start yet.
     #[default]
     Waiting,
-    /// It is under way: see the MonCluster's operation.
+    /// The recovery is in progress: see `status.operation` of the MonCluster.
     Running,
-    /// There is a quorum again.
+    /// Quorum is restored.
     Succeeded,
-    /// It was not done, or given up.
+    /// The recovery was rejected or aborted.
     Failed,
 }
 
 impl RecoveryPhase {
-    /// Whether nothing comes after it.
+    /// Returns whether the phase is final.
     pub const fn has_ended(self) -> bool {
         match self {
             Self::Waiting | Self::Running => false,

@@ -1,9 +1,9 @@
-//! What people ask of the operator once: an annotation, not a field of the spec.
+//! One-shot requests to the operator, passed in an annotation.
 //!
-//! A field would be asked again by whoever applies the spec again. An annotation that no manifest holds is left
-//! alone by GitOps tools, and its time makes it one-shot: a request at or before the last one that was taken
-//! up is not looked at, and one that is older than [`Request::AGE_MAX`] is refused, so that restoring an old
-//! object does nothing.
+//! A spec field would repeat the request whenever the spec is reapplied. GitOps tools leave alone an annotation
+//! that is in no manifest. The timestamp makes the request one-shot: a request that is not newer than the last
+//! handled one is ignored. A request older than [`Request::AGE_MAX`] is rejected, so restoring an old object has no
+//! effect.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,35 +12,35 @@ use std::time::Duration;
 use crate::{MemberName, Moment};
 
 /// `replace:b:2026-11-23T01:02:03Z` or `step-down:2026-11-23T01:02:03Z`, the value of
-/// [`crate::label::REQUEST`]. The time is the request's id.
+/// [`crate::label::REQUEST`]. The timestamp is the request's ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// What to do.
+    /// The requested action.
     pub verb: Verb,
-    /// When it was asked.
+    /// Time of the request.
     pub asked: Moment,
 }
 
-/// What can be asked for.
+/// An action that can be requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verb {
-    /// Give this member's place to a new one.
+    /// Replace this member with a new one.
     Replace(MemberName),
-    /// Let the leader hand over.
+    /// Make the leader step down.
     StepDown,
-    /// Roll out again a spec that was rolled back.
+    /// Retry the rollout of a spec that was rolled back.
     Retry,
 }
 
-/// Text that asks for nothing we know.
+/// Error for an invalid request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "'{0}' is no request: write replace:MEMBER:TIME, step-down:TIME or retry:TIME, with a time like 2026-11-23T01:02:03Z"
+    "'{0}' is not a valid request: write replace:MEMBER:TIME, step-down:TIME or retry:TIME, with a time like 2026-11-23T01:02:03Z"
 )]
 pub struct BadRequest(String);
 
 impl Request {
-    /// From this age on a request is refused; as far in the future, too.
+    /// A request this old, or this far in the future, is rejected.
     pub const AGE_MAX: Duration = Duration::from_secs(600);
 }
 
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_read_as_they_are_written() {
+    fn requests_round_trip() {
         for text in
             ["replace:b:2026-11-23T01:02:03Z", "step-down:2026-11-23T01:02:03Z", "retry:2026-11-23T01:02:03Z"]
         {

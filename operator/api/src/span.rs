@@ -1,4 +1,4 @@
-//! Lengths of time as people write them: `5m`, `1h30m`, `0s`.
+//! Durations in human-readable form: `5m`, `1h30m`, `0s`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,28 +8,28 @@ use std::time::Duration;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-/// A length of time. Both this form and CEL's `duration()` can read its text.
+/// A duration whose text form CEL's `duration()` can also parse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Span(pub Duration);
 
-/// Text that is no length of time.
+/// Error for an invalid duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no duration: write it like 90s, 5m or 1h30m")]
+#[error("'{0}' is not a valid duration: write it like 90s, 5m or 1h30m")]
 pub struct BadSpan(String);
 
 impl Span {
-    /// So many seconds.
+    /// Creates a duration from seconds.
     pub const fn seconds(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
     }
 
-    /// So many minutes.
+    /// Creates a duration from minutes.
     pub const fn minutes(minutes: u64) -> Self {
         Self::seconds(minutes * 60)
     }
 
-    /// Whether it is `0s`.
+    /// Returns whether the duration is `0s`.
     pub const fn is_zero(self) -> bool {
         self.0.is_zero()
     }
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn durations_round_trip() {
         for text in ["0s", "1s", "59s", "1m", "1m1s", "1h", "1h30m", "24h", "1h1m1s"] {
             assert_eq!(text.parse::<Span>().unwrap().to_string(), text);
         }
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn other_text_is_refused() {
+    fn invalid_durations_are_rejected() {
         for text in ["", "5", "5 m", "-1s", "1d", "5min", "1e3s", "99999999999999999999s"] {
             assert!(text.parse::<Span>().is_err(), "{text}");
         }

@@ -1,8 +1,8 @@
-//! What people ask for. Every field has a default, so `spec: {}` is three monitors.
+//! The MonCluster spec. Every field has a default, so `spec: {}` is three monitors.
 //!
 //! Rules that compare fields, or the new object with the old one, are CEL and run in the API server, also for
-//! `kubectl scale`. Each says what to do. Everything is bounded, or the API server would refuse the rules as
-//! too costly.
+//! `kubectl scale`. Each message states the fix. Every field is bounded, because the API server would otherwise
+//! reject the rules as too costly.
 
 mod disruption;
 mod healing;
@@ -38,7 +38,7 @@ pub use self::update::{UpdateSpec, UpdateStrategy};
 use crate::MemberName;
 use crate::status::MonClusterStatus;
 
-/// What a cluster of Ceph monitors should be.
+/// Desired state of a cluster of Ceph monitors.
 #[derive(CustomResource, KubeSchema, Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "moncluster.io",
@@ -64,7 +64,7 @@ use crate::status::MonClusterStatus;
         name = "Tolerates",
         type_ = "integer",
         json_path = ".status.quorum.faultTolerance",
-        description = "how many more members may fail now"
+        description = "number of additional member failures that the quorum tolerates"
     ),
     printcolumn(
         name = "Ready",
@@ -141,7 +141,7 @@ use crate::status::MonClusterStatus;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MonClusterSpec {
-    /// How many monitors the operator runs.
+    /// Number of monitors that the operator runs.
     #[serde(default = "defaults::replicas")]
     #[schemars(range(min = 1, max = 9))]
     pub replicas: u32,
@@ -153,20 +153,20 @@ pub struct MonClusterSpec {
     /// Allow an even number of monitors.
     #[serde(default)]
     pub allow_even_replicas: bool,
-    /// Allow to scale down to a single monitor.
+    /// Allow scaling down to a single monitor.
     #[serde(default)]
     pub allow_single: bool,
-    /// The monitors' image; without it, the image that the operator was given.
+    /// Monitor image. Defaults to the operator's `--monitor-image`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageSpec>,
-    /// The Ceph release of the cluster. Raising it restarts the monitors and cannot be undone. Without it, a cluster keeps
-    /// its release, and a new one gets the newest.
+    /// Ceph release of the cluster. Raising it restarts the monitors and cannot be undone. If unset, an existing
+    /// cluster keeps its release and a new cluster gets the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<CephRelease>,
     /// The monitors' volumes.
     #[serde(default)]
     pub storage: StorageSpec,
-    /// Where monitors may run.
+    /// Scheduling constraints of the monitors' pods.
     #[serde(default)]
     pub placement: PlacementSpec,
     /// The monitors' addresses.
@@ -178,7 +178,7 @@ pub struct MonClusterSpec {
     /// cephx keys and their rotation.
     #[serde(default)]
     pub auth: AuthSpec,
-    /// What the operator does about members that are out of quorum, and when.
+    /// Automatic replacement of members that are out of quorum.
     #[serde(default)]
     pub healing: HealingSpec,
     /// The PodDisruptionBudget, and behaviour during node drains.
@@ -191,7 +191,7 @@ pub struct MonClusterSpec {
     #[serde(default)]
     #[schemars(schema_with = "bounded::config")]
     pub config: BTreeMap<String, String>,
-    /// CPU and memory of a monitor; without it, requests of 100m and 256Mi. `{}` is for none.
+    /// CPU and memory resources of a monitor. Defaults to requests of 100m and 256Mi; `{}` sets none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
     /// Additions to the monitors' pods.
@@ -214,15 +214,15 @@ pub struct MonClusterSpec {
 /// What happens to volumes, addresses and keys when the MonCluster is deleted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum DeletionPolicy {
-    /// They stay; a MonCluster of the same name adopts them.
+    /// Keep them. A MonCluster of the same name adopts them.
     #[default]
     Retain,
-    /// They are deleted, and the data with them.
+    /// Delete them, including all monitor data.
     Delete,
 }
 
 impl MonClusterSpec {
-    /// Whether the ports and `config` let monitors serve msgr1. The schema has the same rule.
+    /// Returns whether the ports and `config` allow serving msgr1. The schema has the same rule.
     pub fn allows_msgr1(&self) -> bool {
         ![self.network.msgr2_port, self.admin.port].contains(&MSGR1_PORT)
             && self.config.get("ms_bind_msgr1").is_none_or(|value| value == "true")
@@ -264,7 +264,7 @@ mod defaults {
     }
 }
 
-/// Schemas of maps, which have no bounds of their own.
+/// Size-limited schemas for maps, which are unbounded by default.
 mod bounded {
     use schemars::{Schema, SchemaGenerator, json_schema};
 

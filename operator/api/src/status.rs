@@ -1,4 +1,4 @@
-//! What the operator observed, did and is doing. It is also the operator's memory: it keeps nothing elsewhere.
+//! The MonCluster status. It is also the operator's only persistent state.
 
 mod condition;
 mod member;
@@ -17,65 +17,65 @@ pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};
 
 use crate::{CephRelease, MemberName, Moment};
 
-/// What the operator observed, did and is doing.
+/// Observed state of the cluster, and the operator's current and past operations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MonClusterStatus {
-    /// The generation of the spec that this is about.
+    /// Generation of the spec that this status describes.
     pub observed_generation: i64,
-    /// Members that vote.
+    /// Number of voting members.
     pub replicas: u32,
-    /// Members in quorum.
+    /// Number of members in quorum.
     pub ready_replicas: u32,
-    /// Members whose pods are as the spec says.
+    /// Number of members whose pods match the spec.
     pub updated_replicas: u32,
     /// Selector of the members' pods, for the scale subresource.
     pub selector: String,
-    /// The cluster's id. It is made once, before the first monitor is.
+    /// The cluster's fsid. It is generated once, before the first monitor is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 36))]
     pub fsid: Option<String>,
     /// Whether the first monitor has formed a quorum.
     pub bootstrapped: bool,
-    /// Since when the monitors are being stopped or have been stopped, because of `spec.hibernate`.
+    /// Time at which the operator began to stop the monitors because of `spec.hibernate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hibernated_since: Option<Moment>,
-    /// The index of the next new member; it only grows.
+    /// Index of the next new member. It never decreases.
     pub next_member_index: u32,
     /// Versions of the monitors.
     pub version: RolledVersion,
     /// The Ceph release.
     #[serde(skip_serializing_if = "is_default")]
     pub release: ReleaseStatus,
-    /// Rotation of keys.
+    /// State of key rotation.
     #[serde(skip_serializing_if = "is_default")]
     pub auth: AuthStatus,
-    /// The quorum.
+    /// State of the quorum.
     pub quorum: QuorumStatus,
-    /// Every member, and every member to be.
+    /// All members, including those being added.
     #[schemars(
         length(max = 32),
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])
     )]
     pub members: Vec<MemberStatus>,
-    /// What is being done. It is written here before its first side effect.
+    /// The operation in progress. It is recorded before its first side effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operation: Option<Operation>,
-    /// The last ten operations that ended, newest first.
+    /// The last ten finished operations, newest first.
     #[schemars(length(max = 10))]
     pub history: Vec<Finished>,
-    /// Limits on replacements.
+    /// Rate limit and backoff of replacements.
     pub healing: HealingStatus,
-    /// The state of spec changes that reach members.
+    /// State of the rollout of spec changes to the members.
     #[serde(skip_serializing_if = "Rollout::is_empty")]
     pub rollout: Rollout,
-    /// The last request that was taken up.
+    /// The last request that was handled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<RequestStatus>,
-    /// What people can do about a quorum that is lost.
+    /// Recovery advice after a loss of quorum.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<Recovery>,
-    /// What clients need.
+    /// Connection details for clients.
     pub endpoints: Endpoints,
     /// Conditions.
     #[schemars(
@@ -86,12 +86,12 @@ pub struct MonClusterStatus {
 }
 
 impl MonClusterStatus {
-    /// What is known of a member.
+    /// Returns the status of the named member.
     pub fn member(&self, name: &MemberName) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.name == *name)
     }
 
-    /// A condition.
+    /// Returns the condition of the given type.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
@@ -101,11 +101,11 @@ impl MonClusterStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RolledVersion {
-    /// The oldest that runs.
+    /// Oldest running version.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub current: Option<String>,
-    /// The image that all should have.
+    /// Image that all members should run.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub target: Option<String>,
@@ -121,17 +121,17 @@ pub struct ReleaseStatus {
     /// The release that monitors are started with: `spec.release`, once that is accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<CephRelease>,
-    /// Why `spec.release` is not accepted.
+    /// Reason why `spec.release` was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub refused: Option<String>,
 }
 
-/// Rotation of keys.
+/// State of key rotation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuthStatus {
-    /// The last `spec.auth.adminKeyGeneration` that was carried out.
+    /// The last `spec.auth.adminKeyGeneration` whose rotation completed.
     pub admin_key_generation: u32,
     /// During a rotation, the fingerprint of the key that is being replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,19 +143,19 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// Limits on replacements.
+/// Rate limit and backoff of replacements.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HealingStatus {
     /// Replacements that were started within the last hour, oldest first.
     #[schemars(length(max = 16))]
     pub replacements: Vec<Replaced>,
-    /// Replacements that failed in a row.
+    /// Number of consecutive failed replacements.
     pub failures: u32,
-    /// No replacement starts before this.
+    /// End of the backoff: no replacement starts before this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backoff_until: Option<Moment>,
-    /// Why no node could take a new member now; absent if one could.
+    /// Reason why no node can host a new member now. Absent if there is a spare node.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub no_spare_node: Option<String>,
@@ -165,67 +165,67 @@ pub struct HealingStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Replaced {
-    /// When.
+    /// Start time of the replacement.
     pub time: Moment,
-    /// Who was to go.
+    /// The member to be replaced.
     pub member: MemberName,
-    /// Why.
+    /// Reason for the replacement.
     #[schemars(length(max = 64))]
     pub reason: String,
 }
 
-/// The last request that was taken up.
+/// The last request that was handled.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestStatus {
-    /// The request's time, which is its id.
+    /// Timestamp of the request, which is also its ID.
     pub asked: Moment,
-    /// The request.
+    /// Text of the request annotation.
     #[schemars(length(max = 128))]
     pub request: String,
-    /// What became of it.
+    /// Result of the request.
     pub result: RequestResult,
-    /// In words.
+    /// Human-readable details of the result.
     #[schemars(length(max = 512))]
     pub message: String,
 }
 
-/// What became of a request.
+/// Result of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RequestResult {
-    /// It is being done: see the operation.
+    /// The request is in progress: see `status.operation`.
     Accepted,
-    /// It is done.
+    /// The request has completed.
     Done,
-    /// It was not done, or given up.
+    /// The request was rejected or aborted.
     Refused,
 }
 
-/// What people can do about a quorum that is lost. The operator itself never makes a smaller map.
+/// Recovery advice after a loss of quorum. The operator never forces a smaller monmap on its own.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Recovery {
-    /// Whose store has the newest data, best first.
+    /// Members to recover from, the best one (with the newest data) first.
     #[schemars(length(max = 32))]
     pub candidates: Vec<Candidate>,
-    /// What to do, in a few sentences.
+    /// Recommended steps for the administrator.
     #[schemars(length(max = 1024))]
     pub advice: String,
 }
 
-/// A member whose store is a candidate.
+/// A member whose store can be used for a recovery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Candidate {
-    /// Its name.
+    /// Name of the member.
     pub name: MemberName,
-    /// Whether it answers now.
+    /// Whether the member currently answers probes.
     pub reachable: bool,
-    /// The newest Paxos version that it has, as far as was ever seen.
+    /// Newest committed Paxos version ever observed on the member.
     pub last_committed: u64,
 }
 
-/// What clients need.
+/// Connection details for clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Endpoints {
@@ -235,13 +235,13 @@ pub struct Endpoints {
     /// Whether all members serve msgr1, so that clients are given port 6789.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub msgr1: bool,
-    /// The Service that leads to members in quorum.
+    /// Name of the Service that selects the members in quorum.
     #[schemars(length(max = 63))]
     pub service_name: String,
-    /// The ConfigMap with `mon_host`, `fsid` and a ceph.conf.
+    /// Name of the ConfigMap with `mon_host`, `fsid` and a ceph.conf.
     #[schemars(length(max = 253))]
     pub config_map_name: String,
-    /// The Secret with the keyring of client.admin.
+    /// Name of the Secret with the keyring of client.admin.
     #[schemars(length(max = 253))]
     pub keyring_secret_name: String,
 }

@@ -1,4 +1,4 @@
-//! A spec that was checked: what the plan takes. Parse once, trust afterwards.
+//! Spec validation. The planner accepts only a validated spec.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use crate::{
     MonCluster, MonClusterSpec, MonClusterStatus, NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
 };
 
-/// A MonCluster whose spec holds together.
+/// A MonCluster with a valid spec.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ValidatedCluster {
     name: String,
@@ -22,7 +22,7 @@ pub struct ValidatedCluster {
     is_fallback: bool,
 }
 
-/// Why a spec cannot be worked with; each line says what to do.
+/// Validation errors of a spec. Each message states the fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Invalid(pub Vec<String>);
 
@@ -124,7 +124,8 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
 }
 
 impl ValidatedCluster {
-    /// The cluster that objects are built from: the spec, or `status.rollout.lastGood` while a hold says so.
+    /// Returns the cluster that objects are built from: the spec, or `status.rollout.lastGood` during a hold that
+    /// falls back.
     #[must_use]
     pub fn effective(&self, status: &MonClusterStatus) -> Self {
         let requested =
@@ -146,17 +147,17 @@ impl ValidatedCluster {
         }
     }
 
-    /// Of the spec and `lastGood`, the one that is not in effect; none if the two are the same.
+    /// Returns whichever of the spec and `lastGood` is not in effect, or `None` if they are equal.
     pub fn alternative(&self) -> Option<&Self> {
         self.alternative.as_deref()
     }
 
-    /// Whether this is built from `lastGood`.
+    /// Returns whether this is built from `lastGood`.
     pub const fn is_fallback(&self) -> bool {
         self.is_fallback
     }
 
-    /// The cluster as the spec describes it, also during a fallback.
+    /// Returns the cluster as the spec describes it, even during a fallback.
     pub fn requested(&self) -> &Self {
         self.alternative().filter(|_| self.is_fallback).unwrap_or(self)
     }
@@ -166,7 +167,7 @@ impl ValidatedCluster {
         &self.name
     }
 
-    /// Its namespace.
+    /// The MonCluster's namespace.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
@@ -176,60 +177,61 @@ impl ValidatedCluster {
         self.generation
     }
 
-    /// Names of its objects.
+    /// Names of the cluster's objects.
     pub fn names(&self) -> ObjectNames<'_> {
         ObjectNames { cluster: &self.name }
     }
 
-    /// The spec as it was written, for what only becomes part of an object.
+    /// The raw spec, for fields that are only copied into objects.
     pub const fn spec(&self) -> &MonClusterSpec {
         &self.spec
     }
 
-    /// How many monitors are to vote: 1 to 9.
+    /// Desired number of voters: 1 to 9.
     pub const fn replicas(&self) -> u32 {
         self.spec.replicas
     }
 
-    /// Healing.
+    /// `spec.healing`.
     pub const fn healing(&self) -> &HealingSpec {
         &self.spec.healing
     }
 
-    /// Updates.
+    /// `spec.update`.
     pub const fn update(&self) -> &UpdateSpec {
         &self.spec.update
     }
 
-    /// Drains.
+    /// `spec.disruption`.
     pub const fn disruption(&self) -> &DisruptionSpec {
         &self.spec.disruption
     }
 
-    /// Addresses.
+    /// `spec.network`.
     pub const fn network(&self) -> &NetworkSpec {
         &self.spec.network
     }
 
-    /// What gives members addresses that are reached from outside, if anything.
+    /// Returns the type of Service that exposes members externally, if any.
     pub fn expose(&self) -> Option<ExposeType> {
         self.spec.network.expose.as_ref().map(|expose| expose.kind)
     }
 
-    /// Whether members should have msgr1 addresses. Unless the spec says so, a new cluster gets them and an existing one
-    /// keeps what it has.
+    /// Returns whether members should have msgr1 addresses. If the spec does not set it, a new cluster gets them
+    /// and an existing one keeps its addresses.
     pub fn wants_msgr1(&self, status: &MonClusterStatus) -> bool {
         let is_new = !status.bootstrapped && status.members.iter().all(|member| member.address.is_none());
         let by_default = is_new || status.members.iter().any(|member| member.msgr1);
         self.spec.allows_msgr1() && self.spec.network.msgr1.unwrap_or(by_default)
     }
 
-    /// The release that monitors are started with. It comes from the status, because `spec.release` may be refused.
+    /// Returns the release that monitors are started with. It comes from the status, because `spec.release` may be
+    /// rejected.
     pub const fn target_release(&self) -> Option<CephRelease> {
         self.target_release
     }
 
-    /// What becomes of volumes.
+    /// `spec.storage.retention`.
     pub const fn retention(&self) -> &Retention {
         &self.spec.storage.retention
     }
@@ -239,12 +241,12 @@ impl ValidatedCluster {
         self.storage_bytes
     }
 
-    /// Whether two members may not share a failure domain.
+    /// Returns whether members must be in different failure domains.
     pub fn spread_required(&self) -> bool {
         self.spec.placement.anti_affinity == AntiAffinity::Required
     }
 
-    /// Whether volumes, addresses and keys go with the MonCluster.
+    /// Returns whether volumes, addresses and keys are deleted with the MonCluster.
     pub fn deletes_data(&self) -> bool {
         self.spec.deletion_policy == DeletionPolicy::Delete
     }
@@ -259,13 +261,13 @@ fn is_short_label(name: &str) -> bool {
         && bytes.iter().all(|letter| fits(*letter))
 }
 
-/// As the schema's rule has it: `^[a-z][a-z0-9_]{0,63}$`.
+/// Checks an option name against the schema's pattern, `^[a-z][a-z0-9_]{0,63}$`.
 fn is_option(name: &str) -> bool {
     let fits = |letter: u8| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == b'_';
     name.len() <= 64 && name.as_bytes().first().is_some_and(u8::is_ascii_lowercase) && name.bytes().all(fits)
 }
 
-/// A quantity of the form that the schema allows, in bytes.
+/// Parses a quantity in the format that the schema allows, and returns bytes.
 fn bytes(quantity: &str) -> Option<u64> {
     let digits_end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(digits_end);
@@ -290,8 +292,8 @@ fn bytes(quantity: &str) -> Option<u64> {
     Some(size)
 }
 
-/// Options that the operator sets itself, because the cluster's identity or its own way to the monitors hangs on
-/// them; the schema's rule has the same list.
+/// Options that the operator sets itself, because the cluster's identity or the operator's access to the monitors
+/// depends on them. The schema's rule has the same list.
 const OURS: [&str; 18] = [
     "fsid",
     "mon_data",
@@ -335,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_wrong_is_named() {
+    fn all_validation_errors_are_reported() {
         let wrong = cluster(|spec| {
             spec.replicas = 4;
             spec.healing.replace_after.node_unreachable = Span::seconds(5);

@@ -1,6 +1,7 @@
-//! The corpus of good and bad objects, as far as it can be judged without an API server: the structural schema by a
-//! small validator, the rules that need no old object by `ValidatedCluster`, and of all rules that the schema has
-//! them with the sentence that the corpus expects. tests/k8s applies the same files to a real one.
+//! Checks the corpus of valid and invalid objects as far as possible without an API server. A small validator
+//! checks the structural schema, and `ValidatedCluster` checks the rules that need no old object. For every rule,
+//! the schema must contain the message that the corpus expects. tests/k8s applies the same files to a real API
+//! server.
 
 #![allow(
     clippy::unwrap_used,
@@ -37,7 +38,7 @@ fn cases(kind: &str) -> Vec<Case> {
     paths.into_iter().map(case).collect()
 }
 
-/// What is wrong with an object, without looking at an older one.
+/// Returns the validation errors of an object, without transition rules.
 fn complaints(object: &Value) -> Vec<String> {
     let mut wrong = schema::complaints(&schema::of(&MonCluster::crd()), object);
     if wrong.is_empty() {
@@ -60,7 +61,7 @@ fn good_objects_are_accepted() {
 }
 
 #[test]
-fn bad_objects_are_refused_with_a_sentence_that_says_what_to_do() {
+fn bad_objects_are_rejected_with_the_expected_message() {
     let crd = serde_json::to_string(&MonCluster::crd()).unwrap();
     let cases = cases("bad");
     assert!(cases.len() >= 30);
@@ -70,7 +71,7 @@ fn bad_objects_are_refused_with_a_sentence_that_says_what_to_do() {
         let by_rule = crd.contains(&expect.replace('"', "\\\""));
         let wrong = complaints(documents.last().unwrap());
         match documents.len() {
-            // A change that is not allowed: both objects are fine, the rule is in the schema.
+            // A forbidden transition: both objects are valid, and the rule is in the schema.
             2 if wrong.is_empty() => assert!(by_rule, "{path}: no rule says: {expect}"),
             _ => {
                 let by_schema = wrong.iter().any(|wrong| wrong.contains(&expect));
@@ -87,7 +88,7 @@ fn bad_objects_are_refused_with_a_sentence_that_says_what_to_do() {
 }
 
 #[test]
-fn every_rule_has_a_sentence_and_a_bad_object() {
+fn every_rule_has_a_message_and_a_bad_object() {
     let crd = serde_json::to_value(MonCluster::crd()).unwrap();
     let mut messages = Vec::new();
     schema::rules(&crd, &mut messages);
@@ -106,7 +107,7 @@ fn strings_and_lists_of_the_spec_are_bounded() {
     let schema = schema::of(&MonCluster::crd());
     let mut loose = Vec::new();
     schema::unbounded("spec", &schema["properties"]["spec"], &mut loose);
-    // Kubernetes' own types have no bounds; no rule looks into them.
+    // Built-in Kubernetes types are unbounded; no rule inspects them.
     let foreign = ["affinity", "tolerations", "topologySpreadConstraints", "resources", "securityContext"];
     loose.retain(|path| !foreign.iter().any(|name| path.split('.').any(|part| part == *name)));
     assert_eq!(loose, Vec::<String>::new());

@@ -9,30 +9,30 @@ use serde::{Deserialize, Serialize};
 pub struct DisruptionSpec {
     /// Whether the operator creates a PodDisruptionBudget.
     pub pdb: PdbMode,
-    /// How many members may be evicted at a time; a majority stays in any case.
+    /// Number of members that may be evicted at once. The operator lowers it as needed to keep a majority.
     #[schemars(range(min = 1, max = 4))]
     pub max_unavailable: u32,
-    /// What happens when the node of a member is cordoned and its volume cannot leave it.
+    /// Action when a member's node is cordoned and its volume is node-local.
     pub drain: DrainPolicy,
 }
 
 /// Whether the operator creates a PodDisruptionBudget.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PdbMode {
-    /// There is.
+    /// Create a PodDisruptionBudget.
     #[default]
     Auto,
-    /// There is none.
+    /// Do not create a PodDisruptionBudget.
     Disabled,
 }
 
-/// What happens when the node of a member is cordoned and its volume cannot leave it.
+/// Action when a member's node is cordoned and its volume is node-local.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum DrainPolicy {
-    /// Nothing: the budget lets nodes be drained one after the other, and the member comes back with its node.
+    /// Wait for the node to return. The PodDisruptionBudget lets nodes be drained one at a time.
     #[default]
     Wait,
-    /// Another member takes its place before the node is drained, where there is a spare node.
+    /// Replace the member before the node is drained, if there is a spare node.
     MakeBeforeBreak,
 }
 

@@ -1,11 +1,11 @@
-//! What the operator does about members that are out of quorum, and when.
+//! Healing: automatic replacement of members that are out of quorum.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Span;
 
-/// What the operator does about members that are out of quorum, and when.
+/// Automatic replacement of members that are out of quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HealingSpec {
@@ -13,9 +13,9 @@ pub struct HealingSpec {
     pub mode: HealingMode,
     /// Interval at which the operator probes each member.
     pub probe_interval: Span,
-    /// How long a member may be out of quorum before another takes its place.
+    /// Time a member may be out of quorum before it is replaced, by cause.
     pub replace_after: ReplaceAfter,
-    /// How many replacements may start within an hour.
+    /// Maximum number of replacements started within one hour.
     #[schemars(range(min = 0, max = 10))]
     pub max_replacements_per_hour: u32,
 }
@@ -23,16 +23,16 @@ pub struct HealingSpec {
 /// Whether the operator heals automatically, or only reports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum HealingMode {
-    /// The operator.
+    /// The operator heals automatically.
     #[default]
     Automatic,
-    /// People: the operator says what it would do, as events, and changes nothing.
+    /// The operator reports what it would do as events, and changes nothing.
     ObserveOnly,
-    /// People: the operator reports status, and changes nothing.
+    /// The operator reports status, and changes nothing.
     Disabled,
 }
 
-/// How long a member may be out of quorum before another takes its place, by cause.
+/// Time a member may be out of quorum before it is replaced, by cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReplaceAfter {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SecretRef;
 
-/// An image of the monitor.
+/// Container image of the monitor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ImageSpec {
@@ -30,7 +30,7 @@ pub struct ImageSpec {
 }
 
 impl ImageSpec {
-    /// As a container's `image` wants it.
+    /// Returns the image reference for a container's `image` field.
     pub fn reference(&self) -> String {
         match (&self.digest, &self.tag) {
             (Some(digest), _) => format!("{}@{digest}", self.repository),
@@ -40,14 +40,14 @@ impl ImageSpec {
     }
 }
 
-/// When a node pulls an image, in Kubernetes' words.
+/// Image pull policy, as in Kubernetes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PullPolicy {
-    /// When the node does not have it.
+    /// Pull the image if the node does not have it.
     #[default]
     IfNotPresent,
-    /// At every start of a pod.
+    /// Pull the image whenever a pod starts.
     Always,
-    /// Never: it must be on the node.
+    /// Never pull: the image must be on the node.
     Never,
 }

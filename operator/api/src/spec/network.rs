@@ -7,40 +7,41 @@ use serde::{Deserialize, Serialize};
 
 use super::bounded;
 
-/// The port of the msgr1 protocol, where kernel clients look for it.
+/// The msgr1 port that kernel clients use by default.
 pub const MSGR1_PORT: u16 = 6789;
 
-/// The monitors' addresses. Each member's is that of a Service of its own and never changes.
+/// The monitors' addresses. Each member has its own Service, whose address never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NetworkSpec {
     /// Port of the msgr2 protocol.
     #[schemars(range(min = 1024, max = 65535))]
     pub msgr2_port: u16,
-    /// Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. It is not encrypted. Without this
-    /// field a new cluster serves msgr1, and an existing one keeps its addresses. A change restarts the monitors.
+    /// Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. msgr1 is not encrypted. If
+    /// unset, a new cluster serves msgr1 and an existing one keeps its addresses. A change restarts the monitors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub msgr1: Option<bool>,
     /// IP family of the members' Services.
     pub ip_family: IpFamily,
-    /// Addresses that clients outside of the Kubernetes cluster reach, too. Members are replaced one by one when this is
-    /// set or removed, as an address cannot change.
+    /// Expose the monitors to clients outside the Kubernetes cluster. Setting or removing this replaces the members
+    /// one by one, because a member's address cannot change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expose: Option<ExposeSpec>,
 }
 
-/// Addresses that clients outside of the Kubernetes cluster reach, too.
+/// Exposes the monitors to clients outside the Kubernetes cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ExposeSpec {
     /// Type of the members' Services.
     #[serde(rename = "type")]
     pub kind: ExposeType,
-    /// Annotations of the members' Services, for what gives the addresses: an internal network, a pool of addresses.
+    /// Annotations of the members' Services, for the load balancer: for example an internal network or an address
+    /// pool.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "bounded::annotations")]
     pub annotations: BTreeMap<String, String>,
-    /// Which load balancer serves them; without it, the default of the Kubernetes cluster.
+    /// `loadBalancerClass` of the members' Services. Defaults to the Kubernetes cluster's load balancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub load_balancer_class: Option<String>,
@@ -49,17 +50,17 @@ pub struct ExposeSpec {
     pub external_traffic_policy: TrafficPolicy,
 }
 
-/// What gives a member an address that is reached from outside.
+/// Type of Service that gives a member an external address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ExposeType {
-    /// A Service of this type for each member.
+    /// One LoadBalancer Service per member.
     LoadBalancer,
 }
 
-/// Which nodes pass traffic from outside on.
+/// External traffic policy: the nodes that forward external traffic.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum TrafficPolicy {
-    /// All of them. Monitors see the address of a node instead of the client's.
+    /// All nodes. Monitors see a node's address instead of the client's.
     #[default]
     Cluster,
     /// Only the member's node. Monitors see clients' own addresses.
@@ -69,7 +70,7 @@ pub enum TrafficPolicy {
 /// IP family of the members' Services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum IpFamily {
-    /// Whatever the Kubernetes cluster prefers.
+    /// The Kubernetes cluster's default IP family.
     #[default]
     Auto,
     /// IPv4.
@@ -78,7 +79,7 @@ pub enum IpFamily {
     IPv6,
 }
 
-/// The monitors' HTTP endpoint: probes, metrics and what the operator uses. Always with TLS.
+/// The monitors' HTTP endpoint for probes, metrics and the operator's admin requests. It always uses TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AdminSpec {
@@ -91,15 +92,15 @@ pub struct AdminSpec {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuthSpec {
-    /// A Secret whose entry `keyring` holds the key of `mon.`; without it, the operator generates a key once.
+    /// Secret whose `keyring` entry holds the key of `mon.`. If unset, the operator generates a key once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keyring_secret_ref: Option<SecretRef>,
-    /// Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
+    /// Increase this number to rotate the key of `client.admin`. The old key stops working for new logins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub admin_key_generation: Option<u32>,
 }
 
-/// A Secret of the same namespace.
+/// Reference to a Secret in the same namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretRef {

@@ -1,4 +1,4 @@
-//! Where monitors may run.
+//! Scheduling constraints of the monitors' pods.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::bounded;
 
-/// Where monitors may run.
+/// Scheduling constraints of the monitors' pods.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PlacementSpec {
@@ -40,10 +40,10 @@ pub struct PlacementSpec {
 /// Whether two monitors may share a failure domain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AntiAffinity {
-    /// Never.
+    /// Two monitors never share a failure domain.
     #[default]
     Required,
-    /// Where nothing else is free.
+    /// Two monitors share a failure domain only if no other is free.
     Preferred,
 }
 

@@ -1,4 +1,4 @@
-//! What is added to the monitors' pods.
+//! Additions to the monitors' pods.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,8 @@ pub struct PodTemplate {
     /// Pod security context, instead of the operator's default; `{}` leaves it to the namespace's policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub security_context: Option<PodSecurityContext>,
-    /// Service account, for policies that go by it; monitors never use its token. Without it, the namespace's default.
+    /// Service account of the pods, for policies that match on it. Monitors never use its token. Defaults to the
+    /// namespace's default account.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
@@ -30,15 +31,15 @@ pub struct PodTemplate {
 /// Log level of the monitors.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum LogLevel {
-    /// What went wrong.
+    /// Errors only.
     Error,
-    /// And what may.
+    /// Errors and warnings.
     Warn,
-    /// And what changes.
+    /// Errors, warnings and state changes.
     #[default]
     Info,
-    /// And why.
+    /// Debug messages in addition.
     Debug,
-    /// Everything.
+    /// All messages.
     Trace,
 }

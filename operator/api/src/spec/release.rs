@@ -24,22 +24,22 @@ pub enum CephRelease {
 impl CephRelease {
     const ALL: [Self; 5] = [Self::Pacific, Self::Quincy, Self::Reef, Self::Squid, Self::Tentacle];
 
-    /// The release with this major version.
+    /// Returns the release with this major version.
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|release| release.number() == number)
     }
 
-    /// The release with this name.
+    /// Returns the release with this name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|release| release.to_string() == name)
     }
 
-    /// Its major version.
+    /// Returns the major version.
     pub const fn number(self) -> u8 {
         self as u8
     }
 
-    /// The newest release that Ceph can upgrade to from this one in one step.
+    /// Returns the newest release that Ceph can upgrade to from this one in one step.
     #[must_use]
     pub fn furthest_upgrade(self) -> Self {
         Self::from_number(self.number() + 2).unwrap_or(Self::Tentacle)

@@ -21,7 +21,7 @@ pub struct StorageSpec {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClaimTemplate {
-    /// StorageClass; without it, the cluster's default.
+    /// StorageClass of the PVCs. Defaults to the Kubernetes cluster's default class.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -32,15 +32,15 @@ pub struct ClaimTemplate {
     pub resources: ClaimResources,
 }
 
-/// As in a PersistentVolumeClaim.
+/// Resources of a PVC.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClaimResources {
-    /// As in a PersistentVolumeClaim.
+    /// Resource requests of the PVC.
     pub requests: StorageRequests,
 }
 
-/// As in a PersistentVolumeClaim.
+/// Resource requests of a PVC.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StorageRequests {
@@ -55,12 +55,12 @@ pub struct StorageRequests {
 /// Whether a volume can follow its pod to another node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Portability {
-    /// As the PersistentVolume's node affinity says.
+    /// Detect it from the PersistentVolume's node affinity.
     #[default]
     Auto,
-    /// It can.
+    /// The volume can be attached to another node.
     Portable,
-    /// It cannot.
+    /// The volume is bound to one node.
     NodeLocal,
 }
 
@@ -74,12 +74,12 @@ pub struct Retention {
     pub failed_member: Span,
 }
 
-/// What becomes of a volume.
+/// Retention policy for the PVC of a removed member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum VolumeFate {
-    /// Deleted once the quorum is full without it.
+    /// Delete the PVC once all remaining members are in quorum.
     Delete,
-    /// Kept for as long as `failedMember` says.
+    /// Keep the PVC for the duration of `failedMember`.
     Retain,
 }
 

@@ -1,11 +1,11 @@
-//! How changes reach running monitors.
+//! Rolling updates.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Span;
 
-/// How changes of image, options and the like reach running monitors.
+/// Rolling restarts after a change of the image, the options or other pod settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UpdateSpec {
@@ -17,13 +17,13 @@ pub struct UpdateSpec {
     pub stall_timeout: Span,
 }
 
-/// Who restarts pods that are not as the spec says.
+/// Strategy for restarting outdated pods.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum UpdateStrategy {
-    /// The operator: one at a time, peons first, the leader last and after it has handed over.
+    /// The operator restarts one pod at a time: peons first, then the leader after it has stepped down.
     #[default]
     QuorumAware,
-    /// Whoever deletes a pod.
+    /// A pod is updated only when it is deleted.
     OnDelete,
 }
 

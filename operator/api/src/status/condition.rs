@@ -1,4 +1,4 @@
-//! Conditions, as everywhere in Kubernetes.
+//! Standard Kubernetes status conditions.
 
 use std::fmt;
 
@@ -11,32 +11,32 @@ use crate::Moment;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Which aspect.
+    /// Type of the condition.
     #[serde(rename = "type")]
     #[schemars(length(min = 1, max = 64))]
     pub kind: String,
-    /// Whether it holds.
+    /// Status of the condition: True, False or Unknown.
     pub status: ConditionStatus,
-    /// The generation of the spec that this is about.
+    /// Generation of the spec that the condition describes.
     pub observed_generation: i64,
-    /// Since when the status is what it is.
+    /// Time of the last change of `status`.
     pub last_transition_time: Moment,
-    /// Why, in a word for programs.
+    /// Machine-readable reason, in CamelCase.
     #[schemars(length(min = 1, max = 64))]
     pub reason: String,
-    /// Why, in a sentence for people.
+    /// Human-readable details.
     #[schemars(length(max = 1024))]
     pub message: String,
 }
 
-/// Whether a condition holds.
+/// Status of a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConditionStatus {
-    /// It holds.
+    /// The condition holds.
     True,
-    /// It does not.
+    /// The condition does not hold.
     False,
-    /// There is not enough evidence.
+    /// The operator cannot determine the status.
     Unknown,
 }
 

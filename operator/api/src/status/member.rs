@@ -1,4 +1,4 @@
-//! A member as the operator sees it.
+//! Status of one member.
 
 use std::fmt;
 
@@ -7,93 +7,93 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ExposeType, MemberName, Moment};
 
-/// A member, or a member to be.
+/// Status of a member, or of a monitor that is being added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
-    /// Its name.
+    /// Name of the monitor.
     pub name: MemberName,
-    /// Its rank; absent for one that does not vote.
+    /// Rank in the monmap. Absent for a non-voting member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rank: Option<u32>,
-    /// What it is doing.
+    /// State of the monitor.
     #[serde(default)]
     pub state: MemberState,
-    /// Whether it is in quorum.
+    /// Whether the member is in quorum.
     #[serde(default)]
     pub in_quorum: bool,
-    /// Since when it has been in quorum.
+    /// Time at which the member joined the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_quorum_since: Option<Moment>,
-    /// Its address, `IP:PORT`.
+    /// msgr2 address, as `IP:PORT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub address: Option<String>,
-    /// Whether it also has a msgr1 address, at port 6789.
+    /// Whether the member also has a msgr1 address, on port 6789.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub msgr1: bool,
-    /// What gave it an address that is reached from outside; absent for one of the Kubernetes cluster's own.
+    /// Type of Service that provides the member's external address. Absent for a cluster-internal address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expose: Option<ExposeType>,
-    /// Its pod.
+    /// Name of the member's pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub pod_name: Option<String>,
-    /// Its pod's UID.
+    /// UID of the member's pod.
     #[serde(default, rename = "podUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub pod_uid: Option<String>,
-    /// Its claim.
+    /// Name of the member's PVC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub pvc_name: Option<String>,
-    /// Its claim's UID. A claim of the same name with another UID is not this member's store.
+    /// UID of the member's PVC. A PVC with the same name and another UID does not hold this member's store.
     #[serde(default, rename = "pvcUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub pvc_uid: Option<String>,
-    /// The node that it runs on, or last ran on.
+    /// Node that the member runs on, or last ran on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub node_name: Option<String>,
-    /// That node's failure domain.
+    /// Failure domain of the member's node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub topology: Option<String>,
-    /// Version of the program.
+    /// Version of the monitor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub version: Option<String>,
-    /// Where its Paxos stands; no more precise than 30 s.
+    /// Range of committed Paxos versions. May lag by 30 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paxos: Option<PaxosStatus>,
-    /// What its store takes; no more precise than 30 s.
+    /// Size of the store in bytes. May lag by 30 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_bytes: Option<u64>,
-    /// Percent of its disk that is free; no more precise than 30 s.
+    /// Free space on the member's disk, in percent. May lag by 30 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_free_percent: Option<u8>,
-    /// When it last answered; no more precise than 30 s.
+    /// Time of the last answered probe. May lag by 30 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_seen_time: Option<Moment>,
-    /// Since when it has been out of quorum.
+    /// Time at which the member left the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_since: Option<Moment>,
-    /// Why it is out of quorum.
+    /// Reason why the member is out of quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_cause: Option<CauseOfOutage>,
-    /// How far its sync was when it last got further, in bytes.
+    /// Bytes received by the store sync when it last made progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync_bytes: Option<u64>,
-    /// When its sync last got further.
+    /// Time at which the store sync last made progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync_progress_time: Option<Moment>,
-    /// Whether it belongs to another cluster and is kept away from clients.
+    /// Whether the member belongs to another cluster and is fenced off from clients.
     #[serde(default)]
     pub fenced: bool,
 }
 
 impl MemberStatus {
-    /// A member of which only the name is known.
+    /// Creates a status with only the name set.
     pub const fn new(name: MemberName) -> Self {
         Self {
             name,
@@ -124,32 +124,32 @@ impl MemberStatus {
     }
 }
 
-/// Where Paxos stands.
+/// Range of committed Paxos versions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PaxosStatus {
-    /// The oldest version that is kept.
+    /// Oldest version that has not been trimmed.
     pub first_committed: u64,
-    /// The newest.
+    /// Newest committed version.
     pub last_committed: u64,
 }
 
-/// What a member is doing.
+/// State of a monitor.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberState {
-    /// It leads.
+    /// The monitor leads the quorum.
     Leader,
-    /// It votes and follows.
+    /// The monitor is in quorum and follows the leader.
     Peon,
-    /// It is in an election.
+    /// The monitor is in an election.
     Electing,
-    /// It looks for the others.
+    /// The monitor is probing for its peers.
     Probing,
-    /// It copies a store.
+    /// The monitor is copying the store from a peer.
     Synchronizing,
-    /// It follows without a vote.
+    /// The monitor follows the leader without a vote.
     Learner,
-    /// It does not answer.
+    /// The monitor does not answer probes.
     #[default]
     Unreachable,
 }
@@ -168,34 +168,34 @@ impl fmt::Display for MemberState {
     }
 }
 
-/// Why a member is out of quorum, the strongest proof of death first.
+/// Reason why a member is out of quorum. The causes that most certainly indicate a permanent failure come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub enum CauseOfOutage {
-    /// Its claim or its volume is gone.
+    /// The PVC or its volume no longer exists.
     VolumeLost,
-    /// The monitor says that its store cannot be trusted.
+    /// The monitor reports a corrupt store.
     StoreCorrupt,
-    /// Its address is taken by somebody else.
+    /// The member's address is in use by something else.
     AddressLost,
-    /// Its node is deleted.
+    /// The node was deleted.
     NodeDeleted,
-    /// Its node has the taint out-of-service.
+    /// The node has the out-of-service taint.
     OutOfService,
-    /// Its node is not ready.
+    /// The node is not ready.
     NodeUnreachable,
-    /// Its pod fails or does not start.
+    /// The pod fails or does not start.
     PodFailing,
-    /// Its node is cordoned.
+    /// The node is cordoned.
     Drained,
-    /// Its pod runs, its node is ready, nobody reaches it.
+    /// The pod is running and the node is ready, but the monitor is unreachable.
     Partitioned,
-    /// It copies a store, and gets no further.
+    /// The store sync makes no progress.
     SyncStalled,
-    /// It copies a store.
+    /// The store sync is in progress.
     Synchronizing,
-    /// It answers, and is not in quorum yet.
+    /// The monitor answers probes but is not in quorum yet.
     Electing,
-    /// It belongs to another cluster.
+    /// The monitor belongs to another cluster.
     Foreign,
 }
 

@@ -1,4 +1,4 @@
-//! What the operator is doing, and what it did.
+//! The current operation and the history of finished operations.
 
 use std::fmt;
 
@@ -7,142 +7,142 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MemberName, Moment};
 
-/// What the operator is doing. Whoever reads this can go on with it: it says what is to happen, the cluster says
-/// how far it is.
+/// The operation in progress. It records the intent, and progress is derived from the cluster's state, so any
+/// operator instance can resume it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Operation {
-    /// Its id; monitors get it with every change, so that a retry does nothing twice.
+    /// ID of the operation. It is sent to the monitors with every change, which makes retries idempotent.
     #[schemars(length(max = 64))]
     pub id: String,
-    /// What it is.
+    /// Type of the operation.
     #[serde(rename = "type")]
     pub kind: OperationKind,
-    /// Whom it is about.
+    /// The member that the operation applies to.
     pub target: MemberName,
-    /// Who comes, for a replacement.
+    /// The new member, for a replacement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<MemberName>,
-    /// Who goes on, for a recovery.
+    /// The surviving members, for a recovery.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub survivors: Vec<MemberName>,
-    /// Why it was started, in a word.
+    /// Machine-readable reason for the operation.
     #[schemars(length(max = 64))]
     pub reason: String,
-    /// How far it was when this was written.
+    /// Step that the operation had reached when the status was written.
     pub step: Step,
-    /// When it was started.
+    /// Start time of the operation.
     pub started_time: Moment,
-    /// When the present step was reached.
+    /// Start time of the current step.
     pub step_time: Moment,
-    /// When it is given up, as far as it can be.
+    /// Time at which the operation is aborted, if it still can be.
     pub deadline_time: Moment,
-    /// The pod that is to go, for a restart.
+    /// UID of the pod to be deleted, for a restart.
     #[serde(default, rename = "podUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub pod_uid: Option<String>,
-    /// Why it is being taken back.
+    /// Reason why the operation is being aborted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub abort: Option<String>,
-    /// What it waits for, in words.
+    /// Human-readable description of what the operation is waiting for.
     #[serde(default)]
     #[schemars(length(max = 512))]
     pub message: String,
-    /// Type, members and step in a few words, for a column.
+    /// Type, members and step in short form, for `kubectl get`.
     #[serde(default)]
     #[schemars(length(max = 128))]
     pub summary: String,
 }
 
-/// What an operation is.
+/// Type of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub enum OperationKind {
-    /// The first monitor of a new cluster.
+    /// Create the first monitor of a new cluster.
     Bootstrap,
-    /// The monitors of a cluster whose MonCluster was lost.
+    /// Adopt the monitors of a cluster whose MonCluster was lost.
     Adopt,
-    /// One voter more.
+    /// Add a voter.
     Add,
-    /// One voter fewer.
+    /// Remove a voter.
     Remove,
-    /// One voter for another, in one monmap epoch.
+    /// Replace a voter with another, in one monmap epoch.
     Replace,
-    /// A member's Service gets its address back.
+    /// Restore the address of a member's Service.
     Readdress,
-    /// A member's pod is made anew.
+    /// Recreate a member's pod.
     Restart,
-    /// The leader hands over.
+    /// Make the leader step down.
     StepDown,
-    /// Members that are left go on without those that are lost.
+    /// Restore quorum with the surviving members, without the lost ones.
     Recover,
 }
 
-/// How far an operation is. Each kind takes some of these, in this order.
+/// Step of an operation. Each type of operation runs a subset of the steps, in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub enum Step {
-    /// Written down, nothing done.
+    /// The operation is recorded; nothing has been changed yet.
     Plan,
-    /// Those who are lost are kept from coming back.
+    /// Lost members are being fenced, so that they cannot return.
     Fence,
-    /// Objects of the newcomer are being made.
+    /// The new member's objects are being created.
     Provision,
-    /// The member that goes makes room on its node, where no other is left and its store is lost.
+    /// The outgoing member frees its node, because there is no spare node and its store is lost.
     Vacate,
-    /// The newcomer copies the store.
+    /// The new member copies the store.
     Sync,
-    /// The leader hands over.
+    /// The leader steps down.
     StepDown,
-    /// The monmap changes.
+    /// The monmap change is being committed.
     Commit,
-    /// An object is put right.
+    /// An object is being repaired.
     Restore,
-    /// The pod goes.
+    /// The pod is being evicted.
     Evict,
-    /// The quorum settles.
+    /// The operator waits for the quorum to stabilize.
     Confirm,
-    /// Objects of the member that went are being removed.
+    /// The removed member's objects are being deleted.
     Retire,
-    /// What was made is being taken back.
+    /// The operation is being rolled back.
     Abort,
 }
 
-/// An operation that ended.
+/// A finished operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Finished {
-    /// Its id.
+    /// ID of the operation.
     #[schemars(length(max = 64))]
     pub id: String,
-    /// What it was.
+    /// Type of the operation.
     #[serde(rename = "type")]
     pub kind: OperationKind,
-    /// Whom it was about.
+    /// The member that the operation applied to.
     pub target: MemberName,
-    /// Who came.
+    /// The new member, for a replacement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<MemberName>,
-    /// Why it was started.
+    /// Machine-readable reason for the operation.
     #[schemars(length(max = 64))]
     pub reason: String,
-    /// How it ended.
+    /// Result of the operation.
     pub result: OperationResult,
-    /// When it was started.
+    /// Start time of the operation.
     pub started_time: Moment,
-    /// How long it took.
+    /// Duration of the operation in seconds.
     pub duration_seconds: u64,
-    /// In words.
+    /// Human-readable details of the result.
     #[schemars(length(max = 512))]
     pub message: String,
 }
 
-/// How an operation ended.
+/// Result of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OperationResult {
-    /// As planned.
+    /// The operation completed.
     Succeeded,
-    /// It was taken back.
+    /// The operation was aborted and rolled back.
     Aborted,
 }
 

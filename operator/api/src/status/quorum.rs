@@ -1,4 +1,4 @@
-//! The quorum as the operator sees it.
+//! Status of the quorum.
 
 use std::fmt;
 
@@ -7,62 +7,62 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MemberName, Moment};
 
-/// The quorum as the operator sees it.
+/// Status of the quorum, as observed by the operator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct QuorumStatus {
-    /// How it stands.
+    /// State of the quorum.
     pub state: QuorumState,
-    /// Members in quorum and members in all, as `2/3`.
+    /// Number of members in quorum and total number of members, as `2/3`.
     #[schemars(length(max = 16))]
     pub summary: String,
     /// Names of the members in quorum.
     #[schemars(length(max = 32))]
     pub in_quorum: Vec<MemberName>,
-    /// Voters in the monmap.
+    /// Number of voters in the monmap.
     pub size: u32,
-    /// How many of them are a majority.
+    /// Number of voters required for a quorum.
     pub required: u32,
-    /// How many more may fail now.
+    /// Number of additional member failures that the quorum tolerates.
     pub fault_tolerance: u32,
-    /// The leader.
+    /// Name of the leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<MemberName>,
     /// Election epoch.
     pub election_epoch: u32,
     /// Epoch of the committed monmap.
     pub monmap_epoch: u32,
-    /// The newest Paxos version that was seen committed.
+    /// Newest Paxos version that was observed as committed.
     pub last_committed: u64,
-    /// Since when no leader has been seen.
+    /// Time since which no leader has been observed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leaderless_since: Option<Moment>,
-    /// When a quorum was last seen; no more precise than 30 s.
+    /// Time at which a quorum was last observed. May lag by 30 s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_quorum_time: Option<Moment>,
-    /// When this was observed; no more precise than 30 s.
+    /// Time of this observation. May lag by 30 s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_time: Option<Moment>,
 }
 
-/// How a quorum stands.
+/// State of a quorum.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum QuorumState {
-    /// All voters are in.
+    /// All voters are in quorum.
     Full,
-    /// Some are out, and one more may fail.
+    /// Some voters are out, and the quorum tolerates another failure.
     Degraded,
-    /// Some are out, and none may fail.
+    /// Some voters are out, and another failure loses the quorum.
     AtRisk,
-    /// There is none, and can be none.
+    /// There is no quorum, and none can form.
     Lost,
-    /// What is seen is not enough to tell.
+    /// The operator cannot determine the state.
     #[default]
     Unknown,
 }
 
 impl QuorumState {
-    /// Whether there is a quorum.
+    /// Returns whether there is a quorum.
     pub const fn holds(self) -> bool {
         match self {
             Self::Full | Self::Degraded | Self::AtRisk => true,

@@ -1,4 +1,4 @@
-//! How far a spec change has come, and what the operator falls back to if it does not work.
+//! Rollout state: the progress of a spec change, and the settings to roll back to if it fails.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::{
     PodTemplate,
 };
 
-/// The state of spec changes that reach members.
+/// State of the rollout of spec changes to the members.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rollout {
@@ -19,10 +19,10 @@ pub struct Rollout {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "any_object")]
     pub last_good: Option<Box<MemberSpec>>,
-    /// Why the spec is not being rolled out.
+    /// Reason why the rollout is on hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// Since when a member or a newcomer has failed to start while the spec differs from `lastGood`.
+    /// Time since which an existing or new member has failed to start while the spec differs from `lastGood`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing_since: Option<Moment>,
     /// Whether members are being replaced because the storage class or the access modes have changed.
@@ -31,29 +31,29 @@ pub struct Rollout {
 }
 
 impl Rollout {
-    /// Whether nothing is recorded.
+    /// Returns whether nothing is recorded.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// Why the spec is not being rolled out. It ends with the next change of the spec.
+/// A hold on the rollout of the spec. The next change of the spec clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
     /// The generation of the spec that is held.
     pub generation: i64,
-    /// The reason.
+    /// Machine-readable reason for the hold.
     pub reason: HoldReason,
-    /// The evidence.
+    /// Human-readable details of the cause.
     #[schemars(length(max = 512))]
     pub message: String,
 }
 
-/// Why the spec is not being rolled out.
+/// Reason why the rollout is on hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum HoldReason {
-    /// A member did not start with the spec. Members that are down and newcomers get `lastGood`.
+    /// A member failed to start with the spec. New members and members that are down get `lastGood`.
     Failed,
     /// A member is being replaced, with `lastGood`. The rollout continues afterwards.
     HealingWithLastGood,
@@ -62,7 +62,7 @@ pub enum HoldReason {
 }
 
 impl HoldReason {
-    /// Whether objects are built from `lastGood` instead of the spec.
+    /// Returns whether objects are built from `lastGood` instead of the spec.
     pub const fn falls_back(self) -> bool {
         match self {
             Self::Failed | Self::HealingWithLastGood => true,
@@ -127,7 +127,7 @@ impl MemberSpec {
         spec.log_level = self.log_level;
     }
 
-    /// Whether pods built from the two are the same, whatever their PVCs and Services are.
+    /// Returns whether both produce the same pods, ignoring PVCs and Services.
     pub fn has_same_pods(&self, other: &Self) -> bool {
         let (volume_claim_template, expose) = (other.volume_claim_template.clone(), other.expose.clone());
         Self { volume_claim_template, expose, ..self.clone() } == *other

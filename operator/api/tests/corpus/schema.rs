@@ -1,15 +1,15 @@
-//! As much of a structural schema as ours uses.
+//! A validator for the subset of structural schemas that the CRD uses.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::Value;
 
-/// The schema of the only version.
+/// Returns the schema of the CRD's only version.
 pub(crate) fn of(crd: &CustomResourceDefinition) -> Value {
     let schema = crd.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
     serde_json::to_value(schema).unwrap()
 }
 
-/// What is wrong with an object, each with its path.
+/// Returns the validation errors of an object, each with its path.
 pub(crate) fn complaints(schema: &Value, object: &Value) -> Vec<String> {
     let mut wrong = Vec::new();
     check("spec", &schema["properties"]["spec"], &object["spec"], &mut wrong);
@@ -66,7 +66,7 @@ fn check(path: &str, schema: &Value, value: &Value, wrong: &mut Vec<String>) {
     }
 }
 
-/// The few patterns that the schema has, by what they mean; a new one fails here until it is added.
+/// Approximates the few regex patterns in the schema. A new pattern panics until it is added here.
 fn matches(pattern: &str, text: &str) -> bool {
     match pattern.as_bytes() {
         pattern if pattern.starts_with(b"^([0-9]{1,5}h)") => text.parse::<moncluster_api::Span>().is_ok(),
@@ -81,14 +81,14 @@ fn matches(pattern: &str, text: &str) -> bool {
     }
 }
 
-/// The messages of all rules.
+/// Collects the messages of all CEL rules.
 pub(crate) fn rules(value: &Value, found: &mut Vec<String>) {
     match value {
         Value::Object(fields) => {
             for rule in fields.get("x-kubernetes-validations").and_then(Value::as_array).into_iter().flatten()
             {
-                // Kubernetes' own types bring rules of their own, without ours.
-                found.push(rule["message"].as_str().expect("a rule without a sentence").into());
+                // Built-in Kubernetes types bring their own rules, without the CRD's.
+                found.push(rule["message"].as_str().expect("a rule without a message").into());
             }
             fields.values().for_each(|field| rules(field, found));
         }
@@ -97,7 +97,7 @@ pub(crate) fn rules(value: &Value, found: &mut Vec<String>) {
     }
 }
 
-/// Paths of strings, lists and maps without an upper bound.
+/// Collects the paths of strings, lists and maps without an upper bound.
 pub(crate) fn unbounded(path: &str, schema: &Value, found: &mut Vec<String>) {
     let bounded = match schema["type"].as_str() {
         Some("string") => schema.get("maxLength").or(schema.get("enum")).is_some(),
