@@ -17,7 +17,7 @@ use moncluster_api::PullPolicy;
         moncluster-operator crd"
 )]
 pub struct Cli {
-    /// What to do; `run` when nothing is said.
+    /// Subcommand; defaults to `run`.
     #[command(subcommand)]
     pub command: Option<Command>,
     /// Options of `run`.
@@ -25,20 +25,20 @@ pub struct Cli {
     pub run: RunArgs,
 }
 
-/// What to do.
+/// Subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Look after MonClusters (the default)
+    /// Run the operator (the default)
     #[command(after_help = "Examples:\n  \
         moncluster-operator run --watch-namespaces ceph,test\n  \
         moncluster-operator run --log-format json")]
     Run,
-    /// Wait until an operator's probe answers; for `helm test`
+    /// Wait until an operator's probe endpoint returns 200; used by `helm test`
     #[command(
         after_help = "Examples:\n  moncluster-operator check --url http://moncluster-operator:8080/readyz"
     )]
     Check {
-        /// http://HOST:PORT/PATH
+        /// URL of the probe endpoint, as http://HOST:PORT/PATH
         #[arg(long)]
         url: String,
     },
@@ -53,48 +53,48 @@ pub enum Command {
 /// Options of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct RunArgs {
-    /// Namespaces to look after, separated by commas; none: all of them
+    /// Comma-separated namespaces to watch; all namespaces if unset
     #[arg(long, env = "MONCLUSTER_WATCH_NAMESPACES", value_delimiter = ',', global = true)]
     pub watch_namespaces: Vec<String>,
-    /// Address of /metrics, /healthz and /readyz
+    /// Listen address for /metrics, /healthz and /readyz
     #[arg(long, env = "MONCLUSTER_LISTEN", default_value = "[::]:8080", global = true)]
     pub listen: SocketAddr,
-    /// Image of monitors whose spec names none
+    /// Default monitor image, used if a MonCluster does not set spec.image
     #[arg(long, env = "MONCLUSTER_MONITOR_IMAGE", default_value = DEFAULT_IMAGE, global = true)]
     pub monitor_image: String,
-    /// When nodes pull that image: IfNotPresent, Always or Never
+    /// Pull policy of the default monitor image: IfNotPresent, Always or Never
     #[arg(long, env = "MONCLUSTER_MONITOR_PULL_POLICY", default_value = "IfNotPresent", value_parser = pull_policy, global = true)]
     pub monitor_pull_policy: PullPolicy,
-    /// Secrets for the registry of that image, separated by commas; each namespace with a MonCluster has its own
+    /// Comma-separated pull Secrets for the default monitor image; they must exist in each MonCluster's namespace
     #[arg(long, env = "MONCLUSTER_MONITOR_PULL_SECRETS", value_delimiter = ',', global = true)]
     pub monitor_pull_secrets: Vec<String>,
-    /// Architecture of the nodes that can run that image, if it is for one alone: amd64, arm64
+    /// Node architecture that the default monitor image requires, if it is not multi-arch: amd64, arm64
     #[arg(long, env = "MONCLUSTER_MONITOR_ARCHITECTURE", default_value = "", global = true)]
     pub monitor_architecture: String,
-    /// Leave user and groups of monitors to their namespace, as OpenShift demands
+    /// Do not set the user and groups of monitor pods, so that the namespace assigns them, as OpenShift requires
     #[arg(long, env = "MONCLUSTER_MONITOR_ANY_USER", global = true)]
     pub monitor_any_user: bool,
-    /// Name of the Lease that decides which operator works
+    /// Name of the leader election Lease
     #[arg(long, env = "MONCLUSTER_LEASE", default_value = "moncluster-operator", global = true)]
     pub lease: String,
-    /// Namespace of that Lease
+    /// Namespace of the leader election Lease
     #[arg(long, env = "POD_NAMESPACE", default_value = "default", global = true)]
     pub lease_namespace: String,
-    /// This operator's identity: the name of its pod
+    /// Identity of this operator in leader election: the name of its pod
     #[arg(long, env = "POD_NAME", default_value = "moncluster-operator", global = true)]
     pub identity: String,
-    /// What to log: error, warn, info, debug, trace, or a filter of tracing-subscriber
+    /// Log level (error, warn, info, debug, trace) or a tracing-subscriber filter
     #[arg(long, env = "MONCLUSTER_LOG", default_value = "info", global = true)]
     pub log: String,
-    /// Form of the log
+    /// Log format
     #[arg(long, env = "MONCLUSTER_LOG_FORMAT", default_value = "text", global = true)]
     pub log_format: LogFormat,
 }
 
-/// Form of the log.
+/// Log format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// Lines for people.
+    /// Human-readable lines.
     Text,
     /// One JSON object per line.
     Json,
@@ -112,9 +112,9 @@ mod tests {
 
     use super::*;
 
-    /// Every command's help ends with examples, and they are commands that are understood.
+    /// Every command's help ends with examples, and the examples parse.
     #[test]
-    fn examples_are_shown_and_understood() {
+    fn help_examples_exist_and_parse() {
         let root = Cli::command();
         let mut commands = vec![root.clone()];
         commands.extend(root.get_subcommands().cloned());
@@ -129,14 +129,14 @@ mod tests {
                 let line = line.trim_start().split(" | ").next().unwrap_or_default();
                 assert!(
                     Cli::try_parse_from(line.split(' ')).is_ok(),
-                    "{name} shows what is not understood: {line}"
+                    "{name} has an example that does not parse: {line}"
                 );
             }
         }
     }
 
     #[test]
-    fn the_definition_is_sound_and_run_is_the_default() {
+    fn cli_is_valid_and_run_is_the_default() {
         Cli::command().debug_assert();
         let cli = Cli::try_parse_from(["moncluster-operator", "--watch-namespaces", "a,b"]).unwrap();
         assert!(cli.command.is_none());

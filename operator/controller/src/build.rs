@@ -1,7 +1,7 @@
 //! Builds Kubernetes objects: a pure function of the spec and the action.
 //!
-//! Everything is JSON for server-side apply, with exactly the fields that the operator owns. [`differs`] compares it
-//! with the present object, where the API server and others may have added more.
+//! Objects are JSON for server-side apply, with exactly the fields that the operator owns. [`differs`] compares one
+//! with the live object, to which the API server and other controllers may have added fields.
 
 mod client;
 mod config;
@@ -35,22 +35,22 @@ use crate::defaults::Defaults;
 #[derive(Debug, Clone, Copy)]
 pub struct Scene<'a> {
     pub cluster: &'a ValidatedCluster,
-    /// Its object, for owner references.
+    /// The MonCluster object, for owner references.
     pub object: &'a MonCluster,
-    /// Defaults for what the spec leaves open.
+    /// Defaults for fields that the spec does not set.
     pub defaults: &'a Defaults,
-    /// The cluster's id, once it has one.
+    /// The cluster's fsid, once it is generated.
     pub fsid: Option<&'a str>,
     /// Addresses of the voters, `IP:PORT`, by name.
     pub voters: &'a BTreeMap<MemberName, String>,
     /// The monitors that have a msgr1 address.
     pub msgr1: &'a BTreeSet<MemberName>,
-    /// Whether pods have an IPv6 address first, whatever their Services have.
+    /// Whether the primary pod IP is IPv6, regardless of the Services' IP family.
     pub pods_on_ipv6: bool,
 }
 
 impl Scene<'_> {
-    /// The image that monitors run.
+    /// Returns the monitor image.
     pub fn image(&self) -> String {
         self.cluster
             .spec()
@@ -59,7 +59,8 @@ impl Scene<'_> {
             .map_or_else(|| self.defaults.image.clone(), |image| image.reference())
     }
 
-    /// Whether the msgr1 port is open: from before a member has that address until after it has lost it.
+    /// Returns whether the msgr1 port is open. It opens before a member gets a msgr1 address and closes after it is
+    /// removed.
     fn opens_msgr1(&self, member: Option<&MemberName>) -> bool {
         let has_it = member.map_or(!self.msgr1.is_empty(), |member| self.msgr1.contains(member));
         let new = MonClusterStatus::default();
@@ -67,15 +68,15 @@ impl Scene<'_> {
         (has_it || is_wanted) && self.cluster.spec().admin.port != moncluster_api::MSGR1_PORT
     }
 
-    /// `mon_host` for monitors, which speak only msgr2 to each other.
+    /// Returns `mon_host` for monitors, which use only msgr2 among themselves.
     pub fn mon_host(&self) -> String {
         let hosts: Vec<_> = self.voters.values().map(|address| format!("[v2:{address}]")).collect();
         hosts.join(",")
     }
 }
 
-/// Whether an object lacks a field that it should have. Fields that others added do not count, except where they have
-/// an effect: selectors and rules.
+/// Returns whether the live object lacks a desired field. Fields added by others are ignored, except in selectors
+/// and rules, where they have an effect.
 pub fn differs(wanted: &Value, present: &Value) -> bool {
     lacks("", wanted, present)
 }
@@ -105,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_others_fill_in_is_no_difference() {
+    fn fields_added_by_others_are_ignored() {
         let wanted = json!({"spec": {"ports": [{"port": 1}], "selector": {"a": "b"}}, "data": {"ours": "1"}});
         let present = json!({
             "spec": {"ports": [{"port": 1, "protocol": "TCP"}], "selector": {"a": "b"}, "type": "x"},
@@ -125,7 +126,7 @@ mod tests {
         }
     }
 
-    /// Looks at objects of a cluster of mon.a and mon.c.
+    /// Calls `look` with the build context of a cluster of mon.a and mon.c.
     fn in_scene(look: impl FnOnce(&Scene<'_>)) {
         let mut object = MonCluster::new("sample", moncluster_api::MonClusterSpec::default());
         object.metadata.namespace = Some("ceph".into());
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_members_configuration_goes_with_its_claim_and_not_with_its_service() {
+    fn member_config_map_is_owned_by_the_pvc_not_the_service() {
         in_scene(|scene| {
             let member = "a".parse().unwrap();
             let owner = |claim| {
@@ -160,13 +161,13 @@ mod tests {
                 (&of_claim["kind"], &of_claim["uid"]),
                 (&json!("PersistentVolumeClaim"), &json!("claim-uid"))
             );
-            assert_eq!(owner(None)["uid"], "cluster-uid", "it must go with something");
+            assert_eq!(owner(None)["uid"], "cluster-uid", "the ConfigMap always has an owner");
         });
     }
 
     /// Argo CD prunes objects that have its label and no owner.
     #[test]
-    fn nothing_bears_the_label_of_a_gitops_tool() {
+    fn no_object_has_a_gitops_tracking_label() {
         in_scene(|scene| {
             let member = "a".parse().unwrap();
             let role = moncluster_plan::Role::Voter;
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn monitors_run_the_operators_image_as_it_does() {
+    fn monitors_use_the_operators_image_defaults() {
         in_scene(|scene| {
             let defaults = Defaults {
                 image: "registry.example/mon:1".into(),
@@ -217,7 +218,7 @@ mod tests {
         });
     }
 
-    /// Kubelets and the operator ask at the pod's first address, clients at the Service's.
+    /// Kubelets and the operator connect to the primary pod IP, clients to the Service IP.
     #[test]
     fn monitors_listen_on_both_families_where_pods_and_services_differ() {
         in_scene(|scene| {
@@ -236,9 +237,9 @@ mod tests {
         });
     }
 
-    /// Istio takes a port called http for one without encryption.
+    /// Istio assumes that a port named http is plaintext.
     #[test]
-    fn meshes_are_told_what_ports_speak() {
+    fn service_ports_declare_their_app_protocol() {
         in_scene(|scene| {
             for service in [service(scene, &"a".parse().unwrap(), None, None, false), client_service(scene)] {
                 let speaks = |port: &Value| port["appProtocol"].clone();
@@ -278,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn the_budget_leaves_out_who_is_gone() {
+    fn pdb_excludes_removed_members() {
         in_scene(|scene| {
             let budget = |left: &[&str]| {
                 let left = left.iter().map(|name| name.parse().unwrap()).collect();
@@ -290,7 +291,7 @@ mod tests {
             assert_eq!(selectors[0]["matchLabels"], selectors[1]["matchLabels"]);
             let left_out = json!([{"key": "moncluster.io/member", "operator": "NotIn", "values": ["b"]}]);
             assert_eq!(selectors[1]["matchExpressions"], left_out);
-            assert!(differs(&all, &some), "an exception that is over goes");
+            assert!(differs(&all, &some), "a stale exclusion is removed");
         });
     }
 }

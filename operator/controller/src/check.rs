@@ -1,4 +1,4 @@
-//! Asks an operator's probe, for images without other tools. `helm test` uses it.
+//! A client for the operator's probe endpoints, for images without other tools. `helm test` uses it.
 
 use std::time::Duration;
 
@@ -7,24 +7,24 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// How long the operator may take to become ready.
+/// Timeout for the operator to become ready.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Asks `http://HOST:PORT/PATH` until it answers 200.
+/// Polls `http://HOST:PORT/PATH` until it returns 200.
 ///
 /// # Errors
-/// When it does not within half a minute, with the last answer.
+/// Fails with the last response if that takes more than 30 s.
 pub async fn check(url: &str) -> anyhow::Result<()> {
     let place = url.strip_prefix("http://").and_then(|rest| rest.split_once('/'));
     let (host, path) = place.with_context(|| format!("'{url}' is not of the form http://HOST:PORT/PATH"))?;
     let mut last = None;
-    let well = timeout(PATIENCE, async {
+    let result = timeout(PATIENCE, async {
         while let Err(error) = ask(host, path).await {
             last = Some(error);
             sleep(Duration::from_millis(500)).await;
         }
     });
-    if well.await.is_err() {
+    if result.await.is_err() {
         bail!("{url}: {:#}", last.unwrap_or_else(|| anyhow::anyhow!("no answer")));
     }
     println!("{url}: ok");
@@ -38,6 +38,6 @@ async fn ask(host: &str, path: &str) -> anyhow::Result<()> {
     stream.read_to_end(&mut answer).await?;
     let answer = String::from_utf8_lossy(&answer);
     let head = answer.lines().next().unwrap_or_default();
-    ensure!(head.split(' ').nth(1) == Some("200"), "it answers '{head}'");
+    ensure!(head.split(' ').nth(1) == Some("200"), "unexpected response '{head}'");
     Ok(())
 }

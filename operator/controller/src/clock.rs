@@ -1,7 +1,8 @@
-//! The time: the system's, or that of a simulated cluster.
+//! The clock: the system's, or that of a simulated cluster.
 //!
-//! Deadlines are counted from times in the status, which an operator on another node may have written. If this node's
-//! clock differs from the API server's, the API server's is used, so that no deadline passes early.
+//! Deadlines are computed from timestamps in the status, which an operator on another node may have written. If
+//! this node's clock is skewed against the API server's, the API server's is used, so that no deadline expires
+//! early.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -10,36 +11,36 @@ use jiff::{SignedDuration, Timestamp};
 use kube::client::Body;
 use tokio::time::{Duration, Instant, timeout};
 
-/// How many seconds the system's clock is ahead of the API server's.
+/// Seconds by which the system clock is ahead of the API server's.
 static AHEAD_S: AtomicI64 = AtomicI64::new(0);
 
-/// Smaller differences are ignored: an answer takes time, and its date has whole seconds.
+/// A smaller skew is ignored: a response takes time, and its `Date` header has whole seconds.
 const TOLERANCE_S: i64 = 10;
 
-/// An answer that takes longer says nothing about the time.
+/// Timeout of the request. A slower response is useless for measuring skew.
 const ANSWERS_IN: Duration = Duration::from_secs(2);
 
-/// Tells the time.
+/// Source of the current time.
 #[derive(Debug, Clone, Copy)]
 pub enum Clock {
-    /// The system's.
+    /// The system clock, corrected for skew against the API server.
     System,
     /// Starts at a given time and follows tokio's clock, which a test may have paused.
     Simulated {
-        /// The start by tokio's clock.
+        /// Start time on tokio's clock.
         began: Instant,
-        /// The time at the start.
+        /// Wall-clock time at the start.
         at: Timestamp,
     },
 }
 
 impl Clock {
-    /// A clock that shows `at` now and goes on with tokio's.
+    /// Creates a clock that starts at `at` and advances with tokio's.
     pub fn simulated(at: Timestamp) -> Self {
         Self::Simulated { began: Instant::now(), at }
     }
 
-    /// The time now.
+    /// Returns the current time.
     pub fn now(&self) -> Timestamp {
         match self {
             Self::System => {
@@ -54,7 +55,7 @@ impl Clock {
     }
 }
 
-/// Compares the system's clock with the API server's. Without an answer, nothing changes.
+/// Measures the skew between the system clock and the API server's. Without a response, the last value is kept.
 pub(crate) async fn compare(client: &kube::Client) {
     let Ok(request) = http::Request::get("/version").body(Body::empty()) else { return };
     let Ok(Ok(answer)) = timeout(ANSWERS_IN, client.send(request)).await else { return };
@@ -66,7 +67,7 @@ pub(crate) async fn compare(client: &kube::Client) {
     }
 }
 
-/// How far `now` is ahead of the date of an answer; zero if the difference is too small to count.
+/// Returns the seconds by which `now` is ahead of a `Date` header, or zero if that is within the tolerance.
 fn seconds_ahead(now: Timestamp, date: &str) -> Option<i64> {
     let ahead = now.as_second() - rfc2822::parse(date).ok()?.timestamp().as_second();
     Some(if ahead.abs() < TOLERANCE_S { 0 } else { ahead })
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_differs_is_noticed() {
+    fn clock_skew_is_detected() {
         let date = "Thu, 01 Jan 2026 12:00:00 GMT";
         for (now, ahead) in [
             ("2026-01-01T12:00:03Z", 0),

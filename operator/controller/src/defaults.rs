@@ -1,16 +1,16 @@
-//! Defaults for what a spec leaves open, from the chart.
+//! Defaults for unset spec fields, configured through the chart.
 
 use moncluster_api::PullPolicy;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Defaults {
     pub image: String,
-    /// When nodes pull that image.
+    /// Pull policy of the default image.
     pub pull_policy: PullPolicy,
-    /// Names of the Secrets for its registry, in the namespace of each MonCluster.
+    /// Names of the image pull Secrets, in the namespace of each MonCluster.
     pub pull_secrets: Vec<String>,
-    /// The only architecture of this image, as nodes are labelled with it.
+    /// The image's only architecture, as in the nodes' label. `None` for a multi-arch image.
     pub architecture: Option<String>,
-    /// Whether the namespace chooses user and groups of pods and refuses others, as on OpenShift.
+    /// Whether the namespace assigns the pods' user and groups and rejects others, as on OpenShift.
     pub any_user: bool,
 }

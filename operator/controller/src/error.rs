@@ -1,35 +1,35 @@
-//! Errors. Nothing is cleaned up after one: the next observation shows how far the operator got, and the plan continues
-//! from there.
+//! Reconcile errors. No cleanup follows an error: the next observation shows how far the operator got, and the
+//! planner continues from there.
 
 use moncluster_api::MemberName;
 
 use crate::monitors::AskError;
 use crate::tls::CannotCertify;
 
-/// Why a round was not finished.
+/// The reason why a reconcile failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The API server refused or did not answer.
+    /// The API server rejected the request or did not respond.
     #[error("{what}: {source}")]
     Api {
-        /// What was tried.
+        /// The attempted operation.
         what: String,
-        /// What it said.
+        /// The client's error.
         source: Box<kube::Error>,
     },
     /// An object has changed since the decision: observe again.
-    #[error("{0} has changed since it was looked at")]
+    #[error("{0} has changed since it was observed")]
     Stale(String),
-    /// An object of somebody else has the name.
-    #[error("{0} exists and is not of this MonCluster: delete it, or give the MonCluster another name")]
+    /// The name is taken by an object that does not belong to this MonCluster.
+    #[error("{0} exists and does not belong to this MonCluster: delete it, or give the MonCluster another name")]
     Taken(String),
-    /// A monitor did not answer.
+    /// A monitor did not respond.
     #[error("mon.{0}: {1}")]
     Silent(MemberName, AskError),
-    /// A monitor refused.
-    #[error("mon.{0} refuses: {1}")]
+    /// A monitor rejected the request.
+    #[error("mon.{0} rejected the request: {1}")]
     Refused(MemberName, String),
-    /// A certificate cannot be made.
+    /// A certificate could not be generated.
     #[error(transparent)]
     Certificate(#[from] CannotCertify),
     /// A fact that the decision needs is no longer known: observe again.
@@ -38,7 +38,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// For the metric.
+    /// Returns the `error` label of the reconcile errors metric.
     pub const fn label(&self) -> &'static str {
         match self {
             Self::Api { .. } => "api",
@@ -51,8 +51,8 @@ impl Error {
         }
     }
 
-    /// The API server's refusal in words for people, and whether it lasts until somebody changes something. A conflict
-    /// is not a refusal.
+    /// Returns the API server's rejection as a message, and whether it persists until an administrator changes
+    /// something. A conflict is not a rejection.
     pub fn refusal(&self) -> Option<(String, bool)> {
         let (what, source) = match self {
             Self::Api { what, source } => (what, source),
@@ -68,7 +68,7 @@ impl Error {
         (status.code != 409).then(|| (format!("{what}: {}", status.message), is_final))
     }
 
-    /// Whether the error only means that this operator's view was outdated.
+    /// Returns whether the error only means that this operator's view was outdated.
     pub fn is_race(&self) -> bool {
         match self {
             Self::Stale(_) | Self::Unknown(_) => true,
@@ -78,13 +78,13 @@ impl Error {
     }
 }
 
-/// Adds what was tried to an error of the API server.
+/// Adds the attempted operation to an API server error.
 pub(crate) fn api_error(what: impl Into<String>) -> impl FnOnce(kube::Error) -> Error {
     let what = what.into();
     move |source| Error::Api { what, source: Box::new(source) }
 }
 
-/// Whether the API server answered with this status.
+/// Returns whether the API server responded with this status code.
 pub(crate) fn is_status(error: &kube::Error, code: u16) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == code)
 }

@@ -12,11 +12,11 @@ use crate::worker::Worker;
 
 /// The same event is not repeated within this time.
 const QUIET: Duration = Duration::from_secs(600);
-/// Notes of events are limited by the API server.
+/// Maximum length of an event's note, which the API server limits.
 const NOTE_BYTES_MAX: usize = 1000;
 
 impl Worker {
-    /// Publishes an event. A failure is ignored.
+    /// Publishes events. Failures are only logged.
     pub(crate) async fn publish(&mut self, object: &MonCluster, events: &[Event]) {
         self.memory.told.retain(|_, at| at.elapsed() < QUIET);
         for event in events {

@@ -1,7 +1,7 @@
-//! Executes a decision: exactly that, under its preconditions.
+//! Executes the planned action under its preconditions.
 //!
-//! Every action can be repeated. One that deletes something reads the object again first, and gives its uid and
-//! resourceVersion to the API server. So no other object than the observed one is ever deleted.
+//! Every action is idempotent. A deletion rereads the object first and passes its UID and resourceVersion to the
+//! API server, so only the observed object can be deleted.
 
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
@@ -27,7 +27,7 @@ use crate::observe::AdminKey;
 use crate::tls::Certificates;
 use crate::worker::Worker;
 
-/// Kinds that live in a namespace.
+/// A namespaced Kubernetes resource.
 pub(crate) trait Object:
     Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Serialize + Debug
 {
@@ -46,7 +46,7 @@ impl Worker {
     /// Executes an action.
     ///
     /// # Errors
-    /// If it was not executed, or if that is unknown.
+    /// Fails if the action was not executed, or if its outcome is unknown.
     pub(crate) async fn execute(&mut self, scene: &Scene<'_>, action: &Action) -> Result<(), Error> {
         match action {
             Action::AddFinalizer => self.set_finalizer(scene.object, true).await,
@@ -165,7 +165,7 @@ impl Worker {
             SupportKind::ClientService => self.apply(&watches.services, &build::client_service(scene)).await,
             SupportKind::ClientConfig => match build::client_config(scene) {
                 Some(config) => self.apply(&watches.config_maps, &config).await,
-                None => Err(Error::Unknown("who votes".into())),
+                None => Err(Error::Unknown("the list of voters".into())),
             },
             SupportKind::ClientKeyring => {
                 let (_, key) = self.keyring(scene).await?;
@@ -177,7 +177,7 @@ impl Worker {
         }
     }
 
-    /// Makes the keys of the cluster. Existing keys are kept.
+    /// Generates the cluster's keys, unless they exist.
     async fn keep_keyring(&mut self, scene: &Scene<'_>, now: jiff::Timestamp) -> Result<(), Error> {
         let name = scene.cluster.names().mon_keyring();
         let Some(present) = self.live_secret(&name).await? else {
@@ -223,7 +223,7 @@ impl Worker {
                 self.memory.refused.remove(member);
                 Ok(())
             }
-            // Another Service has its address by now, or the address is in no range any more.
+            // Another Service has taken the address, or the address is outside the Service IP range.
             Err(Error::Api { source, .. }) if is_new && has_ip && is_status(&source, 422) => {
                 self.memory.refused.insert(member.clone(), Instant::now());
                 Ok(())
@@ -241,13 +241,13 @@ impl Worker {
         address: &str,
     ) -> Result<(), Error> {
         if role == Role::Learner && scene.voters.is_empty() {
-            return Err(Error::Unknown("who votes".into()));
+            return Err(Error::Unknown("the list of voters".into()));
         }
         let set = build::stateful_set(scene, member, role, fsid, address);
         self.apply_member(scene, member, role, fsid, address, &set).await
     }
 
-    /// The member's configuration comes first: a pod must know what it may do before it starts.
+    /// Applies the member's ConfigMap and then its StatefulSet: a pod must not start without its configuration.
     async fn apply_member(
         &mut self,
         scene: &Scene<'_>,
@@ -265,8 +265,8 @@ impl Worker {
         self.apply(&watches.stateful_sets, set).await
     }
 
-    /// A claim with this name that is not ours holds somebody's data, perhaps kept on purpose: the member gets another
-    /// name.
+    /// Creates a member's PVC. A foreign PVC of the same name holds other data, perhaps kept on purpose, so the
+    /// member gets another name.
     async fn create_claim(&mut self, member: &MemberName, claim: &Value) -> Result<(), Error> {
         let cache = self.tools.watches.claims.clone();
         match self.create(&cache, claim).await {
@@ -297,7 +297,7 @@ impl Worker {
                 if is_status(&error, 409) {
                     self.look_again(&self.tools.watches.claims, &name).await?;
                 }
-                Err(api_error(format!("cannot change claim {name}"))(error))
+                Err(api_error(format!("cannot patch PVC {name}"))(error))
             }
         }
     }
@@ -338,7 +338,7 @@ impl Worker {
         }
     }
 
-    /// Imports the entity's own keyring with another key: only Ceph 20 has `auth rotate`.
+    /// Reimports the entity's keyring with a new key, because only Ceph 20 has `auth rotate`.
     async fn rotate_admin_key(&mut self, scene: &Scene<'_>, via: &MemberName) -> Result<(), Error> {
         let get = Request::command(&json!({"prefix": "auth get", "entity": "client.admin"}), "");
         let answer = self.call(scene, via, &get).await?;
@@ -390,7 +390,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The present object, if it is the one that was meant; none if it is gone.
+    /// Returns the live object if it matches `target`, or `None` if it no longer exists.
     async fn confirmed<K: Object>(
         &self,
         cache: &ObjectCache<K>,
@@ -408,16 +408,16 @@ impl Worker {
             cache.wrote(live);
             return Err(Error::Stale(what));
         }
-        let is_meant = target.resource_version.is_empty()
+        let is_unchanged = target.resource_version.is_empty()
             || live.resource_version().as_ref() == Some(&target.resource_version);
-        if !is_meant || !build::owned_by_cluster(live.meta(), self.name()) {
+        if !is_unchanged || !build::owned_by_cluster(live.meta(), self.name()) {
             cache.wrote(live);
             return Err(Error::Stale(what));
         }
         Ok(Some(live))
     }
 
-    /// What remains of it, if its deletion waits for something.
+    /// Deletes an object. Returns it if the deletion is still pending.
     async fn delete<K: Object>(&self, api: &Api<K>, live: &K) -> Result<Option<K>, Error> {
         let name = live.name_any();
         let params = DeleteParams {
@@ -432,7 +432,7 @@ impl Worker {
         }
     }
 
-    /// Updates the cached object from the API server, as the cache was outdated.
+    /// Refreshes an outdated cache entry from the API server.
     async fn look_again<K: Object>(&self, cache: &ObjectCache<K>, name: &str) -> Result<(), Error> {
         let live = self.api::<K>().get_opt(name).await;
         let live = live.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))?;

@@ -30,7 +30,7 @@ pub async fn serve(listen: SocketAddr, metrics: Arc<Metrics>) -> std::io::Result
     axum::serve(listener, router(metrics)).await
 }
 
-/// Listens on IPv4 instead of all addresses if the kernel has no IPv6.
+/// Returns the IPv4 wildcard address to listen on instead of `[::]` if the kernel has no IPv6.
 fn without_ipv6(listen: SocketAddr, error: &std::io::Error) -> Option<SocketAddr> {
     // Other errors, such as a port in use, are the same for any address.
     let is_about_the_port = matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::PermissionDenied);
@@ -38,7 +38,7 @@ fn without_ipv6(listen: SocketAddr, error: &std::io::Error) -> Option<SocketAddr
         .then(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, listen.port())))
 }
 
-/// An answer is all there is to know: a standby is as ready as the active operator, whose metrics show how it does.
+/// The probes always succeed: a standby is as ready as the active operator, whose metrics show its health.
 fn router(metrics: Arc<Metrics>) -> Router {
     let ok = get(async || "ok");
     Router::new()
@@ -59,8 +59,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_ipv6_everywhere_is_everywhere_in_ipv4() {
-        // EAFNOSUPPORT, as a kernel with ipv6.disable=1 answers.
+    fn wildcard_address_falls_back_to_ipv4() {
+        // EAFNOSUPPORT, as returned by a kernel with ipv6.disable=1.
         let none = std::io::Error::from_raw_os_error(97);
         let instead = |listen: &str, error| without_ipv6(listen.parse().unwrap(), error);
         assert_eq!(instead("[::]:8080", &none), Some("0.0.0.0:8080".parse().unwrap()));

@@ -1,4 +1,4 @@
-//! Keys and keyrings in Ceph's form.
+//! cephx keys and keyrings in Ceph's format.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -7,23 +7,23 @@ use rand::Rng;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-/// A new key of type AES-128 in base64. Every release of Ceph can log in with it.
+/// Generates a base64-encoded AES-128 key, which every Ceph release supports.
 pub fn new_key(now: Timestamp) -> Zeroizing<String> {
     generate(AES, now)
 }
 
-/// A new key of the same type as another.
+/// Generates a key of the same type as `key`.
 pub fn new_key_like(key: &str, now: Timestamp) -> Zeroizing<String> {
     let bytes = Zeroizing::new(STANDARD.decode(key).unwrap_or_default());
     generate(if bytes.starts_with(&AES256K.0.to_le_bytes()) { AES256K } else { AES }, now)
 }
 
-/// Identifies a key without revealing it.
+/// Returns a fingerprint that identifies a key without revealing it.
 pub fn fingerprint(key: &str) -> String {
     Sha256::digest(key).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Key types: Ceph's number, and the length of the secret.
+/// Key types: Ceph's type ID, and the length of the secret in bytes.
 const AES: (u16, u16) = (1, 16);
 const AES256K: (u16, u16) = (2, 32);
 
@@ -40,19 +40,19 @@ fn generate((kind, length): (u16, u16), now: Timestamp) -> Zeroizing<String> {
     Zeroizing::new(STANDARD.encode(&*bytes))
 }
 
-/// The keyring for new monitors: their own key, and that of client.admin.
+/// Returns the keyring for new monitors, with the keys of `mon.` and client.admin.
 pub fn monitors(mon: &str, admin: &str) -> Zeroizing<String> {
     Zeroizing::new(format!("[mon.]\n\tkey = {mon}\n\tcaps mon = \"allow *\"\n{}", &*administrator(admin)))
 }
 
-/// The keyring of client.admin.
+/// Returns the keyring of client.admin.
 pub fn administrator(key: &str) -> Zeroizing<String> {
     let caps: String =
         ["mon", "osd", "mds", "mgr"].iter().map(|it| format!("\tcaps {it} = \"allow *\"\n")).collect();
     Zeroizing::new(format!("[client.admin]\n\tkey = {key}\n{caps}"))
 }
 
-/// The key of client.admin in a keyring, if it is there.
+/// Returns the key of client.admin in a keyring, if any.
 pub fn administrators_key(keyring: &str) -> Option<Zeroizing<String>> {
     let section = keyring.split("[client.admin]").nth(1)?;
     let section = section.split('[').next()?;
@@ -61,7 +61,7 @@ pub fn administrators_key(keyring: &str) -> Option<Zeroizing<String>> {
     (!key.is_empty()).then(|| Zeroizing::new(key.to_owned()))
 }
 
-/// A token for the monitors' HTTP endpoint.
+/// Generates a token for the monitors' HTTP endpoint.
 pub fn new_token() -> Zeroizing<String> {
     let mut bytes = Zeroizing::new([0u8; 32]);
     rand::rng().fill_bytes(bytes.as_mut());
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_have_the_form_of_ceph() {
+    fn keys_have_cephs_format() {
         let now = Timestamp::from_second(0x0102_0304).unwrap();
         let (one, other) = (new_key(now), new_key(now));
         let bytes = STANDARD.decode(one.as_bytes()).unwrap();

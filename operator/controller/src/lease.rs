@@ -1,7 +1,7 @@
-//! Decides which of several operators is active: the holder of a Lease. The others wait.
+//! Leader election among operator replicas. The holder of a Lease is active; the others stand by.
 //!
-//! Another's lease has expired if it has not changed for its duration on this node's clock. So differences between
-//! clocks do not matter.
+//! Another holder's lease has expired if it has not changed for its duration, measured on this node's clock. Clock
+//! skew therefore does not matter.
 
 use std::time::Duration;
 
@@ -19,19 +19,19 @@ pub(crate) struct Election {
     name: String,
     identity: String,
     clock: Clock,
-    /// The last state of the lease, and when it changed.
+    /// The Lease's last seen resourceVersion, and when it was first seen.
     seen: Option<(String, Instant)>,
 }
 
-/// How long a lease lasts without renewal.
+/// Duration of a lease without renewal.
 const LASTS: Duration = Duration::from_secs(15);
-/// An operator that could not renew for so long stops working, well before another may begin.
+/// An operator that fails to renew for this long stops, well before another may take over.
 const GIVES_UP: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_secs(2);
 const RENEW: Duration = Duration::from_secs(5);
 
 impl Election {
-    /// The election by the Lease of this name.
+    /// Creates an election on the named Lease.
     pub(crate) fn new(client: Client, namespace: &str, name: &str, identity: &str, clock: Clock) -> Self {
         let api = Api::namespaced(client, namespace);
         Self { api, name: name.into(), identity: identity.into(), clock, seen: None }
@@ -43,7 +43,7 @@ impl Election {
             match self.attempt().await {
                 Ok(Held::Ours) => return,
                 Ok(Held::Others | Held::Unclear) => {}
-                Err(error) => tracing::warn!(%error, "cannot look at the lease; trying again"),
+                Err(error) => tracing::warn!(%error, "cannot acquire the lease, will retry"),
             }
             sleep(RETRY).await;
         }
@@ -55,7 +55,8 @@ impl Election {
         let mut pause = RENEW;
         loop {
             sleep(pause).await;
-            // Without an answer of the API server the operator must not continue without the lease.
+            // The attempt needs a timeout: an unresponsive API server must not keep the operator running without
+            // the lease.
             let attempt = match timeout(RETRY, self.attempt()).await {
                 Ok(attempt) => attempt,
                 Err(_) => Ok(Held::Unclear),
@@ -73,13 +74,13 @@ impl Election {
                     tracing::error!(%error, "the lease could not be renewed");
                     return;
                 }
-                Err(error) => tracing::warn!(%error, "the lease could not be renewed; trying again"),
+                Err(error) => tracing::warn!(%error, "cannot renew the lease, will retry"),
             }
             pause = RETRY;
         }
     }
 
-    /// Releases the lease, so that another can begin at once.
+    /// Releases the lease, so that a standby can take over immediately.
     pub(crate) async fn release(&mut self) {
         if let Ok(Some(mut lease)) = self.api.get_opt(&self.name).await
             && self.is_ours(&lease)
@@ -151,7 +152,7 @@ fn holder(lease: &Lease) -> Option<&String> {
 enum Held {
     Ours,
     Others,
-    /// It changed meanwhile.
+    /// The Lease was modified concurrently, or the request timed out.
     Unclear,
 }
 

@@ -1,4 +1,4 @@
-//! The operator: observes, executes and publishes; decides nothing.
+//! The operator's controller: it observes, executes and publishes. The planner makes all decisions.
 //!
 //! ```text
 //!  operator ── lease ── watches ──┐
@@ -6,9 +6,9 @@
 //!                                   │                              │
 //!                              monitors (HTTPS)        build (objects), tls, keyring
 //! ```
-//! `plan` decides, and returns a [`moncluster_plan::Action`]. [`build`] makes the objects, `execute` writes them under
-//! the preconditions of the decision, and `write` makes sure that no object of others is changed. A worker remembers
-//! nothing that another operator could not read from the cluster.
+//! `plan` returns a [`moncluster_plan::Action`]. [`build`] builds the objects, `execute` writes them under the
+//! decision's preconditions, and `write` ensures that no foreign object is changed. A worker keeps no state that
+//! another operator could not read from the cluster.
 
 pub mod args;
 pub mod build;

@@ -44,7 +44,7 @@ fn main() -> ExitCode {
 }
 
 fn start(args: RunArgs) -> anyhow::Result<()> {
-    let filter = tracing_subscriber::EnvFilter::try_new(&args.log).context("cannot understand --log")?;
+    let filter = tracing_subscriber::EnvFilter::try_new(&args.log).context("invalid --log")?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false).with_writer(std::io::stderr);
     match args.log_format {
         LogFormat::Text => log.init(),
@@ -56,7 +56,7 @@ fn start(args: RunArgs) -> anyhow::Result<()> {
 }
 
 fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    // One thread is enough for what one operator does, and costs the least memory.
+    // One thread is enough for one operator, and uses the least memory.
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
     runtime.block_on(work)
@@ -65,7 +65,7 @@ fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<
 async fn run(args: RunArgs) -> anyhow::Result<()> {
     let client = kube::Client::try_default()
         .await
-        .context("cannot find a Kubernetes: set KUBECONFIG, or run in a pod")?;
+        .context("cannot find a Kubernetes cluster: set KUBECONFIG, or run in a pod")?;
     let metrics = Arc::new(Metrics::new(Clock::System));
     let config = Config {
         namespaces: args.watch_namespaces.into_iter().filter(|name| !name.is_empty()).collect(),
@@ -96,7 +96,7 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
     tokio::select! {
         ended = work => match ended {
             Ended::Asked => Ok(()),
-            Ended::LeaseLost => anyhow::bail!("the lease was lost: another operator works now"),
+            Ended::LeaseLost => anyhow::bail!("lost the leader election lease: another operator takes over"),
         },
         served = http::serve(args.listen, metrics.clone()) => {
             served.with_context(|| format!("cannot serve on {}", args.listen))
@@ -104,19 +104,19 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Waits until MonClusters can be listed, and says what is missing meanwhile.
+/// Waits until MonClusters can be listed, and logs what is missing meanwhile.
 async fn in_place(client: &kube::Client, namespaces: &[String]) {
-    const AGAIN: Duration = Duration::from_secs(5);
-    let mut said = String::new();
+    const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+    let mut last_logged = String::new();
     while let Err(missing) = preflight(client, namespaces).await {
         let text = missing.to_string();
         match missing {
-            NotReady::NoCrd | NotReady::NoRights(_) | NotReady::NoServer(_) if text != said => {
+            NotReady::NoCrd | NotReady::NoRights(_) | NotReady::NoServer(_) if text != last_logged => {
                 tracing::error!("{text}");
-                said = text;
+                last_logged = text;
             }
             NotReady::NoCrd | NotReady::NoRights(_) | NotReady::NoServer(_) => {}
         }
-        sleep(AGAIN).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Metrics of the operator and of its clusters: OpenMetrics.
+//! OpenMetrics metrics of the operator and its clusters.
 
 mod clusters;
 
@@ -54,22 +54,22 @@ impl Metrics {
         registry.register("moncluster_operator_synced", "1 while all watches work", metrics.synced.clone());
         registry.register(
             "moncluster_operator_reconcile_seconds",
-            "how long rounds took",
+            "duration of reconciles",
             metrics.rounds.clone(),
         );
         registry.register(
             "moncluster_operator_reconcile_errors",
-            "rounds that were not finished, by what went wrong",
+            "failed reconciles, by error",
             metrics.errors.clone(),
         );
         registry.register(
             "moncluster_cluster_operations",
-            "operations that ended, by type and result",
+            "finished operations, by type and result",
             metrics.operations.clone(),
         );
         registry.register(
             "moncluster_cluster_operation_duration_seconds",
-            "how long operations took that ended",
+            "duration of finished operations",
             metrics.durations.clone(),
         );
         Self { registry, ..metrics }
@@ -81,7 +81,7 @@ impl Metrics {
         text
     }
 
-    /// Whether this operator holds the lease.
+    /// Records whether this operator holds the lease.
     pub fn leads(&self, leads: bool) {
         self.leader.set(i64::from(leads));
     }
@@ -103,7 +103,7 @@ impl Metrics {
     pub(crate) fn ended(&self, key: &Key, finished: &Finished) {
         let mut labels = of_cluster(key);
         labels.push(("type", finished.kind.to_string()));
-        // A few days fit exactly.
+        // The cast is exact for any realistic duration.
         self.durations.get_or_create(&labels).observe(finished.duration_seconds as f64);
         labels.push(("result", finished.result.to_string()));
         self.operations.get_or_create(&labels).inc();
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clusters_come_and_go() {
+    fn cluster_metrics_are_added_and_removed() {
         let metrics = Metrics::new(Clock::System);
         let key = ("ceph".to_owned(), "main".to_owned());
         let mut status = MonClusterStatus::default();

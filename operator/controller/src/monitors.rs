@@ -1,4 +1,4 @@
-//! Requests to monitors, to each directly over its HTTP endpoint.
+//! Client for the monitors' HTTP endpoints. Each monitor is contacted directly.
 
 mod https;
 mod status;
@@ -20,29 +20,29 @@ use zeroize::Zeroizing;
 
 /// Sends requests to monitors. Tests use a simulated network.
 pub trait Monitors: Send + Sync {
-    /// Sends a request, with its time limit.
+    /// Sends a request and applies its timeout.
     fn ask<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> Asked<'a>;
 }
 
 pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Answer, AskError>> + Send + 'a>>;
 
-/// A monitor's address, and the secrets to talk to it.
+/// A monitor's address, and the credentials for it.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
     /// The pod's address.
     pub ip: IpAddr,
     /// The HTTP port.
     pub port: u16,
-    /// Certificates to verify it, and the token to be accepted.
+    /// The CA certificates that verify the monitor, and the bearer token.
     pub access: Access,
 }
 
-/// Authority, name and token that all monitors of a cluster share.
+/// The CA, server name and token that all monitors of a cluster share.
 #[derive(Clone)]
 pub struct Access {
-    /// The name that their certificate is for.
+    /// The DNS name in the monitors' certificate.
     pub server_name: String,
-    /// Certificates of the authority, in PEM.
+    /// CA certificates in PEM.
     pub authorities: Arc<str>,
     pub token: Arc<Zeroizing<String>>,
 }
@@ -61,7 +61,7 @@ pub struct Request {
     pub path: String,
     /// JSON, for a POST.
     pub body: Option<Value>,
-    /// How long the answer may take.
+    /// Timeout of the request.
     pub within: Duration,
 }
 
@@ -69,7 +69,7 @@ pub struct Request {
 pub struct Answer {
     /// HTTP status.
     pub status: u16,
-    /// JSON; null where there is none.
+    /// JSON body; null if there is none.
     pub body: Value,
 }
 
@@ -77,35 +77,35 @@ pub struct Answer {
 pub enum AskError {
     #[error("no answer within {0:?}")]
     Silent(Duration),
-    /// The connection was refused, broke or could not be trusted.
+    /// The connection was refused or broke, or certificate verification failed.
     #[error("{0}")]
     Failed(String),
 }
 
-/// Time limit of a status.
+/// Timeout of a status request.
 const STATUS_WITHIN: Duration = Duration::from_millis(1500);
-/// Time limit of a request to the quorum, which may have to wait for an election.
+/// Timeout of a request to the quorum, which may have to wait for an election.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
 impl Request {
-    /// `GET path`, which the monitor or an existing quorum answers.
+    /// Creates a `GET` request, which the monitor or an existing quorum answers.
     pub fn get(path: &str) -> Self {
         Self { method: Method::GET, path: path.into(), body: None, within: STATUS_WITHIN }
     }
 
-    /// A monitor command that changes something, with what `ceph -i` would send.
+    /// Creates a request for a mutating monitor command. `input` is what `ceph -i` would send.
     pub fn command(command: &Value, input: &str) -> Self {
         let body = Some(json!({"command": command, "input": input}));
         Self { method: Method::POST, path: "/v1/command".into(), body, within: CHANGE_WITHIN }
     }
 
-    /// A monitor command that only reads. See [`Answer::output`].
+    /// Creates a request for a read-only monitor command. See [`Answer::output`].
     pub fn query(mut command: Value) -> Self {
         command["format"] = "json".into();
         Self { within: STATUS_WITHIN, ..Self::command(&command, "") }
     }
 
-    /// The request for a change of the monmap.
+    /// Creates the request for a monmap change.
     pub fn change(call: &MonitorCall) -> Self {
         let MonitorCall { via: _, verb, expected_epoch, operation_id } = call;
         let guards = json!({"expected_epoch": expected_epoch, "operation_id": operation_id});
@@ -145,17 +145,17 @@ impl Request {
 }
 
 impl Answer {
-    /// The JSON output of a command that succeeded.
+    /// Returns the JSON output of a successful command.
     pub fn output(&self) -> Option<Value> {
         serde_json::from_str(self.body.get("output")?.as_str()?).ok()
     }
 
-    /// Whether the monitor has no such route. A command's ENOENT has a `code`.
+    /// Returns whether the monitor has no such route. A command's ENOENT is also a 404, but has a `code`.
     pub fn is_unknown_route(&self) -> bool {
         self.status == 404 && self.body.get("code").is_none()
     }
 
-    /// The text of a problem document.
+    /// Returns the status and the detail of a problem document.
     pub fn problem(&self) -> String {
         let detail = self.body.get("detail").and_then(Value::as_str).unwrap_or("no reason given");
         format!("{} {detail}", self.status)

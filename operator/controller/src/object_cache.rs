@@ -1,7 +1,8 @@
 //! A cache of all objects of one kind, filled by the watches and by this operator's own writes.
 //!
-//! A watch may be late, repeat events, or list again from a server that is behind. So an older version never replaces a
-//! newer one, and own writes count at once: the next decision must not rest on the state before the last one.
+//! A watch may lag, repeat events, or relist from a stale server. So an older version never replaces a newer one.
+//! The operator's own writes are visible immediately: a decision must not be based on the state before the previous
+//! action.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,34 +17,34 @@ pub struct ObjectCache<K>(Arc<Mutex<Inner<K>>>);
 
 struct Inner<K> {
     objects: BTreeMap<Key, Held<K>>,
-    /// Objects of an unfinished list, by the number of the watch.
+    /// Objects of a list in progress, by watch ID.
     lists: BTreeMap<usize, Vec<K>>,
-    /// UIDs of objects that were deleted for certain.
+    /// Tombstones: UIDs of objects that are known to be deleted.
     gone: BTreeMap<String, Instant>,
 }
 
 struct Held<K> {
     object: Arc<K>,
-    /// The watch that reported it; none for an own write.
+    /// ID of the watch that reported the object; `None` for the operator's own write.
     from: Option<usize>,
     written: Option<Instant>,
-    /// When a list first lacked it. The list may be older than an own write.
+    /// Time at which a list first lacked the object. The list may predate the operator's own write.
     unlisted: Option<Instant>,
 }
 
 impl<K> Held<K> {
-    /// The list was right if nothing else was reported meanwhile.
+    /// An unlisted object counts as deleted if no event reports it within `LISTS_LAG_MAX`.
     fn is_there(&self) -> bool {
         self.unlisted.is_none_or(|since| since.elapsed() < LISTS_LAG_MAX)
     }
 }
 
-/// Namespace (empty for none) and name.
+/// Namespace (empty for cluster-scoped objects) and name.
 pub type Key = (String, String);
 
-/// How long a list without an own write may be outdated.
+/// Maximum time for which a list may lack the operator's own write.
 const LISTS_LAG_MAX: Duration = Duration::from_secs(10);
-/// How long a watch may still report an object that is known to be deleted.
+/// Lifetime of a tombstone: the time for which a watch may still report a deleted object.
 const GONE_KEPT: Duration = Duration::from_secs(300);
 
 impl<K> Clone for ObjectCache<K> {
@@ -63,27 +64,27 @@ impl<K> Default for ObjectCache<K> {
 }
 
 impl<K: Resource<DynamicType = ()> + Clone> ObjectCache<K> {
-    /// The object with this name.
+    /// Returns the object with this name.
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
         let inner = self.lock();
         let held = inner.objects.get(&(namespace.to_owned(), name.to_owned())).filter(|held| held.is_there());
         held.map(|held| held.object.clone())
     }
 
-    /// The cached object with the name of this one.
+    /// Returns the cached object with the same namespace and name as `object`.
     pub fn get_like(&self, object: &K) -> Option<Arc<K>> {
         let (namespace, name) = key_of(object);
         self.get(&namespace, &name)
     }
 
-    /// Objects that match, in order.
+    /// Returns the matching objects, sorted by key.
     pub fn filter(&self, fits: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let inner = self.lock();
         let there = inner.objects.values().filter(|held| held.is_there() && fits(&held.object));
         there.map(|held| held.object.clone()).collect()
     }
 
-    /// Stores the API server's answer to an own write.
+    /// Stores the API server's response to one of the operator's writes.
     pub fn wrote(&self, object: K) {
         let mut inner = self.lock();
         inner.put(object, None, Some(Instant::now()));
@@ -94,7 +95,7 @@ impl<K: Resource<DynamicType = ()> + Clone> ObjectCache<K> {
         self.lock().forget(uid);
     }
 
-    /// Handles an event of a watch.
+    /// Handles a watch event.
     pub fn take(&self, watch: usize, event: Event<K>) {
         let mut inner = self.lock();
         match event {
@@ -151,8 +152,8 @@ impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
             held.written.is_some_and(|at| !is_past(at))
         });
         for object in list {
-            // Versions go back when the API server's store is restored from a backup. A list is then right, except for
-            // own writes that were made while it was on its way.
+            // Resource versions go backwards when etcd is restored from a backup. The list is then authoritative,
+            // except for the operator's writes made while it was in flight.
             let key = key_of(&object);
             if self.objects.get(&key).is_some_and(|held| held.written.is_none_or(is_past)) {
                 self.objects.remove(&key);
@@ -162,7 +163,7 @@ impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
     }
 }
 
-/// Whether a list includes a write.
+/// Returns whether a write is old enough that any list reflects it.
 fn is_past(written: Instant) -> bool {
     written.elapsed() >= LISTS_LAG_MAX
 }
@@ -172,7 +173,7 @@ fn key_of<K: Resource>(object: &K) -> Key {
     (meta.namespace.clone().unwrap_or_default(), meta.name.clone().unwrap_or_default())
 }
 
-/// Versions of one API server grow; they are the store's revision.
+/// Returns the resourceVersion as a number. It is etcd's revision, which increases monotonically.
 fn version<K: Resource>(object: &K) -> u64 {
     object.meta().resource_version.as_ref().and_then(|version| version.parse().ok()).unwrap_or(0)
 }
@@ -201,13 +202,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nothing_older_takes_the_place_of_something_newer() {
+    async fn older_version_never_replaces_newer() {
         let cache = ObjectCache::default();
         cache.take(0, Event::Apply(object("x", 5)));
         cache.wrote(object("x", 7));
         cache.take(0, Event::Apply(object("x", 6)));
         assert_eq!(shown(&cache), Some(("x".into(), "7".into())));
-        // A list that is behind.
+        // A stale list.
         for event in [Event::Init, Event::InitDone] {
             cache.take(0, event);
         }
@@ -219,9 +220,9 @@ mod tests {
         assert_eq!(shown(&cache), None);
     }
 
-    /// It went while we were told nothing, and a list says so: it must not stay for ever.
+    /// The object was deleted without a watch event, and only a list shows that. It must not stay cached forever.
     #[tokio::test(start_paused = true)]
-    async fn what_we_wrote_and_a_list_lacks_goes_in_the_end() {
+    async fn written_object_missing_from_list_expires() {
         let cache = ObjectCache::default();
         cache.wrote(object("x", 7));
         for event in [Event::Init, Event::InitDone] {
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_gone_does_not_come_back_and_its_successor_does() {
+    async fn tombstone_blocks_deleted_object_but_not_its_successor() {
         let cache = ObjectCache::default();
         cache.take(0, Event::Apply(object("x", 5)));
         cache.forget("x");
@@ -246,7 +247,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_store_that_was_restored_counts_as_it_is() {
+    async fn list_wins_after_etcd_restore() {
         let cache = ObjectCache::default();
         cache.take(0, Event::Apply(object("x", 50)));
         cache.wrote(object("x", 51));
@@ -255,12 +256,12 @@ mod tests {
         assert_eq!(
             shown(&cache),
             Some(("x".into(), "51".into())),
-            "the list may be older than what we wrote"
+            "the list may be older than the write"
         );
         tokio::time::advance(LISTS_LAG_MAX).await;
         list().into_iter().for_each(|event| cache.take(0, event));
         assert_eq!(shown(&cache), Some(("x".into(), "7".into())));
-        // What was deleted after the backup is there again.
+        // An object that was deleted after the backup reappears.
         cache.forget("x");
         tokio::time::advance(GONE_KEPT).await;
         list().into_iter().for_each(|event| cache.take(0, event));

@@ -1,4 +1,4 @@
-//! One observation: from Kubernetes, from each monitor, and from the quorum.
+//! Collects an observation from Kubernetes, from each monitor, and from the quorum.
 
 mod ceph;
 pub(crate) mod node;
@@ -23,14 +23,14 @@ use crate::error::Error;
 use crate::refusals::Refusals;
 use crate::worker::Worker;
 
-/// An address that another Service had may be free after this time.
+/// Delay before retrying an address that another Service held.
 const ADDRESS_ASKED_AGAIN: Duration = Duration::from_secs(60);
 
 impl Worker {
     /// Observes the cluster.
     ///
     /// # Errors
-    /// If the API server does not answer what is needed.
+    /// Fails if a required API server request fails.
     pub(crate) async fn observe(
         &mut self,
         object: &MonCluster,
@@ -50,13 +50,13 @@ impl Worker {
         }
         let settings = (cluster.generation(), cluster.is_fallback(), cluster.target_release());
         if self.memory.settings.replace(settings).is_some_and(|before| before != settings) {
-            // Both were derived from other settings.
+            // These were derived from the previous settings.
             self.memory.revisions.clear();
             self.memory.refusals = Refusals::default();
             self.memory.podless.clear();
         }
-        let asked = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
-        self.probe(cluster, asked.collect()).await?;
+        let to_probe = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
+        self.probe(cluster, to_probe.collect()).await?;
         let ceph = self.ceph_facts(cluster, &status).await?;
         let voters = self.voters(&status);
         let msgr1 = self.msgr1_members(&status);

@@ -1,4 +1,4 @@
-//! The operator as a whole: gets the lease, watches, and starts a worker for each cluster.
+//! The operator's main loop: acquires the lease, runs the watches, and starts a worker for each cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,18 +20,18 @@ use crate::worker::{Tools, Worker};
 /// Settings of an operator.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The namespaces of its clusters; none: all.
+    /// Namespaces to watch; empty for all.
     pub namespaces: Vec<String>,
     pub lease_namespace: String,
     /// Name of the Lease.
     pub lease: String,
-    /// The name of its pod. Two processes with one name never run at the same time.
+    /// Name of the operator's pod. Two processes with the same name never run concurrently.
     pub identity: String,
     /// Defaults for monitors.
     pub defaults: Defaults,
 }
 
-/// How an operator ends.
+/// The reason why an operator exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
     Asked,
@@ -39,10 +39,10 @@ pub enum Ended {
     LeaseLost,
 }
 
-/// New clusters are searched for this often, in case a notification was lost.
+/// Interval of the scan for new clusters, in case a notification was lost.
 const LOOK: Duration = Duration::from_secs(10);
 
-/// Runs until it is asked to stop, or loses the lease.
+/// Runs until `stop` completes or the lease is lost.
 pub async fn run(
     client: Client,
     monitors: Arc<dyn Monitors>,
@@ -83,7 +83,7 @@ pub async fn run(
     ended
 }
 
-/// Runs the watches and a worker for every cluster. Does not end.
+/// Runs the watches and a worker for every cluster. Never returns.
 async fn work(tools: Tools, namespaces: &[String]) {
     let follow = tools.watches.follow(&tools.client, namespaces);
     let metrics = tools.metrics.clone();
@@ -92,8 +92,8 @@ async fn work(tools: Tools, namespaces: &[String]) {
         loop {
             sleep(LOOK).await;
             clock::compare(&tools.client).await;
-            for complaint in watches.complaints() {
-                tracing::warn!("{complaint}; check the operator's role, and that the CRD is installed");
+            for error in watches.complaints() {
+                tracing::warn!("{error}; check the operator's role, and that the CRD is installed");
             }
             metrics.synced(watches.behind().is_some_and(|behind| behind.is_zero()));
         }
@@ -106,7 +106,7 @@ async fn look_after(tools: &Tools) {
     let mut busy: BTreeSet<Key> = BTreeSet::new();
     let another = tools.watches.wakers().clusters();
     loop {
-        // Before all lists are complete, a decision would rest on half of the facts.
+        // Until all initial lists are complete, decisions would be based on partial state.
         if tools.watches.behind().is_some() {
             tools.metrics.synced(true);
             for cluster in tools.watches.clusters.filter(|_| true) {

@@ -1,4 +1,4 @@
-//! Checks what the operator needs before it can start, and reports clearly what is missing.
+//! Preflight check: verifies the operator's prerequisites and reports what is missing.
 
 use kube::api::{Api, ListParams};
 use kube::{Client, Resource};
@@ -6,16 +6,16 @@ use moncluster_api::MonCluster;
 
 use crate::error::is_status;
 
-/// What is missing.
+/// A missing prerequisite.
 #[derive(Debug, thiserror::Error)]
 pub enum NotReady {
-    /// This Kubernetes does not know MonClusters.
+    /// The MonCluster CRD is not installed.
     #[error(
         "the CustomResourceDefinition monclusters.moncluster.io is not installed: install the chart, or \
          'moncluster-operator crd | kubectl apply -f -'"
     )]
     NoCrd,
-    /// The role does not allow it.
+    /// RBAC denies the request.
     #[error(
         "the operator's role does not let it list MonClusters{0}: install the chart with rbac.create, or bind its role"
     )]
@@ -30,7 +30,7 @@ pub enum NotReady {
 /// Checks whether MonClusters can be listed.
 ///
 /// # Errors
-/// If they cannot, with what to do.
+/// Fails if they cannot be listed. The error states the fix.
 pub async fn preflight(client: &Client, namespaces: &[String]) -> Result<(), NotReady> {
     let one = ListParams::default().limit(1);
     let listed = match namespaces.first() {

@@ -1,4 +1,4 @@
-//! One round for one cluster: observe, plan, publish the status, act, tell.
+//! The reconcile loop of one cluster: observe, plan, write the status, act, publish events.
 //!
 //! ```text
 //!  live MonCluster --> observe --> plan --> status, if it differs --> action, if there is one --> events
@@ -18,26 +18,26 @@ use crate::build::Scene;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
-/// What follows a round.
+/// The result of a reconcile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Another round after this time, or when something has changed.
+    /// Reconcile again after this delay, or earlier on a change.
     After(Duration),
     Gone,
 }
 
-/// Delay between a change and the next round, as more may change meanwhile.
+/// Delay between a change and the next reconcile, to batch further changes.
 const SETTLE: Duration = Duration::from_millis(100);
 /// Delay between two steps of an operation.
 const AT_ONCE: Duration = Duration::from_millis(20);
 const AFTER_RACE: Duration = Duration::from_millis(250);
 const AFTER_ERROR: Duration = Duration::from_secs(1);
 const AFTER_ERROR_MAX: Duration = Duration::from_secs(30);
-/// How soon an invalid spec is checked again.
+/// Delay before an invalid spec is checked again.
 const INVALID: Duration = Duration::from_secs(60);
 
 impl Worker {
-    /// Runs rounds until the cluster is gone.
+    /// Reconciles until the MonCluster is deleted.
     pub async fn run(mut self) {
         let waker = self.tools.watches.wakers().of(&self.key);
         let mut failures = 0u32;
@@ -53,10 +53,10 @@ impl Worker {
                 Err(error) => {
                     self.tools.metrics.failed(&self.key, error.label());
                     if error.is_race() {
-                        tracing::debug!(namespace = self.namespace(), cluster = self.name(), %error, "looking again");
+                        tracing::debug!(namespace = self.namespace(), cluster = self.name(), %error, "stale observation, will retry");
                         AFTER_RACE
                     } else {
-                        tracing::warn!(namespace = self.namespace(), cluster = self.name(), %error, "round not finished");
+                        tracing::warn!(namespace = self.namespace(), cluster = self.name(), %error, "reconcile failed, will retry");
                         failures = failures.saturating_add(1);
                         (AFTER_ERROR * 2u32.pow(failures.min(6) - 1)).min(AFTER_ERROR_MAX)
                     }
@@ -73,11 +73,11 @@ impl Worker {
         self.tools.watches.wakers().remove(&self.key);
     }
 
-    /// One round.
+    /// Runs one reconcile.
     async fn round(&mut self) -> Result<Next, Error> {
-        // Read directly: with an outdated status an operation could begin twice.
+        // Bypasses the cache: with a stale status an operation could start twice.
         let Some(object) = self.read_cluster().await? else {
-            // This holds even if the watch is late: another operator would find the same.
+            // The deletion is certain even if the watch lags: another operator would read the same.
             let clusters = &self.tools.watches.clusters;
             if let Some(uid) =
                 clusters.get(self.namespace(), self.name()).and_then(|known| known.metadata.uid.clone())
@@ -100,7 +100,7 @@ impl Worker {
         let observation = match self.observe(&object, &cluster).await {
             Ok(observation) => observation,
             Err(error) => {
-                // Nothing is decided on an incomplete observation, but people are informed.
+                // An incomplete observation allows no decision, but the error is reported in the status.
                 if let Some((text, true)) = error.refusal() {
                     self.say_not_ready(object, "Refused", text).await?;
                 }
@@ -138,7 +138,8 @@ impl Worker {
             done = self.execute(&scene, action).await;
             self.memory.refusals.note(action, &done);
         }
-        // Events describe what the status says by now, whatever the result of the action.
+        // These events describe the status, which is already written, so they are published even if the action
+        // failed.
         self.publish(&object, &decision.events).await;
         done?;
         self.publish(&object, decision.action_event.as_slice()).await;
@@ -162,13 +163,13 @@ impl Worker {
         }
     }
 
-    /// The spec is invalid: changes nothing, and says so in the status.
+    /// Reports an invalid spec in the status, and changes nothing else.
     async fn refuse(&self, object: MonCluster, Invalid(lines): &Invalid) -> Result<Next, Error> {
         self.say_not_ready(object, "InvalidSpec", lines.join("; ")).await?;
         Ok(Next::After(INVALID))
     }
 
-    /// Reports why nothing can be done for the cluster. The rest of the status stays.
+    /// Sets the Ready condition to False with this reason. The rest of the status is kept.
     async fn say_not_ready(&self, object: MonCluster, reason: &str, message: String) -> Result<(), Error> {
         let before = object.status.clone().unwrap_or_default();
         let mut status = before.clone();
@@ -194,7 +195,8 @@ impl Worker {
     }
 }
 
-/// A cluster with an invalid spec can still be deleted. Then everything is kept.
+/// Substitutes the default spec, so that a cluster with an invalid spec can still be deleted. All data is then
+/// retained.
 fn without_spec(object: &MonCluster) -> Option<ValidatedCluster> {
     object.metadata.deletion_timestamp.as_ref()?;
     let plain = MonCluster { spec: MonClusterSpec::default(), ..object.clone() };

@@ -1,5 +1,5 @@
-//! What the API server has refused. The status reports it, as only people can change a quota, a policy or a webhook,
-//! and nobody reads the operator's log.
+//! Tracks actions that the API server rejected. They are reported in the status, because only an administrator can
+//! change a quota, a policy or a webhook, and the operator's log is rarely read.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use tokio::time::{Duration, Instant};
 
 use crate::error::Error;
 
-/// Refusals by action.
+/// Rejections by action.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals(BTreeMap<String, Refused>);
 
@@ -17,44 +17,44 @@ pub(crate) struct Refusals(BTreeMap<String, Refused>);
 struct Refused {
     text: String,
     is_taken: bool,
-    /// Whether somebody must change something before a retry can succeed.
+    /// Whether a retry can succeed only after an administrator changes something.
     is_final: bool,
     since: Instant,
     last: Instant,
 }
 
-/// How often actions that are not urgent are retried.
+/// Retry interval of non-urgent actions.
 const ASKED_AGAIN: Duration = Duration::from_secs(15);
-/// Refusals that may pass by themselves are reported after this time.
+/// Delay before a possibly transient rejection is reported.
 const LASTING: Duration = Duration::from_secs(10);
-/// A refusal that was not retried for so long is obsolete: actions that are still needed are retried every half minute
-/// at the latest.
+/// A rejection expires if the action is not retried for this long. Actions that are still needed are retried at
+/// least every 30 s.
 const FORGOTTEN: Duration = Duration::from_secs(90);
 
 impl Refusals {
     /// Records the result of an action.
     pub(crate) fn note(&mut self, action: &Action, outcome: &Result<(), Error>) {
-        let about = about(action);
+        let key = about(action);
         let now = Instant::now();
         match outcome {
-            Ok(()) => drop(self.0.remove(&about)),
+            Ok(()) => drop(self.0.remove(&key)),
             Err(error) => {
                 let Some((text, is_final)) = error.refusal() else { return };
-                let since = self.0.get(&about).map_or(now, |known| known.since);
+                let since = self.0.get(&key).map_or(now, |known| known.since);
                 self.0.insert(
-                    about,
+                    key,
                     Refused { text, is_taken: matches!(error, Error::Taken(_)), is_final, since, last: now },
                 );
             }
         }
     }
 
-    /// Whether this was refused a moment ago, so that other actions should come first.
+    /// Returns whether the action was rejected recently, in which case other actions go first.
     pub(crate) fn is_recent(&self, action: &Action) -> bool {
         self.0.get(&about(action)).is_some_and(|refused| refused.last.elapsed() < ASKED_AGAIN)
     }
 
-    /// The refusals to report.
+    /// Returns the rejections to report.
     pub(crate) fn standing(&mut self) -> impl Iterator<Item = Refusal> {
         self.0.retain(|_, refused| refused.last.elapsed() < FORGOTTEN);
         let counts = |refused: &&Refused| refused.is_final || refused.since.elapsed() >= LASTING;
@@ -65,7 +65,7 @@ impl Refusals {
     }
 }
 
-/// Identifies an action and its object, without the version.
+/// Returns a key that identifies an action and its object, without the version.
 fn about(action: &Action) -> String {
     let words = json!(action);
     let words = ["do", "kind", "member"].map(|field| words[field].as_str().unwrap_or_default());
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_refused_stands_until_it_is_taken_or_not_wanted_any_more() {
+    async fn rejection_is_reported_until_success_or_expiry() {
         let action = |name: &str| Action::ApplyService {
             member: name.parse().unwrap(),
             ip: None,
@@ -95,7 +95,7 @@ mod tests {
         refusals.note(&action("a"), &answer(403));
         refusals.note(&action("b"), &answer(500));
         refusals.note(&action("c"), &answer(409));
-        assert_eq!(count(&mut refusals), 1, "an error may pass, and a race is none");
+        assert_eq!(count(&mut refusals), 1, "a 500 may be transient, and a conflict is not a rejection");
         assert!(refusals.is_recent(&action("a")) && !refusals.is_recent(&action("c")));
         tokio::time::advance(ASKED_AGAIN).await;
         assert!(!refusals.is_recent(&action("a")));

@@ -1,5 +1,5 @@
-//! The certificates of the monitors' HTTP endpoints: an authority of the cluster's own, and one certificate that
-//! all its members show. Both are renewed long before they end; the monitors read them again by themselves.
+//! Certificates of the monitors' HTTP endpoints: a per-cluster CA, and one certificate shared by all members. Both
+//! are renewed long before they expire, and the monitors reload them automatically.
 
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{
@@ -11,34 +11,34 @@ use zeroize::Zeroizing;
 /// Certificates in PEM, and when they must be renewed.
 #[derive(Clone)]
 pub struct Certificates {
-    /// The authority's certificates, newest first: an earlier one may still be in use.
+    /// CA certificates, newest first. The previous CA may still be in use.
     pub authorities: String,
-    /// The newest authority's key.
+    /// Key of the newest CA.
     pub authority_key: Zeroizing<String>,
-    /// When a new authority is due.
+    /// Time at which the CA must be renewed.
     pub authority_until: Timestamp,
     /// The monitors' certificate.
     pub certificate: String,
     pub key: Zeroizing<String>,
-    /// When a new certificate is due.
+    /// Time at which the certificate must be renewed.
     pub until: Timestamp,
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot make a certificate: {0}")]
+#[error("cannot generate a certificate: {0}")]
 pub struct CannotCertify(#[from] rcgen::Error);
 
-/// Certificates and authorities are renewed after two thirds of their time.
+/// Validity periods. The certificate and the CA are renewed after two thirds of theirs.
 const CERTIFICATE_DAYS: i64 = 365;
 const AUTHORITY_DAYS: i64 = 3650;
-/// Tolerance for clocks of nodes that differ.
+/// Backdating of certificates, to tolerate clock skew between nodes.
 const EARLIER: SignedDuration = SignedDuration::from_hours(1);
 
 impl Certificates {
-    /// Makes what is missing or due; none if nothing is.
+    /// Generates the certificates that are missing or due for renewal. Returns `None` if there are none.
     ///
     /// # Errors
-    /// When the authority's key cannot be used.
+    /// Fails if the CA key is unusable.
     pub fn renew(
         present: Option<&Self>,
         names: &[String],
@@ -57,7 +57,7 @@ impl Certificates {
                 let authority_key = Zeroizing::new(key.serialize_pem());
                 let authority = authority(now).self_signed(&key)?.pem();
                 let (certificate, own_key) = issue(key, names, now)?;
-                // Monitors that have not read the new certificate yet still use one of the earlier authority.
+                // Monitors that have not reloaded yet still present a certificate of the previous CA.
                 let earlier = earlier.map(|it| first(&it.authorities)).unwrap_or_default();
                 Ok(Some(Self {
                     authorities: authority + earlier,
@@ -76,8 +76,8 @@ impl std::fmt::Debug for Certificates {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { until, authority_until, .. } = self;
         f.debug_struct("Certificates")
-            .field("until", until)
-            .field("authority_until", authority_until)
+            .field("renew_at", until)
+            .field("renew_ca_at", authority_until)
             .finish_non_exhaustive()
     }
 }
@@ -93,7 +93,7 @@ fn later(now: Timestamp, span: SignedDuration) -> Timestamp {
 fn validity(params: &mut CertificateParams, now: Timestamp, days: i64) {
     let date = |time: Timestamp| {
         let date = time.to_zoned(jiff::tz::TimeZone::UTC).date();
-        // Months and days of a date fit.
+        // Month and day fit in a u8.
         rcgen::date_time_ymd(i32::from(date.year()), date.month() as u8, date.day() as u8)
     };
     params.not_before = date(later(now, -EARLIER));
@@ -126,7 +126,7 @@ fn issue(
     Ok((certificate.pem(), Zeroizing::new(own.serialize_pem())))
 }
 
-/// The first certificate of a PEM text.
+/// Returns the first certificate of a PEM bundle.
 fn first(pem: &str) -> &str {
     const END: &str = "-----END CERTIFICATE-----\n";
     pem.find(END).map_or("", |at| &pem[..at + END.len()])
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificates_are_renewed_in_time_and_the_earlier_authority_stays_known() {
+    fn certificates_are_renewed_and_previous_ca_stays_trusted() {
         let names = ["a-mons.ceph.svc".to_owned()];
         let start: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
         let made = Certificates::renew(None, &names, start).unwrap().unwrap();

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use crate::object_cache::{Key, ObjectCache};
 use crate::observe::node;
 
-/// Everything that is watched.
+/// The caches of all watched kinds.
 #[derive(Clone, Default)]
 pub struct Watches {
     /// MonClusters.
@@ -32,7 +32,7 @@ pub struct Watches {
     pub stateful_sets: ObjectCache<StatefulSet>,
     /// Members' pods.
     pub pods: ObjectCache<Pod>,
-    /// Members' claims.
+    /// Members' PVCs.
     pub claims: ObjectCache<PersistentVolumeClaim>,
     pub services: ObjectCache<Service>,
     /// ConfigMaps.
@@ -61,13 +61,13 @@ struct State {
     failing: Option<(Instant, Instant, String)>,
 }
 
-/// Longest pause before a failed watch is tried again.
+/// Maximum backoff before a failed watch is retried.
 const RETRY_MAX: Duration = Duration::from_secs(4);
-/// A watch without an error for so long works.
+/// A watch counts as healthy after this long without an error.
 const RECOVERED: Duration = Duration::from_secs(10);
 
 impl Watches {
-    /// Runs all watches. Without namespaces they cover all of them.
+    /// Runs all watches. An empty `namespaces` means all namespaces.
     pub fn follow(&self, client: &Client, namespaces: &[String]) -> impl Future<Output = ()> + Send + use<> {
         let mut all: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
         let mut number = 0;
@@ -76,26 +76,27 @@ impl Watches {
             self.health.expect(number);
             number
         };
-        let ours = watcher::Config::default().labels(label::CLUSTER);
+        let labelled = watcher::Config::default().labels(label::CLUSTER);
         let scopes: Vec<Option<&String>> =
             if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(Some).collect() };
         for scope in scopes.iter().copied() {
             let anything = watcher::Config::default();
             all.push(self.one(next(), api(client, scope), anything, &self.clusters));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.stateful_sets));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.pods));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.claims));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.services));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.config_maps));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.budgets));
-            all.push(self.one(next(), api(client, scope), ours.clone(), &self.policies));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.stateful_sets));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.pods));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.claims));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.services));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.config_maps));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.budgets));
+            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.policies));
         }
         let nodes = Api::all(client.clone());
         let anything = watcher::Config::default;
         all.push(self.one_with(next(), nodes, anything(), &self.nodes, node::has_news, node::slim));
         let volumes = Api::all(client.clone());
         all.push(self.one_with(next(), volumes, anything(), &self.volumes, |_, _| true, node::slim_volume));
-        // An older chart has not installed this definition. Everything else works without it, so nobody waits for it.
+        // An older chart does not install this CRD. Everything else works without it, so startup does not wait for
+        // this watch.
         for (count, scope) in scopes.into_iter().enumerate() {
             all.push(self.one(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
         }
@@ -106,12 +107,12 @@ impl Watches {
         &self.wakers
     }
 
-    /// How long at least one watch has not worked; none before all have listed.
+    /// Returns how long the longest-failing watch has been failing, or `None` until all initial lists are complete.
     pub fn behind(&self) -> Option<Duration> {
         self.health.behind()
     }
 
-    /// Errors of the watches that do not work.
+    /// Returns the errors of the failing watches.
     pub fn complaints(&self) -> Vec<String> {
         self.health.complaints()
     }
@@ -129,15 +130,15 @@ impl Watches {
         self.one_with(number, api, config, cache, |_, _| true, |_| {})
     }
 
-    /// Only a change that `has_news` finds wakes a worker; `slim` removes fields that nobody reads.
+    /// Runs one watch. Only a change for which `is_relevant` holds wakes a worker; `strip` removes unused fields.
     fn one_with<K>(
         &self,
         number: usize,
         api: Api<K>,
         config: watcher::Config,
         cache: &ObjectCache<K>,
-        has_news: fn(&K, &K) -> bool,
-        slim: fn(&mut K),
+        is_relevant: fn(&K, &K) -> bool,
+        strip: fn(&mut K),
     ) -> BoxFuture<'static, ()>
     where
         K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
@@ -152,9 +153,9 @@ impl Watches {
                         let gone = matches!(event, watcher::Event::Delete(_));
                         if let Some(object) = object_of(&mut event) {
                             object.meta_mut().managed_fields = None;
-                            slim(object);
+                            strip(object);
                             let known = cache.get_like(object);
-                            if gone || known.is_none_or(|known| has_news(&known, object)) {
+                            if gone || known.is_none_or(|known| is_relevant(&known, object)) {
                                 wakers.wake_for(object.meta());
                             }
                         }
@@ -190,17 +191,17 @@ fn object_of<K>(event: &mut watcher::Event<K>) -> Option<&mut K> {
 }
 
 impl Wakers {
-    /// A signal that wakes the worker of a cluster.
+    /// Returns the signal that wakes a cluster's worker.
     pub fn of(&self, key: &Key) -> Arc<Notify> {
         self.lock().entry(key.clone()).or_default().clone()
     }
 
-    /// A signal that there may be a new MonCluster.
+    /// Returns the signal that there may be a new MonCluster.
     pub fn clusters(&self) -> Arc<Notify> {
         self.1.clone()
     }
 
-    /// The cluster has no worker any more.
+    /// Removes the signal of a cluster whose worker has exited.
     pub fn remove(&self, key: &Key) {
         self.lock().remove(key);
     }
@@ -281,7 +282,7 @@ impl State {
     }
 }
 
-/// Half a second, then twice as long each time.
+/// Exponential backoff, starting at 500 ms.
 #[derive(Debug, Default)]
 struct Retry {
     failures: u32,

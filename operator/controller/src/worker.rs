@@ -1,4 +1,4 @@
-//! The worker of one cluster, and what it remembers between rounds: nothing that the next operator could not find out.
+//! The worker of one cluster, and its state between reconciles. Another operator could rebuild all of that state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,14 +22,13 @@ use crate::refusals::Refusals;
 use crate::watches::Watches;
 use crate::write::Applied;
 
-/// Shared by all workers.
+/// Dependencies shared by all workers.
 #[derive(Clone)]
 pub struct Tools {
-    /// The API server.
+    /// Client for the API server.
     pub client: Client,
     pub monitors: Arc<dyn Monitors>,
     pub watches: Watches,
-    /// The time.
     pub clock: Clock,
     pub metrics: Arc<Metrics>,
     /// Defaults for monitors.
@@ -44,32 +43,32 @@ pub struct Worker {
     pub(crate) memory: Memory,
 }
 
-/// Facts that are still useful.
+/// State cached between reconciles.
 #[derive(Default)]
 pub(crate) struct Memory {
-    /// Secrets by name, with the time of reading. There is no watch on Secrets, as it would have to include all of
-    /// them.
+    /// Secrets by name, with the time they were read. Secrets are not watched, because a watch would have to
+    /// include all of them.
     pub(crate) secrets: BTreeMap<String, (Instant, Option<Secret>)>,
-    /// The last probes, and until when a silent monitor is not asked again.
+    /// The last probe of each member, and the time until which a monitor that timed out is skipped.
     pub(crate) probes: BTreeMap<MemberName, (Probe, Option<Instant>)>,
     pub(crate) committed: Option<Committed>,
-    /// Members whose address the API server refused, and when.
+    /// Members whose address the API server rejected, and when.
     pub(crate) refused: BTreeMap<MemberName, Instant>,
-    /// Members whose claim's name is taken by somebody else.
+    /// Members whose PVC name is taken by a foreign PVC.
     pub(crate) claims_taken: BTreeSet<MemberName>,
     /// Revisions of members' pods, with the input that they were computed from.
     pub(crate) revisions: BTreeMap<MemberName, (RevisionOf, String)>,
-    /// The generation of the spec in the last round, whether the last good settings were in effect instead, and the
-    /// release of the pods.
+    /// The generation of the spec in the last reconcile, whether `lastGood` was in effect instead, and the release
+    /// of the pods.
     pub(crate) settings: Option<(i64, bool, Option<CephRelease>)>,
     pub(crate) admin_key: AdminKey,
     /// Published events, with their time.
     pub(crate) told: BTreeMap<String, Instant>,
-    /// Storage classes with the time of reading; none if a class does not exist.
+    /// Storage classes with the time they were read; `None` if a class does not exist.
     pub(crate) classes: BTreeMap<String, (Instant, Option<StorageClass>)>,
     /// Results of server-side applies.
     pub(crate) applied: Applied,
-    /// Actions that the API server refuses.
+    /// Actions that the API server rejected.
     pub(crate) refusals: Refusals,
     /// Members whose pod is not created.
     pub(crate) podless: BTreeMap<MemberName, Podless>,
@@ -78,7 +77,7 @@ pub(crate) struct Memory {
 /// Generation of the spec, image, fsid, address and msgr1: everything that a revision depends on.
 pub(crate) type RevisionOf = (i64, String, String, String, bool);
 
-/// How long a Secret is kept after reading.
+/// Cache lifetime of a Secret.
 const SECRET_KEPT: Duration = Duration::from_secs(30);
 
 impl Worker {
@@ -98,7 +97,7 @@ impl Worker {
         ObjectNames { cluster: &self.key.1 }
     }
 
-    /// The API of a kind in the cluster's namespace.
+    /// Returns the API of a kind in the cluster's namespace.
     pub(crate) fn api<K>(&self) -> Api<K>
     where
         K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
@@ -106,13 +105,13 @@ impl Worker {
         Api::namespaced(self.tools.client.clone(), self.namespace())
     }
 
-    /// A Secret of this cluster, no older than half a minute. One of somebody else counts as missing.
+    /// Returns a Secret of this cluster, cached for up to 30 s. A foreign Secret counts as missing.
     pub(crate) async fn own_secret(&mut self, name: &str) -> Result<Option<Secret>, Error> {
         let secret = self.secret(name).await?;
         Ok(secret.filter(|secret| self.is_ours(&secret.metadata)))
     }
 
-    /// A Secret, no older than half a minute.
+    /// Returns a Secret, cached for up to 30 s.
     pub(crate) async fn secret(&mut self, name: &str) -> Result<Option<Secret>, Error> {
         if let Some((at, secret)) = self.memory.secrets.get(name)
             && at.elapsed() < SECRET_KEPT
@@ -124,14 +123,14 @@ impl Worker {
             .get_opt(name)
             .await
             .map_err(api_error(format!("cannot read Secret {name}")))?;
-        // A missing Secret may be created at any moment, so this is not kept.
+        // A missing Secret may be created at any moment, so its absence is not cached.
         if secret.is_some() {
             self.memory.secrets.insert(name.to_owned(), (Instant::now(), secret.clone()));
         }
         Ok(secret)
     }
 
-    /// The voters and their addresses, as far as known.
+    /// Returns the known voters and their addresses.
     pub(crate) fn voters(&self, status: &MonClusterStatus) -> BTreeMap<MemberName, String> {
         match &self.memory.committed {
             Some(map) => map.voters.iter().map(|voter| (voter.name.clone(), voter.address.clone())).collect(),
@@ -144,7 +143,7 @@ impl Worker {
         }
     }
 
-    /// The monitors with a msgr1 address: as the monmap says, or the status for those that it does not list.
+    /// Returns the monitors with a msgr1 address, according to the monmap or, for those not in it, the status.
     pub(crate) fn msgr1_members(&self, status: &MonClusterStatus) -> BTreeSet<MemberName> {
         let listed = self.memory.committed.iter().flat_map(|map| map.voters.iter().chain(&map.learners));
         let mut all: BTreeMap<_, _> = status.members.iter().map(|it| (&it.name, it.msgr1)).collect();
@@ -152,7 +151,7 @@ impl Worker {
         all.into_iter().filter(|(_, msgr1)| *msgr1).map(|(name, _)| name.clone()).collect()
     }
 
-    /// The present MonCluster; none if it is gone.
+    /// Reads the live MonCluster. Returns `None` if it was deleted.
     pub(crate) async fn read_cluster(&self) -> Result<Option<MonCluster>, Error> {
         let what = format!("cannot read MonCluster {}", self.name());
         self.api::<MonCluster>().get_opt(self.name()).await.map_err(api_error(what))

@@ -1,7 +1,7 @@
-//! Creates objects, and corrects those of this cluster, without touching anybody else's.
+//! Creates and updates this cluster's objects, and never modifies foreign ones.
 //!
-//! An object is created if there is none with its name. If there is one, it is read, and changed only if its label says
-//! that it belongs to this cluster, and only in the version that was read.
+//! An object is created if its name is free. An existing object is read first, and updated only if its label shows
+//! that it belongs to this cluster, with the resourceVersion that was read as precondition.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -19,17 +19,17 @@ use crate::execute::Object;
 use crate::object_cache::ObjectCache;
 use crate::worker::Worker;
 
-/// No object ever has this version. A server-side apply with it either creates an object or fails, and owns the fields
-/// as any other apply does. A plain creation would not.
+/// A resourceVersion that no object has. A server-side apply with it either creates the object or fails. Unlike a
+/// plain create, it sets field ownership like any other apply.
 const OF_NOTHING: &str = "1";
 
 impl Worker {
-    /// Whether an object belongs to this cluster, by its label.
+    /// Returns whether an object belongs to this cluster, according to its label.
     pub(crate) fn is_ours(&self, meta: &ObjectMeta) -> bool {
         meta.namespace.as_deref() == Some(self.namespace()) && build::owned_by_cluster(meta, self.name())
     }
 
-    /// Creates or corrects an object of a watched kind.
+    /// Creates or updates an object of a watched kind.
     pub(crate) async fn apply<K: Object>(
         &mut self,
         cache: &ObjectCache<K>,
@@ -52,7 +52,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Creates or corrects a Secret.
+    /// Creates or updates a Secret.
     pub(crate) async fn put_secret(&mut self, wanted: &Value, present: Option<Secret>) -> Result<(), Error> {
         let made = self.put(wanted, present).await?;
         self.memory.applied.note(wanted, made.meta());
@@ -80,13 +80,13 @@ impl Worker {
         if !build::can_be_pruned(made.meta(), self.name()) {
             return Ok(made);
         }
-        // This operator may not own the label. Then leaving it out does not remove it.
+        // Omitting the label from the apply does not remove it if another field manager owns it.
         let params = PatchParams::default();
         let change = Patch::Merge(build::not_to_be_pruned());
         self.api::<K>().patch(name, &params, &change).await.map_err(api_error(what()))
     }
 
-    /// Server-side apply with this operator's field manager.
+    /// Sends a server-side apply with this operator's field manager.
     async fn send<K: Object>(&self, wanted: &Value, version: &str) -> Result<K, kube::Error> {
         let mut wanted = wanted.clone();
         wanted["metadata"]["resourceVersion"] = version.into();
@@ -94,7 +94,7 @@ impl Worker {
         self.api::<K>().patch(name_of(&wanted), &params, &Patch::Apply(&wanted)).await
     }
 
-    /// Creates an object that is never corrected. It is an error if one exists.
+    /// Creates an object that is never updated. Fails if it already exists.
     pub(crate) async fn create<K: Object>(
         &self,
         cache: &ObjectCache<K>,
@@ -112,7 +112,7 @@ impl Worker {
                 Some(live) if !self.is_ours(live.meta()) => {
                     Err(Error::Taken(format!("{} {name}", K::kind(&()))))
                 }
-                // Perhaps an earlier request has created it, and the answer was lost.
+                // An earlier request may have created the object, and its response was lost.
                 live => {
                     live.into_iter().for_each(|live| cache.wrote(live));
                     Err(api_error(what)(error))
@@ -122,7 +122,7 @@ impl Worker {
         }
     }
 
-    /// Creates a Secret that is created once. An existing one counts: people may have restored it.
+    /// Creates a write-once Secret. An existing one is accepted: an administrator may have restored it.
     pub(crate) async fn create_secret(&mut self, wanted: &Value) -> Result<(), Error> {
         let name = name_of(wanted).to_owned();
         let what = format!("cannot create Secret {name}");
@@ -151,8 +151,8 @@ impl Worker {
     }
 }
 
-/// Results of the last applies. If the API server or a webhook changes a field, applying it again would change nothing,
-/// and would delay everything else.
+/// Results of the last applies. If the API server or a webhook mutates a field, applying it again would have no
+/// effect and would delay all other actions.
 #[derive(Debug, Default)]
 pub(crate) struct Applied(BTreeMap<String, (u64, Option<String>)>);
 
@@ -161,7 +161,7 @@ impl Applied {
         self.0.insert(key_of(wanted), (digest(wanted), made.resource_version.clone()));
     }
 
-    /// Whether an object is the result of exactly this apply, and unchanged since.
+    /// Returns whether an object is the result of exactly this apply, and unchanged since.
     pub(crate) fn is_result(&self, wanted: &Value, present: &ObjectMeta) -> bool {
         let known = self.0.get(&key_of(wanted));
         known.is_some_and(|(of, version)| *of == digest(wanted) && *version == present.resource_version)
@@ -172,7 +172,7 @@ fn key_of(object: &Value) -> String {
     format!("{} {}", object["kind"].as_str().unwrap_or_default(), name_of(object))
 }
 
-/// Only a hash, as this is used for Secrets, too.
+/// Returns a hash. The object itself is not stored, because it may be a Secret.
 fn digest(object: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     object.to_string().hash(&mut hasher);

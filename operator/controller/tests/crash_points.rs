@@ -1,11 +1,11 @@
-//! The operator dies before and after every call that it makes, in every transition and healing; watches are late,
-//! tell things twice or not at all; calls fail or their answers are lost. Every run must converge, without the
-//! quorum ever being lost by the operator's own act, and without a claim of a voter being touched.
+//! Crash tests. The operator crashes before and after every call, in every transition and repair. Watches lag,
+//! duplicate or drop events; calls fail or their responses are lost. Every run must converge, and the operator must
+//! never cause a loss of quorum or touch a voter's PVC.
 //!
-//! A run takes milliseconds: the Kubernetes cluster and the monitors are [`moncluster_memapi::World`], the clock is
-//! tokio's, paused. Each scenario first runs undisturbed, which counts its calls and keeps the cluster before each; then
-//! the operator dies once before and after every call, with what was kept for a start; then from seeds, with everything at
-//! once and up to three deaths, on either side. What fails prints how to repeat it.
+//! A run takes milliseconds: [`moncluster_memapi::World`] simulates Kubernetes and the monitors, on tokio's paused
+//! clock. Each scenario first runs without faults, which counts its calls and snapshots the cluster before each.
+//! Then the operator crashes once at every call, starting from the snapshot. Finally, seeded runs combine all
+//! faults with up to three crashes, before or after a call. A failure prints the command that reproduces it.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests")]
 
 #[path = "crash/documented.rs"]
@@ -51,13 +51,13 @@ use protocols::PROTOCOLS;
 use scenario::{SCENARIOS, Scenario};
 use typos::{CHANGES, HARMLESS, ROLLED_BACK};
 
-/// Runs from seeds for each scenario, beside those for every call.
+/// Number of seeded runs per scenario, in addition to one run per call.
 const SEEDS: u64 = 25;
 
-/// All scenarios together make at least so many.
+/// Minimum total number of runs over all scenarios.
 const RUNS_MIN: usize = 5000;
 
-/// The whole test takes little more than this.
+/// Approximate time budget of the whole test.
 const TIME: Duration = Duration::from_secs(165);
 
 fn scenario(name: &str) {
@@ -83,10 +83,10 @@ fn scenario(name: &str) {
     plain.check("undisturbed");
     let mut runs = 1;
     let mut longest = plain.took;
-    // Nothing happens to the cluster between the end of a call and the beginning of the next, so dying after one is
-    // dying before the next; the run after the last call closes the row.
+    // The cluster does not change between two calls, so a crash after one call equals a crash before the next. One
+    // extra run covers the crash after the last call.
     for call in (0..=plain.calls).filter(|call| has_turn(*call)) {
-        // A machine that is too busy for all of them does every tenth; see `count`.
+        // A machine that is too slow for all runs does every tenth; see `count`.
         if is_late() && call % 10 != 0 {
             continue;
         }
@@ -112,7 +112,7 @@ fn scenario(name: &str) {
     );
 }
 
-/// docs/reference/operator.md promises 45 s, whatever the operator is doing when the node goes.
+/// docs/reference/operator.md promises 45 s, whatever the operator is doing when the node is deleted.
 #[test]
 fn a_member_without_its_node_is_replaced_in_time() {
     for scenario in INTERRUPTED {
@@ -121,13 +121,13 @@ fn a_member_without_its_node_is_replaced_in_time() {
         let outcome = Run::undisturbed(&healed).go(&start);
         outcome.check("undisturbed");
         assert!(outcome.took <= Duration::from_secs(45), "{}: {:?}", scenario.name, outcome.took);
-        // And what was interrupted is taken up again.
+        // The interrupted operation must also be resumed.
         Run::undisturbed(scenario).go(&start).check("undisturbed");
     }
 }
 
-/// The last scenario sees whether they were enough together. Fewer are made only where time was over, and then the gate
-/// lists it among what was skipped.
+/// Counts runs; the last scenario checks the total. Too few are allowed only if the time budget ran out, and the
+/// gate then lists the test as skipped.
 fn count(runs: usize) {
     static MADE: Mutex<(usize, usize)> = Mutex::new((0, 0));
     let (scenarios, total) = {
@@ -140,7 +140,7 @@ fn count(runs: usize) {
         return;
     }
     assert!(is_late(), "{total} runs, and {wanted} are wanted: raise SEEDS");
-    // Past the harness, which keeps to itself what passing tests print, and may be in the middle of a line.
+    // Bypasses the test harness, which captures the output of passing tests and may be in the middle of a line.
     let text = format!(
         "\ntest crash_points ... skipped: {} of {wanted} runs, as {} s were over\n",
         wanted - total,
@@ -149,7 +149,7 @@ fn count(runs: usize) {
     std::io::stdout().lock().write_all(text.as_bytes()).unwrap();
 }
 
-/// The gate takes a third of the runs, another one in each rotation.
+/// Returns which third of the runs the gate executes. It changes with each rotation.
 fn third() -> Option<u64> {
     std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
 }
@@ -158,7 +158,7 @@ fn has_turn(run: u64) -> bool {
     third().is_none_or(|third| run % 3 == third)
 }
 
-/// Whether the time for all scenarios together is over.
+/// Returns whether the time budget for all scenarios is used up.
 fn is_late() -> bool {
     static BEGAN: OnceLock<Instant> = OnceLock::new();
     BEGAN.get_or_init(Instant::now).elapsed() > TIME
@@ -181,21 +181,21 @@ fn repeat(scenario: &Scenario, one: &str) {
     outcome.check(one);
 }
 
-/// Rights that no undisturbed run needs, and what does.
+/// Permissions that no fault-free run uses, and what needs them.
 const RARELY_USED: [(&str, &str); 8] = [
-    ("list events.events.k8s.io", "why a pod does not come"),
+    ("list events.events.k8s.io", "find out why a pod is missing"),
     ("get nodes", "a pod on a node that the watch does not show yet"),
-    ("get persistentvolumes", "a claim bound to a volume that the watch does not show yet"),
-    ("get storageclasses.storage.k8s.io", "whether a claim of a class may grow; here claims have none"),
-    ("get configmaps", "look before a deletion"),
-    ("delete configmaps", "what clients need, once nobody wants it there"),
-    ("get networkpolicies.networking.k8s.io", "look before a deletion"),
+    ("get persistentvolumes", "a PVC bound to a volume that the watch does not show yet"),
+    ("get storageclasses.storage.k8s.io", "whether a PVC can be expanded; PVCs have no class here"),
+    ("get configmaps", "read before a deletion"),
+    ("delete configmaps", "a client ConfigMap that is no longer wanted"),
+    ("get networkpolicies.networking.k8s.io", "read before a deletion"),
     ("delete networkpolicies.networking.k8s.io", "a policy that is not wanted any more"),
 ];
 
-/// What it asks for beyond its role is a violation in any run; here, that no right is without a use.
+/// Checks that every permission is used. Every run already checks that the operator stays within its role.
 #[test]
-fn the_charts_role_has_no_right_too_many() {
+fn chart_role_has_no_unused_permission() {
     let used =
         SCENARIOS.iter().flat_map(|scenario| Run::undisturbed(scenario).go(&start(scenario.from)).rights);
     let used: BTreeSet<_> = used.collect();
@@ -209,19 +209,19 @@ fn the_charts_role_has_no_right_too_many() {
 }
 
 #[test]
-fn what_is_documented_works() {
+fn documented_scenarios_work() {
     for scenario in DOCUMENTED {
         Run::undisturbed(scenario).go(&start(scenario.from)).check("undisturbed");
     }
 }
 
 #[test]
-fn neighbours_lose_nothing_and_are_borne() {
+fn foreign_objects_are_tolerated_and_untouched() {
     bears(NEIGHBOURS);
 }
 
 #[test]
-fn members_are_reached_from_outside() {
+fn members_are_exposed_externally() {
     bears(EXPOSED);
 }
 
@@ -263,10 +263,10 @@ fn external_voters_are_kept() {
     bears(EXTERNAL);
 }
 
-/// Undisturbed, and with everything going wrong that can.
+/// Runs each scenario without faults, and then with all kinds of faults.
 fn bears(scenarios: &[Scenario]) {
     for scenario in scenarios {
-        // An assertion inside of a scenario does not name it.
+        // An assertion inside a scenario does not print the scenario's name.
         println!("{}", scenario.name);
         let start = start(scenario.from);
         let plain = Run::undisturbed(scenario).go(&start);
@@ -277,7 +277,7 @@ fn bears(scenarios: &[Scenario]) {
     }
 }
 
-/// A test for each, so that they run beside each other and fail by name.
+/// Generates one test per scenario, so that they run in parallel and fail by name.
 macro_rules! tests {
     ($($name:ident),* $(,)?) => {
         $(

@@ -1,11 +1,11 @@
-//! The addresses of the monitors, for clients of the cluster.
+//! The Service and the ConfigMap through which clients find the monitors.
 
 use moncluster_api::{addrvec, msgr1_address};
 use serde_json::{Value, json};
 
 use super::{Scene, labels, member};
 
-/// The Service that leads to the members in quorum.
+/// Builds the Service that selects the members in quorum.
 pub fn client_service(scene: &Scene<'_>) -> Value {
     json!({
         "apiVersion": "v1",
@@ -20,15 +20,16 @@ pub fn client_service(scene: &Scene<'_>) -> Value {
     })
 }
 
-/// The ConfigMap for clients; none before there is a voter. Consumers of Rook's `rook-ceph-mon-endpoints` look for
-/// `data`, `maxMonId`, `mapping` and `csi-cluster-config-json`, ceph-csi for `config.json`.
+/// Builds the ConfigMap for clients, or returns `None` until there is a voter. Consumers of Rook's
+/// `rook-ceph-mon-endpoints` read `data`, `maxMonId`, `mapping` and `csi-cluster-config-json`; ceph-csi reads
+/// `config.json`.
 pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
     let fsid = scene.fsid.filter(|_| !scene.voters.is_empty())?;
     let msgr1 = scene.object.status.as_ref().is_some_and(|status| status.endpoints.msgr1);
     let hosts =
         scene.voters.iter().map(|(name, address)| addrvec(address, msgr1 && scene.msgr1.contains(name)));
     let mon_host = hosts.collect::<Vec<_>>().join(",");
-    // Kernel clients speak one protocol to all addresses, so an external monitor without msgr1 is left out.
+    // Kernel clients use one protocol for all addresses, so an external monitor without msgr1 is omitted.
     let (endpoints, monitors): (Vec<_>, Vec<_>) = scene
         .voters
         .iter()
@@ -42,11 +43,11 @@ pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
         "monitors": monitors,
         "namespace": scene.cluster.namespace(),
     }]);
-    // What ceph-csi reads. Its ids have 36 characters at most, and two clusters of one namespace need two.
-    let mut csi_of_its_own = json!([{"clusterID": fsid, "monitors": monitors}]);
+    // For ceph-csi. Its cluster IDs are limited to 36 characters and must differ between clusters in one namespace.
+    let mut ceph_csi = json!([{"clusterID": fsid, "monitors": monitors}]);
     if !msgr1 {
         // Kernel clients would speak msgr1 to the msgr2 port.
-        csi_of_its_own[0]["cephFS"] = json!({"kernelMountOptions": "ms_mode=prefer-crc"});
+        ceph_csi[0]["cephFS"] = json!({"kernelMountOptions": "ms_mode=prefer-crc"});
     }
     Some(json!({
         "apiVersion": "v1",
@@ -60,7 +61,7 @@ pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
             "maxMonId": last.to_string(),
             "mapping": "{\"node\":{}}",
             "csi-cluster-config-json": csi.to_string(),
-            "config.json": csi_of_its_own.to_string(),
+            "config.json": ceph_csi.to_string(),
         },
     }))
 }

@@ -1,4 +1,4 @@
-//! The monitors' configuration: one file for all, and one for each member.
+//! The monitors' configuration: one shared file, and one file per member.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::pod::{RUN, SECRETS, STATE};
 use super::{Scene, labels};
 
-/// The ConfigMap of all monitors: options of the spec, and the addresses of the others.
+/// Builds the shared ConfigMap: the options from the spec, and the voters' addresses.
 pub fn mon_config(scene: &Scene<'_>) -> Value {
     json!({
         "apiVersion": "v1",
@@ -29,7 +29,7 @@ fn ceph_conf(scene: &Scene<'_>) -> String {
     text
 }
 
-/// Options of the spec. Monitors read them at their start, so changing them changes the revision.
+/// Renders the options from the spec. Monitors read them at startup, so changing them changes the revision.
 pub(super) fn options(scene: &Scene<'_>) -> String {
     let level = match scene.cluster.spec().log_level {
         LogLevel::Error => "error",
@@ -46,16 +46,16 @@ pub(super) fn options(scene: &Scene<'_>) -> String {
     // The last good settings may be from before `spec.release` was set.
     let config = scene.cluster.spec().config.iter();
     for (name, value) in config.filter(|(name, _)| release.is_none() || *name != "mon_release") {
-        // A line end would begin another option.
+        // A newline would start another option.
         let value = value.replace(['\n', '\r'], " ");
         text.push_str(&format!("{} = {value}\n", name.replace('_', " ")));
     }
     text
 }
 
-/// The ConfigMap of one member, owned by its claim, which lives as long as the member does. (A Service can be made again,
-/// and what it owned would be gone.) Running pods see its changes: that is how a monitor that has got its vote loses the
-/// permission to begin with an empty store.
+/// Builds one member's ConfigMap. Its owner is the PVC, which exists as long as the member does. (A Service can be
+/// recreated, which would garbage-collect the ConfigMap.) Running pods see its updates: that is how a monitor that
+/// became a voter loses permission to start with an empty store.
 pub fn member_config(
     scene: &Scene<'_>,
     member: &MemberName,
@@ -65,7 +65,7 @@ pub fn member_config(
     claim_uid: Option<&str>,
 ) -> Value {
     let names = scene.cluster.names();
-    // A member without its claim is replaced soon. Until then the cluster owns its ConfigMap.
+    // A member without its PVC is replaced soon. Until then the MonCluster owns the ConfigMap.
     let mut head = labels::head(scene, &names.member(member), Some(member), claim_uid.is_none());
     if let Some(uid) = claim_uid {
         head["ownerReferences"] = json!([
@@ -87,10 +87,11 @@ fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, addr
     let any = |is_v6| if is_v6 { "[::]" } else { "0.0.0.0" };
     let mut mon = json!({
         "data": format!("{STATE}/mon"),
-        // Only the monmap decides who votes: a monitor that was removed must not ask to join again.
+        // Only the monmap decides membership: a removed monitor must not request to rejoin.
         "learner": role != Role::Bootstrap,
         "mkfs_if_empty": role != Role::Voter,
-        // Kubelets and the operator ask at the pod's first address, which may be of the other family; this is for both.
+        // Kubelets and the operator connect to the primary pod IP, which may be of the other family. `[::]` serves
+        // both.
         "http_listen": format!("{}:{}", any(is_v6 || scene.pods_on_ipv6), scene.cluster.spec().admin.port),
         "http_tls_cert": format!("{SECRETS}/tls.crt"),
         "http_tls_key": format!("{SECRETS}/tls.key"),
@@ -108,7 +109,7 @@ fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, addr
         "name": member,
         "fsid": fsid,
         "public_addrv": addrvec(address, scene.msgr1.contains(member)),
-        // The address belongs to the Service, and no process can listen on it.
+        // The public address is the Service's, which no process can bind.
         "public_bind_addr": format!("v2:{}:{}", any(is_v6), scene.cluster.network().msgr2_port),
         "keyring": format!("{SECRETS}/keyring"),
         "run_dir": RUN,
@@ -116,6 +117,6 @@ fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, addr
         "log_to_stderr": true,
         "mon": mon,
     });
-    // This always serializes.
+    // Serialization cannot fail.
     serde_yaml::to_string(&config).unwrap_or_default()
 }

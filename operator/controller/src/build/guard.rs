@@ -1,4 +1,4 @@
-//! The disruption budget and the network policy.
+//! The PodDisruptionBudget and the NetworkPolicy.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,16 @@ use serde_json::{Value, json};
 
 use super::{Scene, labels};
 
-/// The disruption budget; none where the spec wants none. It holds without us.
+/// Builds the PodDisruptionBudget, or returns `None` if the spec disables it. It protects the quorum even while the
+/// operator is down.
 ///
-/// `dead_but_ready` pods are taken off it: Kubernetes counts them as available, and would let a second member go.
+/// `dead_but_ready` pods are subtracted: Kubernetes counts them as available and would allow evicting a second
+/// member.
 ///
-/// `leftovers` are members that are gone but for a pod that hangs on a dead node. Such a pod has no StatefulSet any more,
-/// and Kubernetes allows no disruption at all while a budget selects a pod whose controller it does not find. It is the
-/// selector that leaves them out, and not a label that is taken off the pod: a pod that no budget selects any more makes
-/// nobody count again.
+/// `leftovers` are removed members whose pod is stuck on a dead node. Such a pod has no StatefulSet any more, and
+/// Kubernetes allows no disruption while a PDB selects a pod whose controller it cannot find. They are excluded
+/// through the selector. Removing a label from the pod would not work: a pod that no PDB selects does not trigger a
+/// recount.
 pub fn disruption_budget(
     scene: &Scene<'_>,
     leftovers: &BTreeSet<MemberName>,
@@ -47,16 +49,17 @@ pub fn disruption_budget(
         "metadata": labels::head(scene, &scene.cluster.names().budget(), None, true),
         "spec": {
             "maxUnavailable": budget.saturating_sub(dead_but_ready + external_down),
-            // A member that is out may go while the others hold the quorum. In a moment without one all are out, and drains that
-            // run beside each other must not take them all.
+            // A member that is out may be evicted while the others hold the quorum. During a brief loss of quorum
+            // all members are out, and concurrent drains must not evict them all.
             "unhealthyPodEvictionPolicy": "IfHealthyBudget",
             "selector": selector,
         },
     }))
 }
 
-/// The network policy: Ceph's ports for everybody who has a key, the HTTP endpoint for operator, members and
-/// Prometheus. Kubelets are always let through. `admin_ports` are those on which pods still listen.
+/// Builds the NetworkPolicy. The Ceph ports are open to all, because cephx protects them. The HTTP endpoint is open
+/// to the operator, members and Prometheus; kubelets are always allowed. `admin_ports` are the ports that pods
+/// still listen on.
 pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
     admin_ports.insert(scene.cluster.spec().admin.port);
     let admin_ports: Vec<_> =

@@ -1,4 +1,4 @@
-//! Labels, owners and heads of objects.
+//! Object metadata: labels, annotations and owner references.
 
 use kube::Resource;
 use moncluster_api::{MemberName, label};
@@ -6,41 +6,41 @@ use serde_json::{Map, Value, json};
 
 use super::Scene;
 
-/// Name, labels and, for what goes with the MonCluster, its owner reference.
-pub(super) fn head(scene: &Scene<'_>, name: &str, member: Option<&MemberName>, goes_along: bool) -> Value {
-    let mut head = json!({
+/// Builds `metadata`: name, labels and, if the object is `owned` by the MonCluster, an owner reference.
+pub(super) fn head(scene: &Scene<'_>, name: &str, member: Option<&MemberName>, owned: bool) -> Value {
+    let mut metadata = json!({
         "name": name,
         "namespace": scene.cluster.namespace(),
         "labels": labels(scene, member),
     });
-    if goes_along {
-        head["ownerReferences"] = json!([owner(scene)]);
+    if owned {
+        metadata["ownerReferences"] = json!([owner(scene)]);
     } else {
-        head["annotations"] = json!({ GITOPS: HANDS_OFF });
+        metadata["annotations"] = json!({ GITOPS: HANDS_OFF });
     }
-    head
+    metadata
 }
 
-/// What has no owner and stands in no repository is what GitOps tools look for to prune it.
+/// GitOps tools prune objects that have no owner and are in no repository. This annotation prevents that.
 const GITOPS: &str = "argocd.argoproj.io/sync-options";
 const HANDS_OFF: &str = "Prune=false,Delete=false";
 
-/// Argo CD takes what has this label for a part of the application that it names, and prunes it. Older operators gave it the
-/// MonCluster's name, which is the application's where people call both alike.
+/// Argo CD treats an object with this label as part of the named application, and prunes it. Older operators set it
+/// to the MonCluster's name, which may also be the application's name.
 const APPLICATION: &str = "app.kubernetes.io/instance";
 
-/// Whether an older operator's label makes GitOps tools take an object of ours for one of theirs.
+/// Returns whether an object has the label, set by an older operator, that makes GitOps tools prune it.
 pub fn can_be_pruned(object: &kube::api::ObjectMeta, cluster: &str) -> bool {
     let value = object.labels.as_ref().and_then(|labels| labels.get(APPLICATION));
     owned_by_cluster(object, cluster) && value.is_some_and(|value| value == cluster)
 }
 
-/// A merge patch that ends that.
+/// Returns a merge patch that protects an object from pruning.
 pub fn not_to_be_pruned() -> Value {
     json!({"metadata": {"labels": {APPLICATION: null}, "annotations": {GITOPS: HANDS_OFF}}})
 }
 
-/// The labels of everything that is ours.
+/// Returns the labels of every object that the operator manages.
 pub(super) fn labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Map<String, Value> {
     let mut labels = Map::new();
     let mut put = |key: &str, value: &str| labels.insert(key.into(), value.into());
@@ -54,12 +54,12 @@ pub(super) fn labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Map<Stri
     labels
 }
 
-/// What selects the pods of a cluster.
+/// Returns the label selector for a cluster's pods.
 pub fn selector(cluster: &str) -> String {
     format!("{}={cluster},app.kubernetes.io/component=monitor", label::CLUSTER)
 }
 
-/// The same, for `matchLabels`.
+/// Returns the `matchLabels` for the pods of a cluster or of one member.
 pub(super) fn match_labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
     let mut labels =
         json!({ label::CLUSTER: scene.cluster.name(), "app.kubernetes.io/component": "monitor" });
@@ -81,7 +81,7 @@ fn owner(scene: &Scene<'_>) -> Value {
     })
 }
 
-/// Whether an object says that it is this cluster's.
+/// Returns whether an object has this cluster's label.
 pub fn owned_by_cluster(object: &kube::api::ObjectMeta, cluster: &str) -> bool {
     let value = object.labels.as_ref().and_then(|labels| labels.get(label::CLUSTER));
     value.is_some_and(|value| value == cluster)

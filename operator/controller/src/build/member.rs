@@ -1,4 +1,4 @@
-//! The objects of one member: Service, claim, StatefulSet.
+//! The objects of one member: Service, PVC and StatefulSet.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::{Scene, labels, pod};
 
-/// A member's Service. Its address is the member's identity, so it outlives the MonCluster.
+/// Builds a member's Service. Its address is the member's identity, so it outlives the MonCluster.
 ///
-/// It leads to the pod whether that is ready or not: monitors must find each other before they can be. A fenced
-/// member's Service selects nothing.
+/// It also routes to a pod that is not ready: monitors must reach each other to become ready. A fenced member's
+/// Service selects no pod.
 pub fn service(
     scene: &Scene<'_>,
     member: &MemberName,
@@ -48,19 +48,19 @@ pub fn service(
     json!({"apiVersion": "v1", "kind": "Service", "metadata": head, "spec": spec})
 }
 
-/// Makes a Service one with a load balancer, whose IP is the member's inside of the Kubernetes cluster as well: nodes know it
-/// and need not go through the load balancer.
+/// Turns a Service into a LoadBalancer Service. Its external IP is also the member's address inside the Kubernetes
+/// cluster: nodes route it directly, without the load balancer.
 fn balance(scene: &Scene<'_>, member: &MemberName, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
     spec["type"] = "LoadBalancer".into();
-    // The HTTP endpoint is for the operator and for Prometheus, who ask pods.
+    // The HTTP endpoint is not exposed: the operator and Prometheus connect to pods directly.
     spec["ports"] = ceph_ports(scene, Some(member)).into();
     if let Some(ip) = ip {
         spec["loadBalancerIP"] = ip.into();
     }
-    // Members keep their kind of address until they are replaced, also after the spec has changed.
+    // A member keeps its address type until it is replaced, even after the spec has changed.
     let Some(expose) = &scene.cluster.network().expose else { return };
     for (key, value) in &expose.annotations {
-        // Ours are for all Services.
+        // The operator's own annotations take precedence.
         if head["annotations"].get(key).is_none() {
             head["annotations"][key] = value.as_str().into();
         }
@@ -74,8 +74,8 @@ fn balance(scene: &Scene<'_>, member: &MemberName, ip: Option<&str>, head: &mut 
     };
 }
 
-/// Ports of a Service that leads to monitors. Meshes go by `appProtocol`, and without it by the name, which is older than that
-/// the endpoint speaks TLS.
+/// Returns the ports of a monitor Service. Service meshes use `appProtocol` and fall back to the port name, and the
+/// name `http` predates TLS on that endpoint.
 pub(super) fn ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
     let mut ports = ceph_ports(scene, member);
     ports.push(port("http", scene.cluster.spec().admin.port, "https"));
@@ -85,7 +85,7 @@ pub(super) fn ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
 fn ceph_ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Vec<Value> {
     let mut ports = vec![port("msgr2", scene.cluster.network().msgr2_port, "tcp")];
     if scene.opens_msgr1(member) {
-        // By number: a named port in the pod would cost another restart.
+        // Targets the port by number: adding a named port to the pod would need another restart.
         let mut msgr1 = port("msgr1", MSGR1_PORT, "tcp");
         msgr1["targetPort"] = MSGR1_PORT.into();
         ports.push(msgr1);
@@ -93,11 +93,11 @@ fn ceph_ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Vec<Value> {
     ports
 }
 
-fn port(name: &str, port: u16, speaks: &str) -> Value {
-    json!({"name": name, "port": port, "targetPort": name, "protocol": "TCP", "appProtocol": speaks})
+fn port(name: &str, port: u16, app_protocol: &str) -> Value {
+    json!({"name": name, "port": port, "targetPort": name, "protocol": "TCP", "appProtocol": app_protocol})
 }
 
-/// A member's claim. It says what it takes to adopt it, should the MonCluster be lost.
+/// Builds a member's PVC. Its annotations hold what is needed to adopt it if the MonCluster is lost.
 pub fn claim(
     scene: &Scene<'_>,
     member: &MemberName,
@@ -123,8 +123,8 @@ pub fn claim(
     json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": head, "spec": spec})
 }
 
-/// A member's StatefulSet of one replica: at most one pod of an identity, made again without us. What it says is for
-/// the next pod.
+/// Builds a member's single-replica StatefulSet. It guarantees at most one pod per identity and recreates the pod
+/// without the operator. Changes apply to the next pod.
 pub fn stateful_set(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> Value {
     let revision = super::revision(scene, member, fsid, address);
     let names = scene.cluster.names();
@@ -147,8 +147,8 @@ pub fn stateful_set(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &s
     })
 }
 
-/// The same StatefulSet while its pods change the monmap in the member's store: who is kept, and at which new addresses. Their
-/// container ends when that is done, and is started again, which changes nothing more.
+/// Builds a member's StatefulSet with pods that run `shrink-monmap` on the store. `kept` holds the members to keep
+/// and their new addresses. The container exits when done and is restarted; repeating the command changes nothing.
 pub fn shrinking(
     scene: &Scene<'_>,
     member: &MemberName,

@@ -1,4 +1,4 @@
-//! The monitors' pods: without any right, on a read-only root, told everything by files that may change under them.
+//! The monitors' pods: unprivileged, with a read-only root, and configured by files that may change at run time.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::{Scene, labels};
 use crate::defaults::Defaults;
 
-/// User and group of the monitor where it has the choice: Ceph's, as in the image, which runs under any other.
+/// Default UID and GID of the monitor: Ceph's, as in the image. The image also runs under any other user.
 const USER: u32 = 167;
 pub(super) const STATE: &str = "/var/lib/ceph";
 pub(super) const SECRETS: &str = "/etc/moncluster/secret";
@@ -17,7 +17,7 @@ pub(super) const RUN: &str = "/run/ceph";
 const MEMBER_CONFIG: &str = "/etc/moncluster/member";
 const CLUSTER_CONFIG: &str = "/etc/moncluster/cluster";
 
-/// The template of a member's pod. `role` is a label only: what the member may do at its start is in its file.
+/// Builds a member's pod template. `role` is only a label: the member's config file controls its startup behaviour.
 pub(super) fn template(scene: &Scene<'_>, member: &MemberName, role: Role, revision: &str) -> Value {
     let spec = scene.cluster.spec();
     let mut all: Map<String, Value> =
@@ -31,13 +31,13 @@ pub(super) fn template(scene: &Scene<'_>, member: &MemberName, role: Role, revis
     })
 }
 
-/// The pod's spec, which is the same for every role.
+/// Builds the pod spec, which is the same for every role.
 pub(super) fn pod(scene: &Scene<'_>, member: &MemberName) -> Value {
     let spec = scene.cluster.spec();
     let mut pod = json!({
         "automountServiceAccountToken": false,
         "enableServiceLinks": false,
-        // A leader hands over when it is asked to end, and flushes what it holds.
+        // On SIGTERM a leader steps down and flushes its pending data.
         "terminationGracePeriodSeconds": 30,
         "securityContext": security(scene),
         "containers": [container(scene, member)],
@@ -81,7 +81,7 @@ fn security(scene: &Scene<'_>) -> Value {
     context
 }
 
-/// Labels of nodes that can run a monitor. Nodes with Windows are often not tainted.
+/// Returns the node selector of monitor pods. It includes the OS, because Windows nodes are often not tainted.
 pub fn node_selector(cluster: &ValidatedCluster, defaults: &Defaults) -> BTreeMap<String, String> {
     let spec = cluster.spec();
     let mut labels = BTreeMap::from([("kubernetes.io/os".to_owned(), "linux".to_owned())]);
@@ -104,9 +104,10 @@ fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
             "periodSeconds": period, "timeoutSeconds": timeout, "failureThreshold": failures,
         })
     };
-    // Without any request it would be the first to go where memory runs short. A limit is for people to set: they know their data.
-    let few = json!({"requests": {"cpu": "100m", "memory": "256Mi"}});
-    let resources = spec.resources.as_ref().map_or(few, |given| json!(given));
+    // Without requests the pod would be evicted first under memory pressure. Limits depend on the data and are left
+    // to the administrator.
+    let default_resources = json!({"requests": {"cpu": "100m", "memory": "256Mi"}});
+    let resources = spec.resources.as_ref().map_or(default_resources, |given| json!(given));
     json!({
         "name": "mon",
         "image": scene.image(),
@@ -118,15 +119,15 @@ fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
             format!("--config={MEMBER_CONFIG}/mon.yaml"),
             format!("--ceph-conf={CLUSTER_CONFIG}/ceph.conf"),
         ],
-        // The root is read-only, and a store that is only looked at logs to a folder for a moment.
+        // The root is read-only, and opening a store for inspection briefly logs to a temporary directory.
         "env": [{"name": "TMPDIR", "value": RUN}],
         "ports": [
             {"name": "msgr2", "containerPort": scene.cluster.network().msgr2_port, "protocol": "TCP"},
             {"name": "http", "containerPort": spec.admin.port, "protocol": "TCP"},
         ],
-        // A store may take long to open after a power cut; a sync begins after that.
+        // Opening a store after a power failure can take long. A store sync starts only afterwards.
         "startupProbe": probe("/startupz", 1, 5, 1800),
-        // The monitor itself waits 20 s for its core before it says that it is not alive.
+        // The monitor waits 20 s for its core before it fails the liveness probe.
         "livenessProbe": probe("/livez", 10, 25, 3),
         "readinessProbe": probe("/readyz", 1, 5, 2),
         "securityContext": {
@@ -146,7 +147,7 @@ fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
     })
 }
 
-/// Lets a monitor's container change the monmap in its store, and do nothing else.
+/// Changes a monitor container to run only `shrink-monmap` on its store.
 pub(super) fn shrink_instead(
     container: &mut Value,
     member: &MemberName,
@@ -165,7 +166,7 @@ pub(super) fn shrink_instead(
         let moved: Vec<_> = moved.iter().map(|(name, address)| format!("{name}={address}")).collect();
         arguments.push(format!("--moved={}", moved.join(",")).into());
     }
-    // There is nobody to ask how it does. That of being ready stays, so that no client is sent there.
+    // The command serves no probes. The readiness probe stays, so that no client is routed to the pod.
     if let Some(container) = container.as_object_mut() {
         container.remove("startupProbe");
         container.remove("livenessProbe");
@@ -192,7 +193,7 @@ fn volumes(scene: &Scene<'_>, member: &MemberName) -> Value {
         {"name": "secret", "projected": {"defaultMode": 0o440, "sources": [
             only(&keyring, &["keyring"]),
             only(&names.token(), &["token"]),
-            // Not the authority's key, which only the operator has a use for.
+            // Omits the CA key, which only the operator needs.
             only(&names.tls(), &["tls.crt", "tls.key"]),
         ]}},
         {"name": "run", "emptyDir": {"medium": "Memory", "sizeLimit": "16Mi"}},

@@ -1,12 +1,13 @@
-//! Which pods are as the spec says.
+//! Pod revisions, which identify outdated pods.
 
 use moncluster_api::MemberName;
 use sha2::{Digest, Sha256};
 
 use super::{Scene, config, pod};
 
-/// A short hash of everything that only a new pod gets: its spec, labels and annotations of the spec, and the options
-/// that a monitor reads at its start. Not of its role, of certificates and of who else is a member.
+/// Returns a short hash of all settings that require a new pod: the pod spec, the labels and annotations from the
+/// spec, and the options that a monitor reads at startup. The role, the certificates and the membership are
+/// excluded.
 pub fn revision(scene: &Scene<'_>, member: &MemberName, fsid: &str, address: &str) -> String {
     let template = &scene.cluster.spec().pod_template;
     let mut hash = Sha256::new();

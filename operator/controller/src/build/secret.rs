@@ -1,4 +1,4 @@
-//! Secrets: what goes into them, and what is read from them.
+//! Builds and parses the cluster's Secrets.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ use crate::tls::Certificates;
 /// The certificates of a cluster, as its Secret holds them.
 pub type CertificateSecret = Option<Certificates>;
 
-/// When a new certificate is due, and a new authority: annotations, so that nobody has to read certificates.
+/// Annotations with the renewal times of the certificate and the CA, which avoid parsing the certificates.
 const RENEW: &str = "moncluster.io/renew-after";
 const RENEW_AUTHORITY: &str = "moncluster.io/renew-authority-after";
 
-/// The Secret with the keys that new monitors begin with. It is the cluster's identity, so it outlives the
+/// Builds the Secret with the initial keys of new monitors. It is the cluster's identity, so it outlives the
 /// MonCluster.
 pub fn mon_keyring(scene: &Scene<'_>, now: Timestamp) -> Value {
     let (mon, admin) = (keyring::new_key(now), keyring::new_key(now));
@@ -30,12 +30,12 @@ pub fn mon_keyring(scene: &Scene<'_>, now: Timestamp) -> Value {
     )
 }
 
-/// The Secret with the token of the HTTP endpoints.
+/// Builds the Secret with the token of the HTTP endpoints.
 pub fn token(scene: &Scene<'_>) -> Value {
     secret(scene, &scene.cluster.names().token(), true, &[("token", &keyring::new_token())])
 }
 
-/// The Secret with authority and certificate of the HTTP endpoints.
+/// Builds the Secret with the CA and the certificate of the HTTP endpoints.
 pub fn tls(scene: &Scene<'_>, certificates: &Certificates) -> Value {
     let Certificates { authorities, authority_key, authority_until, certificate, key, until } = certificates;
     let content: [(&str, &str); 4] =
@@ -46,7 +46,7 @@ pub fn tls(scene: &Scene<'_>, certificates: &Certificates) -> Value {
     secret
 }
 
-/// The Secret for clients, from the key of client.admin; with the entries that Rook and ceph-csi look for.
+/// Builds the client Secret from the key of client.admin, with the entries that Rook and ceph-csi read.
 pub fn client_keyring(scene: &Scene<'_>, key: &str) -> Value {
     let content: [(&str, &str); 11] = [
         ("keyring", &keyring::administrator(key)),
@@ -58,14 +58,14 @@ pub fn client_keyring(scene: &Scene<'_>, key: &str) -> Value {
         ("ceph-secret", key),
         ("fsid", scene.fsid.unwrap_or_default()),
         ("cluster-name", "ceph"),
-        // Rook demands that they are there, and for an external cluster its own script writes their names.
+        // Rook requires these entries. For an external cluster, its own script sets each to its name.
         ("mon-secret", "mon-secret"),
         ("admin-secret", "admin-secret"),
     ];
     secret(scene, &scene.cluster.names().client_keyring(), true, &content)
 }
 
-fn secret(scene: &Scene<'_>, name: &str, goes_along: bool, content: &[(&str, &str)]) -> Value {
+fn secret(scene: &Scene<'_>, name: &str, owned: bool, content: &[(&str, &str)]) -> Value {
     use base64::Engine;
     let encoded: BTreeMap<_, _> = content
         .iter()
@@ -75,19 +75,19 @@ fn secret(scene: &Scene<'_>, name: &str, goes_along: bool, content: &[(&str, &st
         "apiVersion": "v1",
         "kind": "Secret",
         "type": "Opaque",
-        "metadata": labels::head(scene, name, None, goes_along),
+        "metadata": labels::head(scene, name, None, owned),
         "data": encoded,
     })
 }
 
-/// Names that the certificate is for. The first is the one that the operator asks for.
+/// Returns the certificate's DNS names. The operator verifies the first one.
 pub fn tls_names(cluster: &str, namespace: &str) -> Vec<String> {
     let service = moncluster_api::ObjectNames { cluster }.client_service();
     let base = format!("{service}.{namespace}.svc");
     vec![base.clone(), format!("{base}.cluster.local"), format!("*.{namespace}.svc"), "localhost".into()]
 }
 
-/// The certificates that a Secret holds; none where something is missing.
+/// Returns the certificates in a Secret, or `None` if an entry is missing.
 pub fn read_certificates(secret: &Secret) -> CertificateSecret {
     let annotation = |name: &str| secret.metadata.annotations.as_ref()?.get(name)?.parse::<Timestamp>().ok();
     Some(Certificates {
@@ -100,17 +100,17 @@ pub fn read_certificates(secret: &Secret) -> CertificateSecret {
     })
 }
 
-/// The keyring that a Secret holds.
+/// Returns the monitor keyring in a Secret.
 pub fn keyring_of(secret: &Secret) -> Option<Zeroizing<String>> {
     entry(secret, "keyring").filter(|text| text.contains("[mon.]"))
 }
 
-/// The key in the Secret for clients.
+/// Returns the admin key in the client Secret.
 pub fn client_key_of(secret: &Secret) -> Option<Zeroizing<String>> {
     entry(secret, "adminKey")
 }
 
-/// The token that a Secret holds.
+/// Returns the token in a Secret.
 pub fn token_of(secret: &Secret) -> Option<Zeroizing<String>> {
     entry(secret, "token").filter(|token| token.len() >= 16)
 }

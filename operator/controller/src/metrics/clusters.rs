@@ -1,4 +1,4 @@
-//! How each cluster is, from its status as it was decided last.
+//! Per-cluster metrics, derived from the last planned status.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -46,7 +46,7 @@ impl Clusters {
             let quorum = &status.quorum;
             samples.put("replicas", with(&[]), (*replicas).into());
             samples.put("hibernated", with(&[]), status.hibernated_since.is_some().into());
-            // Alerts must not take a quorum that was stopped on purpose for a lost one.
+            // Alerts must not mistake a hibernated cluster for a lost quorum.
             if status.hibernated_since.is_some() {
                 continue;
             }
@@ -58,7 +58,7 @@ impl Clusters {
             samples.put("quorum_state", with(&[("state", quorum.state.to_string())]), 1);
             for member in &status.members {
                 let labels = with(&[("member", member.name.to_string())]);
-                // A learner is not in quorum as it should be.
+                // A learner is expected to be out of quorum.
                 if member.rank.is_some() {
                     samples.put("member_in_quorum", labels.clone(), member.in_quorum.into());
                 }
@@ -101,18 +101,18 @@ impl Samples {
 
 fn help(name: &str) -> &'static str {
     match name {
-        "replicas" => "monitors that spec.replicas asks for",
+        "replicas" => "desired number of monitors: spec.replicas",
         "hibernated" => "1 while the monitors are stopped by spec.hibernate",
         "quorum_members" => "members in quorum",
         "quorum_size" => "voters in the monmap",
-        "quorum_required" => "how many of them are a majority",
-        "fault_tolerance" => "how many more may fail",
-        "quorum_state" => "1 for the state that the quorum is in",
+        "quorum_required" => "voters required for a quorum",
+        "fault_tolerance" => "additional member failures that the quorum tolerates",
+        "quorum_state" => "1 for the current state of the quorum",
         "member_in_quorum" => "whether a voter is in quorum",
-        "member_out_seconds" => "for how long a member has been out of quorum",
-        "operation_active" => "1 for the operation under way",
-        "operation_seconds" => "for how long it has been under way",
-        "condition" => "1 for the status that a condition has",
+        "member_out_seconds" => "seconds since a member left the quorum",
+        "operation_active" => "1 for the operation in progress",
+        "operation_seconds" => "seconds since the current operation started",
+        "condition" => "1 for the current status of a condition",
         _ => "1 while healing is not possible or not allowed",
     }
 }

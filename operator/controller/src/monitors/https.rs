@@ -1,4 +1,5 @@
-//! Asking over TLS. A connection for every request: there are few, and a pod's address may be another's next time.
+//! The HTTPS client. It opens one connection per request: requests are few, and a pod IP may be reassigned between
+//! them.
 
 use std::sync::Arc;
 
@@ -15,17 +16,17 @@ use tokio_rustls::TlsConnector;
 
 use super::{Answer, AskError, Asked, Endpoint, Monitors, Request};
 
-/// An answer that is larger is not one of a monitor.
+/// Maximum size of a response body. No monitor sends more.
 const BODY_BYTES_MAX: usize = 4 << 20;
 
-/// The network.
+/// Sends requests over the real network.
 #[derive(Default)]
 pub struct Https {
-    /// The configuration for the authorities that were seen last.
+    /// Cached TLS configurations, by CA bundle.
     configs: Mutex<Vec<(Arc<str>, Arc<ClientConfig>)>>,
 }
 
-/// How many clusters' configurations are kept.
+/// Maximum number of cached TLS configurations.
 const CONFIGS_MAX: usize = 32;
 
 impl Monitors for Https {
@@ -64,7 +65,7 @@ impl Https {
             let body = body.collect().await.map_err(failed)?.to_bytes();
             Ok(Answer { status, body: serde_json::from_slice(&body).unwrap_or_default() })
         };
-        // When the connection ends first, the exchange learns of it by itself.
+        // If the connection closes first, the exchange fails with its own error.
         let connection = async {
             let _ended = connection.await;
             std::future::pending::<()>().await;
@@ -72,7 +73,7 @@ impl Https {
         tokio::select! {
             biased;
             answer = exchange => answer,
-            () = connection => Err(failed("the connection ended before the answer")),
+            () = connection => Err(failed("the connection closed before the response")),
         }
     }
 

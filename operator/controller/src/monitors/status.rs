@@ -1,4 +1,4 @@
-//! From a monitor's JSON to what the plan knows of it.
+//! Parses the monitors' JSON responses into the planner's types.
 
 use std::collections::BTreeMap;
 
@@ -66,9 +66,9 @@ struct DiskView {
     bytes_store: u64,
 }
 
-/// A status, if it is one of the monitor that was asked: a pod's address may be another's by now.
-pub fn parse_status(asked: &MemberName, body: &Value) -> Option<Answer> {
-    let view = StatusView::deserialize(body).ok().filter(|view| view.name == *asked)?;
+/// Parses a status response. Returns `None` if it is from another monitor: the pod IP may have been reassigned.
+pub fn parse_status(expected: &MemberName, body: &Value) -> Option<Answer> {
+    let view = StatusView::deserialize(body).ok().filter(|view| view.name == *expected)?;
     let member = |member: MemberView| MapMember {
         name: member.name,
         rank: member.rank,
@@ -95,19 +95,19 @@ pub fn parse_status(asked: &MemberName, body: &Value) -> Option<Answer> {
     })
 }
 
-/// Epoch, fsid and voters of what `GET /v1/monmap` says, which is Ceph's `mon dump`.
+/// Parses the epoch, fsid and voters from `GET /v1/monmap`, which has the format of Ceph's `mon dump`.
 pub fn members_of_map(body: &Value) -> Option<(u32, String, Vec<Voter>)> {
     let epoch = u32::try_from(body.get("epoch")?.as_u64()?).ok()?;
     let fsid = body.get("fsid")?.as_str()?.to_owned();
     Some((epoch, fsid, members(body.get("mons")?)?))
 }
 
-/// The cluster's release in the same document.
+/// Parses the cluster's release from `GET /v1/monmap`.
 pub fn release_of_map(body: &Value) -> Option<CephRelease> {
     CephRelease::from_number(body.get("min_mon_release")?.as_u64()?.try_into().ok()?)
 }
 
-/// Those that `GET /v1/learners` lists.
+/// Parses a list of monitors, such as the response to `GET /v1/learners`.
 pub fn members(list: &Value) -> Option<Vec<Voter>> {
     list.as_array()?.iter().map(member).collect()
 }
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn another_monitors_status_is_none_of_the_asked_one() {
+    fn status_of_another_monitor_is_ignored() {
         let status = json!({
             "name": "b", "fsid": "f", "release": 20, "version": "1", "state": "peon", "ready": true,
             "quorum": {"names": ["a", "b"], "election_epoch": 2, "monmap_epoch": 1, "members": [

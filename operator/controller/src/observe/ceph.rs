@@ -1,4 +1,4 @@
-//! What is read with monitor commands: the key of `client.admin`, and the OSDs' release before an upgrade.
+//! Facts read through monitor commands: the key of `client.admin`, and the OSDs' release before an upgrade.
 
 use moncluster_api::{CephRelease, MonClusterStatus, ValidatedCluster};
 use moncluster_plan::{CephFacts, OsdRelease};
@@ -11,7 +11,8 @@ use crate::keyring;
 use crate::monitors::Request;
 use crate::worker::Worker;
 
-/// How soon the Secret follows `ceph auth rotate`. Each read is a line in the audit log.
+/// Polling interval of the key, and so the delay until the Secret follows `ceph auth rotate`. Each read adds a line
+/// to the audit log.
 const KEY_POLL: Duration = Duration::from_secs(30);
 
 /// The last read of the key of `client.admin`.
@@ -40,12 +41,12 @@ impl Worker {
             return Ok(facts);
         };
         let monitors = self.tools.monitors.clone();
-        let ask = async |command: Value| monitors.ask(&endpoint, &Request::query(command)).await.ok();
+        let query = async |command: Value| monitors.ask(&endpoint, &Request::query(command)).await.ok();
         let is_rotating =
             cluster.spec().auth.admin_key_generation.unwrap_or(0) > status.auth.admin_key_generation;
         let known = &mut self.memory.admin_key;
         if is_rotating || known.read_at.is_none_or(|at| at.elapsed() >= KEY_POLL) {
-            let answer = ask(json!({"prefix": "auth get-key", "entity": "client.admin"})).await;
+            let answer = query(json!({"prefix": "auth get-key", "entity": "client.admin"})).await;
             if let Some(answer) = answer.filter(|answer| answer.status < 500) {
                 let key = answer.output().and_then(|output| Some(output["key"].as_str()?.to_owned().into()));
                 *known =
@@ -56,7 +57,7 @@ impl Worker {
         }
         let wanted = cluster.spec().release;
         if wanted > status.release.current && wanted != status.release.target {
-            let map = ask(json!({"prefix": "osd dump"})).await.and_then(|answer| answer.output());
+            let map = query(json!({"prefix": "osd dump"})).await.and_then(|answer| answer.output());
             facts.osds = map.and_then(|map| {
                 let required = map["require_osd_release"].as_str().and_then(CephRelease::from_name);
                 Some(OsdRelease { count: map["osds"].as_array()?.len(), required })

@@ -1,4 +1,4 @@
-//! Nodes as facts: whether a monitor may run there, and which a volume is tied to.
+//! Node facts: whether a monitor can be scheduled on a node, and which nodes a volume is bound to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use moncluster_api::MemberName;
 
 const HOSTNAME: &str = "kubernetes.io/hostname";
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
-/// What autoscalers set on a node that they are about to drain; they do not cordon it.
+/// Taints that autoscalers set, instead of cordoning, on a node that they are about to drain.
 const OF_SCALERS: [&str; 3] =
     ["ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"];
-/// Taints that say how a node is, which the facts say otherwise.
+/// Taints that reflect a node's state, which other fields of the fact already cover.
 const OF_STATE: [&str; 4] = [
     "node.kubernetes.io/unschedulable",
     "node.kubernetes.io/not-ready",
@@ -30,8 +30,8 @@ const OF_STATE: [&str; 4] = [
 ];
 
 impl Worker {
-    /// Every node. One that a member's pod is on and the watch does not show is asked for: that it is gone is reason
-    /// enough to replace the member.
+    /// Returns all nodes. A member's node that is missing from the cache is read from the API server, because its
+    /// absence triggers a replacement.
     pub(super) async fn nodes(
         &self,
         cluster: &ValidatedCluster,
@@ -57,21 +57,21 @@ impl Worker {
             .collect())
     }
 
-    /// Whether pods have an IPv6 address first.
+    /// Returns whether the primary pod IP is IPv6.
     pub(crate) fn are_pods_on_ipv6(&self) -> bool {
         self.tools.watches.nodes.filter(|_| true).iter().any(|node| is_on_ipv6(node))
     }
 }
 
-/// Whether a node's first address is one of IPv6. Its kubelet lists the addresses of pods in the same order.
+/// Returns whether a node's first address is IPv6. The kubelet lists pod IPs in the same order.
 fn is_on_ipv6(node: &Node) -> bool {
     let mut addresses = node.status.iter().flat_map(|status| status.addresses.iter().flatten());
     let first = addresses.find(|address| address.type_ == "InternalIP");
     first.is_some_and(|first| first.address.contains(':'))
 }
 
-/// Whether anything changed that is read here. Most of what is told of a node is that its kubelet lives, and with
-/// many nodes that is told all the time.
+/// Returns whether a field that the operator reads has changed. Most node updates are kubelet heartbeats, which
+/// arrive constantly in a large cluster.
 pub(crate) fn has_news(before: &Node, now: &Node) -> bool {
     fn read(node: &Node) -> impl PartialEq {
         let (meta, spec) = (&node.metadata, node.spec.as_ref());
@@ -81,7 +81,8 @@ pub(crate) fn has_news(before: &Node, now: &Node) -> bool {
     read(before) != read(now)
 }
 
-/// Leaves what is read here. Every node is kept, and most of it is the list of its images.
+/// Strips the fields that the operator does not read. All nodes are cached, and their image lists are most of their
+/// size.
 pub(crate) fn slim(node: &mut Node) {
     node.metadata.annotations = None;
     if let Some(status) = &mut node.status {
@@ -93,7 +94,7 @@ pub(crate) fn slim(node: &mut Node) {
     }
 }
 
-/// The same for volumes, of which there may be as many as pods.
+/// Strips the unused fields of a PersistentVolume. There may be as many volumes as pods.
 pub(crate) fn slim_volume(volume: &mut PersistentVolume) {
     volume.metadata.annotations = None;
     if let Some(spec) = &mut volume.spec {
@@ -131,7 +132,7 @@ fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
 fn fits(node: &Node, taints: &[Taint], placement: &PlacementSpec) -> bool {
     let labels = labels(node);
     let selected = placement.node_selector.iter().all(|(key, value)| labels.get(key) == Some(value));
-    let repelled = taints.iter().any(|taint| {
+    let has_untolerated_taint = taints.iter().any(|taint| {
         let hard = taint.effect == "NoSchedule" || taint.effect == "NoExecute";
         hard && !OF_STATE.contains(&taint.key.as_str())
             && !placement.tolerations.iter().any(|it| tolerates(it, taint))
@@ -141,9 +142,9 @@ fn fits(node: &Node, taints: &[Taint], placement: &PlacementSpec) -> bool {
         .as_ref()
         .and_then(|affinity| affinity.node_affinity.as_ref())
         .and_then(|affinity| affinity.required_during_scheduling_ignored_during_execution.as_ref());
-    let attracted =
+    let matches_affinity =
         required.is_none_or(|required| required.node_selector_terms.iter().any(|term| matches(term, node)));
-    selected && !repelled && attracted
+    selected && !has_untolerated_taint && matches_affinity
 }
 
 fn labels(node: &Node) -> BTreeMap<String, String> {
@@ -196,7 +197,7 @@ fn holds(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool 
     }
 }
 
-/// The nodes that a volume is tied to, whether they exist or not; none when it can be anywhere.
+/// Returns the nodes that a volume is bound to, whether or not they exist, or `None` if it can attach to any node.
 pub(super) fn nodes_of_volume(volume: &PersistentVolume, nodes: &[Arc<Node>]) -> Option<Vec<String>> {
     let terms = &volume.spec.as_ref()?.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
     let mut names: BTreeSet<String> = BTreeSet::new();
@@ -205,7 +206,7 @@ pub(super) fn nodes_of_volume(volume: &PersistentVolume, nodes: &[Arc<Node>]) ->
         if requirement.key == HOSTNAME && requirement.operator == "In" {
             by_host = true;
             for host in requirement.values.iter().flatten() {
-                // Nodes are called as their hosts are, unless their label says otherwise.
+                // A node's name is its hostname, unless its hostname label differs.
                 let named = nodes.iter().find(|node| labels(node).get(HOSTNAME) == Some(host));
                 names.insert(
                     named.and_then(|node| node.metadata.name.clone()).unwrap_or_else(|| host.clone()),
@@ -240,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_monitor_may_run() {
+    fn placement_constraints_are_evaluated() {
         assert!(check(json!({}), json!({}), json!([])));
         assert!(!check(json!({"nodeSelector": {"a": "b"}}), json!({}), json!([])));
         assert!(check(json!({"nodeSelector": {"a": "b"}}), json!({"a": "b"}), json!([])));
@@ -260,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_address_says_the_family() {
+    fn first_address_determines_ip_family() {
         let node = |addresses: [&str; 2]| -> Node {
             let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
             serde_json::from_value(json!({"metadata": {"name": "n"}, "status": {"addresses": addresses}}))
@@ -287,11 +288,11 @@ mod tests {
         let mut node = whole.clone();
         slim(&mut node);
         assert!(serde_json::to_string(&node).unwrap().len() < 300);
-        assert!(!has_news(&whole, &node) && is_on_ipv6(&node), "what is read is there");
+        assert!(!has_news(&whole, &node) && is_on_ipv6(&node), "the fields in use are kept");
     }
 
     #[test]
-    fn that_a_kubelet_lives_is_no_news() {
+    fn kubelet_heartbeat_is_not_a_relevant_change() {
         let seen = |ready: &str, at: &str| -> Node {
             let condition = json!({"type": "Ready", "status": ready, "lastHeartbeatTime": at});
             let meta = json!({"name": "n", "resourceVersion": at});
@@ -306,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_volume_is() {
+    fn volume_affinity_resolves_to_nodes() {
         let volume = |key: &str, value: &str| -> PersistentVolume {
             serde_json::from_value(json!({"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [
                 {"matchExpressions": [{"key": key, "operator": "In", "values": [value]}]},

@@ -1,4 +1,4 @@
-//! Members' objects as facts.
+//! Converts the members' Kubernetes objects into facts for the planner.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,8 +44,8 @@ impl Worker {
         facts.collect()
     }
 
-    /// Whether the ConfigMap that a member's pods mount is there and as it should be. What a spec that is not rolled out
-    /// yet says is no part of that: it comes with the next template.
+    /// Returns whether the member's ConfigMap exists and is up to date. Spec changes that are not rolled out yet
+    /// are ignored: they are applied with the next pod template.
     pub(super) fn is_configured(
         &self,
         scene: &Scene<'_>,
@@ -66,7 +66,8 @@ impl Worker {
         self.compared(&wanted, present.as_deref()) == SupportState::Current
     }
 
-    /// Members that are out of the map and whose pods are going, or would be if their nodes lived.
+    /// Returns the members that were removed from the monmap and whose pods are terminating, possibly stuck on a
+    /// dead node.
     pub(crate) fn leftovers(&self, scene: &Scene<'_>) -> BTreeSet<MemberName> {
         let (pods, sets) = (&self.tools.watches.pods, &self.tools.watches.stateful_sets);
         let going =
@@ -80,13 +81,15 @@ impl Worker {
         members.filter(is_left).collect()
     }
 
-    /// The HTTP ports of the members' pods. They differ from `admin.port` while a change of it is rolled out.
+    /// Returns the HTTP ports of the members' pods. They differ from `admin.port` while a change of it is rolled
+    /// out.
     pub(crate) fn admin_ports(&self) -> BTreeSet<u16> {
         let pods = self.tools.watches.pods.filter(|pod| self.is_ours(&pod.metadata));
         pods.iter().filter_map(|pod| moncluster_api::admin_port(pod)).collect()
     }
 
-    /// How many voters are silent and out of quorum while their pods are Ready, as they stay for a minute on a dead node.
+    /// Counts the voters that are unreachable and out of quorum but whose pods are Ready. A pod on a dead node
+    /// stays Ready for a minute.
     pub(crate) fn dead_but_ready(&self, scene: &Scene<'_>) -> u32 {
         use moncluster_api::CauseOfOutage::{
             Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned,
@@ -136,7 +139,7 @@ impl Worker {
         facts.collect()
     }
 
-    /// Whether a member's Service differs from what it would be if it were made now, at the address that it has.
+    /// Returns whether a member's Service differs from the desired one at its current address.
     pub(super) fn is_outdated(&self, scene: &Scene<'_>, member: &MemberName, service: &ServiceFact) -> bool {
         let present = self.tools.watches.services.get(self.namespace(), &self.names().member(member));
         let asked = present.as_deref().and_then(balancer_of).and_then(|balancer| balancer.asked);
@@ -147,7 +150,7 @@ impl Worker {
             || self.compared(&wanted, present.as_deref()) == SupportState::Differs
     }
 
-    /// Members whose load balancer has another IP than it was asked for.
+    /// Returns the members whose load balancer IP differs from the requested one.
     pub(super) fn not_as_asked(&self) -> impl Iterator<Item = MemberName> {
         let found = self.tools.watches.services.filter(|service| self.is_ours(&service.metadata));
         found.into_iter().filter_map(|service| {
@@ -166,8 +169,8 @@ impl Worker {
         facts.collect()
     }
 
-    /// The claims. One that a member should have and the watch does not show is asked for: that it is missing is
-    /// reason enough to replace the member.
+    /// Returns the PVCs. A member's PVC that is missing from the cache is read from the API server, because its
+    /// absence triggers a replacement.
     pub(super) async fn claims(
         &mut self,
         cluster: &ValidatedCluster,
@@ -181,7 +184,7 @@ impl Worker {
                     .api::<PersistentVolumeClaim>()
                     .get_opt(&name)
                     .await
-                    .map_err(api_error(format!("cannot read claim {name}")))?
+                    .map_err(api_error(format!("cannot read PVC {name}")))?
             {
                 self.tools.watches.claims.wrote(claim);
             }
@@ -241,7 +244,7 @@ impl Worker {
             });
         let status = claim.status.as_ref();
         let capacity = status.and_then(|status| bytes(&status.capacity.as_ref()?.get("storage")?.0));
-        // With this condition the volume has grown, and only its file system waits for the kubelet.
+        // This condition means that the volume is expanded, and only the file system resize waits for the kubelet.
         let mut conditions = status.into_iter().flat_map(|status| status.conditions.iter().flatten());
         let has_grown = conditions.any(|it| it.type_ == "FileSystemResizePending" && it.status == "True");
         let expandable = match class {
@@ -275,7 +278,8 @@ impl Worker {
         })
     }
 
-    /// A volume; asked for where the watch does not show it, as its absence is reason enough to replace a member.
+    /// Returns a PersistentVolume. One that is missing from the cache is read from the API server, because its
+    /// absence triggers a replacement.
     async fn volume(&self, name: &str) -> Result<Option<PersistentVolume>, Error> {
         if let Some(volume) = self.tools.watches.volumes.get("", name) {
             return Ok(Some((*volume).clone()));
@@ -291,11 +295,11 @@ impl Worker {
 
 /// A Service's load balancer.
 struct Balancer {
-    /// The IP that the Service asks for.
+    /// The IP that the Service requests.
     asked: Option<String>,
-    /// The one that it has.
+    /// The assigned IP.
     ip: Option<String>,
-    /// Whether it has a name.
+    /// Whether the load balancer has a hostname.
     is_named: bool,
 }
 
@@ -391,7 +395,7 @@ fn member_of(meta: &ObjectMeta) -> Option<MemberName> {
     label_of(meta, label::MEMBER)?.parse().ok()
 }
 
-/// A quantity of storage; fractions are rounded down.
+/// Parses a storage quantity into bytes, rounding down.
 pub(super) fn bytes(quantity: &str) -> Option<u64> {
     let end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(end);
@@ -410,7 +414,7 @@ pub(super) fn bytes(quantity: &str) -> Option<u64> {
         "m" => 1e-3,
         _ => return None,
     };
-    // Sizes of volumes are far below what a float holds exactly.
+    // Volume sizes are far below the limit of an f64's exact integers.
     number.parse::<f64>().ok().map(|number| (number * scale) as u64)
 }
 

@@ -1,5 +1,5 @@
-//! Members whose StatefulSet cannot make its pod: a quota or a policy refuses it, and only an event of the StatefulSet
-//! says so.
+//! Detects members whose StatefulSet cannot create its pod. When a quota or a policy rejects the pod, only an event
+//! of the StatefulSet reports it.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use tokio::time::{Duration, Instant};
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
-/// What is known of a pod that does not come.
+/// State of a missing pod.
 #[derive(Debug)]
 pub(crate) struct Podless {
     since: Instant,
@@ -20,13 +20,13 @@ pub(crate) struct Podless {
     why: Option<String>,
 }
 
-/// A pod that was asked for comes within this, unless it is refused.
+/// Time within which a pod is created, unless it is rejected.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How often events are asked for.
+/// Interval between reads of the StatefulSet's events.
 const AGAIN: Duration = Duration::from_secs(15);
 
 impl Worker {
-    /// Why pods do not come, where the API server refuses them.
+    /// Returns the reasons for pods that the API server rejects.
     pub(super) async fn refused_pods(
         &mut self,
         sets: &BTreeMap<MemberName, StatefulSetFact>,
@@ -45,14 +45,14 @@ impl Worker {
             }
             known.asked = Some(Instant::now());
             let why = self.failure_to_create(name, &set.uid).await;
-            // It explains something, and decides nothing: a look goes on without it.
-            let why = why.inspect_err(|error| tracing::warn!(%error, "no reason for a missing pod"));
+            // The reason is only informational, so the observation continues without it.
+            let why = why.inspect_err(|error| tracing::warn!(%error, "cannot determine why a pod is missing"));
             if let Some(known) = self.memory.podless.get_mut(name) {
                 known.why = why.ok().flatten();
             }
         }
-        let told = self.memory.podless.values().filter_map(|known| known.why.clone());
-        told.map(|message| Refusal { taken: false, message }).collect()
+        let messages = self.memory.podless.values().filter_map(|known| known.why.clone());
+        messages.map(|message| Refusal { taken: false, message }).collect()
     }
 
     async fn failure_to_create(&self, member: &MemberName, uid: &str) -> Result<Option<String>, Error> {

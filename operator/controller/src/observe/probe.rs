@@ -1,4 +1,4 @@
-//! Asking every monitor for its status, and the quorum for its map.
+//! Probes every monitor for its status, and reads the monmap from the quorum.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,11 +13,11 @@ use crate::error::Error;
 use crate::monitors::{self, Access, AskError, Endpoint, Request};
 use crate::worker::Worker;
 
-/// No answer is on its way for so long.
+/// Upper bound on the delay of a response.
 const ANSWERS_LATE_MAX: Duration = Duration::from_secs(30);
 
 impl Worker {
-    /// Asks everybody at once.
+    /// Probes all members concurrently.
     pub(super) async fn probe(
         &mut self,
         cluster: &ValidatedCluster,
@@ -30,8 +30,8 @@ impl Worker {
         let to_ask: Vec<(MemberName, Option<Endpoint>)> = members
             .into_iter()
             .filter(|name| {
-                let left_alone = self.memory.probes.get(name).and_then(|(_, until)| *until);
-                left_alone.is_none_or(|until| Instant::now() >= until)
+                let skip_until = self.memory.probes.get(name).and_then(|(_, until)| *until);
+                skip_until.is_none_or(|until| Instant::now() >= until)
             })
             .map(|name| {
                 let endpoint = endpoint(&name);
@@ -47,7 +47,7 @@ impl Worker {
         .await;
         let now = self.now();
         for ((name, _), answer) in to_ask.into_iter().zip(answers) {
-            // Each look would wait for one that does not even refuse.
+            // A monitor that times out would delay every observation, so it is skipped for one interval.
             let silent = matches!(answer, Some(Err(AskError::Silent(_))));
             let until = silent.then(|| Instant::now() + interval);
             let known = match answer {
@@ -70,7 +70,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The map through the quorum: from the leader, or from whoever serves.
+    /// Reads the monmap through the quorum: from the leader, or else from a ready peon.
     async fn read_map(&mut self, cluster: &ValidatedCluster, access: &Access) {
         let serving = |state: MonState| {
             self.memory.probes.iter().filter(move |(_, (probe, _))| {
@@ -92,10 +92,11 @@ impl Worker {
         let Some(((epoch, fsid, voters), learners)) =
             read.filter(|_| map.status == 200 && learners.status == 200)
         else {
-            tracing::debug!(%via, map = map.status, learners = learners.status, "no map through the quorum");
+            tracing::debug!(%via, map = map.status, learners = learners.status, "cannot read the monmap from the quorum");
             return;
         };
-        // Epochs only grow in a cluster; an older one is a late answer. But what only members knew that are lost is forgotten.
+        // A lower epoch is normally a delayed response. After `ANSWERS_LATE_MAX` it is accepted, because a recovery
+        // discards epochs that only the lost members had.
         let now = self.now();
         let is_older = |known: &Committed| {
             known.fsid == fsid && known.epoch > epoch && now.since(known.at) < ANSWERS_LATE_MAX
@@ -105,7 +106,7 @@ impl Worker {
         }
     }
 
-    /// What monitors are known by; none while the Secrets are not there.
+    /// Returns the credentials for the monitors, or `None` until the Secrets exist.
     pub(crate) async fn access(&mut self) -> Result<Option<Access>, Error> {
         let (tls, token) = (self.names().tls(), self.names().token());
         let certificates = self.own_secret(&tls).await?.as_ref().and_then(build::read_certificates);
@@ -121,7 +122,7 @@ impl Worker {
         })
     }
 
-    /// Where a member's monitor is: its pod, wherever that is.
+    /// Returns the HTTP endpoint of a member's pod.
     pub(crate) fn endpoint(
         &self,
         cluster: &ValidatedCluster,

@@ -1,4 +1,4 @@
-//! MonRecoveries: what people have confirmed about this cluster, and what is said to it.
+//! Reads the cluster's MonRecoveries and writes their status.
 
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
@@ -10,7 +10,7 @@ use crate::error::{Error, api_error, is_status};
 use crate::worker::Worker;
 
 impl Worker {
-    /// Those of this cluster, the oldest first.
+    /// Returns this cluster's MonRecoveries, oldest first.
     pub(super) fn recoveries(&self) -> Vec<RecoveryFact> {
         let is_ours = |one: &MonRecovery| {
             one.namespace().as_deref() == Some(self.namespace()) && one.spec.cluster == self.name()
@@ -28,12 +28,12 @@ impl Worker {
         found.iter().map(|one| fact(one)).collect()
     }
 
-    /// Tells people what becomes of one. It may be gone: then there is nobody to tell.
+    /// Writes the status of a MonRecovery. One that was deleted is ignored.
     pub(crate) async fn tell_recovery(&self, name: &str, status: &MonRecoveryStatus) -> Result<(), Error> {
         let change = Patch::Merge(json!({ "status": status }));
         match self.api::<MonRecovery>().patch_status(name, &PatchParams::default(), &change).await {
-            Ok(told) => {
-                self.tools.watches.recoveries.wrote(told);
+            Ok(updated) => {
+                self.tools.watches.recoveries.wrote(updated);
                 Ok(())
             }
             Err(error) if is_status(&error, 404) => Ok(()),

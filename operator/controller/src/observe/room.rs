@@ -1,5 +1,6 @@
-//! Where a newcomer would find a volume. Most classes make one wherever a pod goes; those without a provisioner give out what
-//! there is, often one disk a node, and the claim of a member that was replaced may hold it.
+//! Finds the nodes on which a new member can get a volume. Most storage classes provision one on any node. A class
+//! without a provisioner has only its existing volumes, often one per node, and a replaced member's PVC may still
+//! hold it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +17,14 @@ use super::objects::bytes;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
-/// For so long it counts what was read of a class.
+/// Cache lifetime of a StorageClass.
 const CLASS_KEPT: Duration = Duration::from_secs(300);
-/// A class that the spec names may be created a moment later.
+/// Cache lifetime of a missing StorageClass, which may be created at any moment.
 const MISSING_CLASS_KEPT: Duration = Duration::from_secs(10);
 const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 
 impl Worker {
-    /// Marks nodes on which no volume is left.
+    /// Marks the nodes that have no free volume.
     pub(super) async fn look_for_volumes(
         &mut self,
         cluster: &ValidatedCluster,
@@ -32,7 +33,7 @@ impl Worker {
     ) -> Result<(), Error> {
         let Some(name) = self.class_of_newcomers(cluster, claims) else { return Ok(()) };
         let is_named = cluster.spec().storage.volume_claim_template.storage_class_name.is_some();
-        // Nothing provisions volumes for a class that does not exist, but PersistentVolumes may bear its name.
+        // A class that does not exist has no provisioner, but PersistentVolumes may still name it.
         let is_static =
             self.storage_class(&name).await?.map_or(is_named, |class| class.provisioner == NO_PROVISIONER);
         if !is_static {
@@ -47,7 +48,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The class that the spec names, or the one that claims without a class have got.
+    /// Returns the class in the spec, or else the default class that the newest PVC was assigned.
     fn class_of_newcomers(
         &self,
         cluster: &ValidatedCluster,
@@ -98,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_volume_is_free_when_a_newcomer_could_have_it() {
+    fn volume_is_free_if_a_new_member_can_bind_it() {
         let volume = |phase: &str, class: &str, size: &str, claim: bool| -> PersistentVolume {
             serde_json::from_value(json!({
                 "spec": {

@@ -1,4 +1,4 @@
-//! Objects that belong to the cluster as a whole, compared with what they should be.
+//! Compares the cluster-wide support objects with their desired state.
 
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -14,7 +14,7 @@ use crate::keyring;
 use crate::worker::Worker;
 
 impl Worker {
-    /// For each kind that should exist, how it is.
+    /// Returns the state of each support object that should exist.
     pub(super) async fn support(&mut self, scene: &Scene<'_>) -> Result<Vec<SupportFact>, Error> {
         let mut facts = Vec::new();
         let mut put = |kind, state| facts.push(SupportFact { kind, state, refused: false });
@@ -72,7 +72,7 @@ impl Worker {
                 }
             },
         );
-        // A keyring of people may be without an administrator.
+        // A user-provided keyring may lack client.admin.
         if let Some(key) = admin_key {
             let state = match (scene.fsid, self.own_secret(&names.client_keyring()).await?) {
                 (None, _) => SupportState::Waiting,
@@ -90,14 +90,14 @@ impl Worker {
         Ok(facts)
     }
 
-    /// The key for the clients' Secret: the cluster's. Until that is read the Secret keeps its own, as the initial key may
-    /// have been rotated.
+    /// Returns the key for the client Secret: the cluster's current key. Until that is read, the Secret keeps its
+    /// key, because the initial key may have been rotated.
     pub(crate) fn admin_key(&self, secret: Option<&Secret>, initial: Zeroizing<String>) -> Zeroizing<String> {
         let known = self.memory.admin_key.key.clone();
         known.or_else(|| build::client_key_of(secret?)).unwrap_or(initial)
     }
 
-    /// How the keyring is, and the administrator's key in it.
+    /// Returns the state of the keyring Secret, and the key of client.admin in it.
     pub(crate) async fn keyring(
         &mut self,
         scene: &Scene<'_>,
@@ -113,23 +113,23 @@ impl Worker {
             (Some(_), ..) => SupportState::Current,
             (None, None, false) => SupportState::Missing,
             (None, None, true) => SupportState::Unusable(format!(
-                "Secret {name} does not exist: make it, with a keyring under 'keyring'"
+                "Secret {name} does not exist: create it, with a keyring under 'keyring'"
             )),
             (None, Some(_), _) => SupportState::Unusable(format!(
-                "Secret {name} has no key of mon. under 'keyring': put it there"
+                "Secret {name} has no key of mon. under 'keyring': add it"
             )),
         };
         Ok((state, keyring.as_ref().and_then(|keyring| keyring::administrators_key(keyring))))
     }
 
-    /// How an object is, compared with what it should be.
+    /// Compares a live object with the desired one.
     pub(super) fn compared<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
     where
         K: Resource<DynamicType = ()> + Serialize,
     {
         let Some(object) = present else { return SupportState::Missing };
         let Ok(mut present) = serde_json::to_value(object) else { return SupportState::Differs };
-        // Objects of lists come without them.
+        // Objects from a list lack these fields.
         for field in ["apiVersion", "kind"] {
             if let Some(value) = wanted.get(field) {
                 present[field] = value.clone();

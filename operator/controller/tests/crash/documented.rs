@@ -1,4 +1,4 @@
-//! What the documentation tells people to do. These run once, undisturbed.
+//! Scenarios from the documentation. They run once, without faults.
 
 use serde_json::{Value, json};
 

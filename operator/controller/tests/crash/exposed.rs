@@ -1,4 +1,4 @@
-//! Members that are reached from outside of the Kubernetes cluster, by load balancers.
+//! Scenarios with members exposed through load balancers.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub(crate) const EXPOSED: &[Scenario] = &[
                 ports.map(|port| port["port"].as_u64()).eq([Some(3300), Some(6789)])
             };
             let only_ceph = balancers(world).iter().all(has_ceph_ports);
-            ensure(only_ceph, || "the ports that are reached from outside are not Ceph's two".into())
+            ensure(only_ceph, || "the exposed ports are not exactly 3300 and 6789".into())
         },
     },
     Scenario {
@@ -84,7 +84,7 @@ pub(crate) const EXPOSED: &[Scenario] = &[
             Box::pin(async move {
                 world.put("monclusters", NAMESPACE, CLUSTER, exposed());
                 settled(&world).await;
-                // The operator asks for the present address as soon as it has nothing else to do.
+                // The operator pins the current address in the Service as soon as it is idle.
                 sleep(Duration::from_secs(60)).await;
                 let elsewhere = json!([{"ip": "198.18.200.1"}]);
                 let path = ["status", "loadBalancer", "ingress"];
@@ -103,7 +103,7 @@ pub(crate) const EXPOSED: &[Scenario] = &[
                     (1..=6).map(|number| format!("node-{number}")).filter(|name| !used.contains(name));
                 let spare: Vec<_> = spare.collect();
                 spare.iter().for_each(|name| world.delete("nodes", "", name));
-                // Until the operator knows, it would begin.
+                // Waits for the operator to see the deletions; otherwise it would start a replacement.
                 sleep(Duration::from_secs(10)).await;
                 spec(&world, json!({"network": {"expose": {"type": "LoadBalancer"}}}));
                 said(&world, "Healing", "network.expose has changed: add or uncordon a node").await;
@@ -127,10 +127,10 @@ fn balancers(world: &World) -> Vec<Value> {
     services.into_iter().filter(|service| service["spec"]["type"] == "LoadBalancer").collect()
 }
 
-/// All is well, and clients are told of three monitors with addresses of this kind.
+/// Checks that the cluster has converged, and that the client config lists three monitors with this address prefix.
 fn is_reached(world: &World, at: &str) -> Result<(), String> {
     is_settled(world, 3)?;
     let config = world.get("configmaps", NAMESPACE, "test-client").unwrap_or_default();
     let hosts = config["data"]["mon_host"].as_str().unwrap_or_default();
-    ensure(hosts.matches(&format!("v2:{at}")).count() == 3, || format!("clients are told of {hosts}"))
+    ensure(hosts.matches(&format!("v2:{at}")).count() == 3, || format!("the client config lists {hosts}"))
 }

@@ -1,4 +1,4 @@
-//! A voter outside of Kubernetes that `spec.externalMembers` lists.
+//! Scenarios with a voter outside Kubernetes, listed in `spec.externalMembers`.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
     },
 ];
 
-/// The external monitor has the name that the next member would get.
+/// Adds an external monitor with the name that the next member would get.
 async fn join(world: &World, replicas: usize) {
     spec(world, json!({"externalMembers": ["d"]}));
     said(world, "Ready", "no external monitor of that name").await;

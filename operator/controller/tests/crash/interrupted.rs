@@ -1,4 +1,4 @@
-//! What must not wait for what the operator is doing.
+//! Scenarios in which healing must preempt the current operation.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::lab::{CLUSTER, NAMESPACE, Origin};
 use crate::scenario::*;
 
-/// A node goes while the operator is in the middle of something else.
+/// A node is deleted during another operation.
 pub(crate) const INTERRUPTED: &[Scenario] = &[
     Scenario {
         name: "a_node_is_deleted_during_growth",
@@ -67,8 +67,8 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
     },
 ];
 
-/// Waits until the operator is in the middle of such an operation, and tells whom it is about. It may be missed where
-/// operators die: then what comes next strikes a cluster at rest.
+/// Waits until an operation of this kind is in progress, and returns its target. If operators crash, the operation
+/// may be missed; the next fault then hits an idle cluster.
 async fn during(world: &World, kind: &str) -> String {
     for _ in 0..600 {
         let object = world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Running an operator in a simulated cluster, letting it die, and starting the next.
+//! Test harness: runs an operator in a simulated cluster, crashes it, and starts the next.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use crate::scenario::{Scenario, is_settled};
 pub(crate) const NAMESPACE: &str = "ceph";
 pub(crate) const CLUSTER: &str = "test";
 
-/// How a scenario begins.
+/// The initial state of a scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
     Nothing,
@@ -31,40 +31,41 @@ pub(crate) enum Origin {
     Kept,
 }
 
-/// A run to come.
+/// Configuration of one run.
 pub(crate) struct Run<'a> {
     scenario: &'a Scenario,
     seed: u64,
     faults: Faults,
-    /// Where the first operators die, one after the other.
+    /// Crash points of the first operators, in order.
     crashes: Vec<Crash>,
-    /// Whether the cluster is one in whose midst an operator has just died, after all was done to it.
+    /// Whether the run starts from a snapshot in which the scenario's actions are done and an operator has just
+    /// crashed.
     resumed: bool,
-    /// Whether the cluster before each call is kept.
+    /// Whether to snapshot the cluster before each call.
     records: bool,
 }
 
-/// What came of it.
+/// The result of a run.
 pub(crate) struct Outcome {
     scenario: &'static str,
     pub(crate) calls: u64,
-    /// From when all was done to the cluster until it was well again.
+    /// Time from the end of the scenario's actions to convergence.
     pub(crate) took: Duration,
     failure: Option<String>,
     violations: Vec<String>,
     pub(crate) log: Vec<String>,
-    /// What the operator made use of, since the cluster was made.
+    /// RBAC permissions that the operator has used since the cluster was created.
     pub(crate) rights: BTreeSet<Right>,
-    /// The cluster before each call, if it was kept; and when all was done to it.
+    /// Snapshots before each call, if recorded; and the time at which the scenario's actions ended.
     moments: Vec<Snapshot>,
     acted: Option<Timestamp>,
 }
 
-/// After this nothing goes wrong any more.
+/// Duration of fault injection.
 const TROUBLE: Duration = Duration::from_secs(90);
-/// Within this, all must be well.
+/// Timeout for convergence.
 const PATIENCE: Duration = Duration::from_secs(2400);
-/// For so long it must stay so.
+/// Time for which the cluster must stay converged.
 const STABLE: Duration = Duration::from_secs(8);
 
 impl<'a> Run<'a> {
@@ -79,12 +80,12 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Undisturbed, and a start for all those that die once.
+    /// Creates a fault-free run that records the snapshots from which single-crash runs start.
     pub(crate) fn recorded(scenario: &'a Scenario) -> Self {
         Self { records: true, ..Self::undisturbed(scenario) }
     }
 
-    /// Dies before a call. Until then it would do again what the recorded run did, so that is left out where it can be.
+    /// Runs with a crash before `call`. The part that would repeat the recorded run is skipped where possible.
     pub(crate) fn die(scenario: &'a Scenario, call: u64, start: &Snapshot, plain: &Outcome) -> Outcome {
         let run = Self::dying(scenario, Crash { call, side: Side::Before });
         match plain
@@ -128,7 +129,7 @@ impl<'a> Run<'a> {
 
     async fn run(&self, start: &Snapshot) -> Outcome {
         let world = World::restore(start);
-        let life = tokio::spawn(world.clone().run());
+        let simulation = tokio::spawn(world.clone().run());
         let mut random = Random::new(self.seed ^ 0x5eed);
         let began = Instant::now();
         let mut calls = 0;
@@ -205,7 +206,7 @@ impl<'a> Run<'a> {
                 () = pause => {}
             }
         }
-        life.abort();
+        simulation.abort();
         Outcome {
             scenario: scenario.name,
             calls,
@@ -229,13 +230,13 @@ impl Outcome {
         }
         let last = log.iter().rev().take(40).rev().cloned().collect::<Vec<_>>().join("\n  ");
         panic!(
-            "{scenario} {which}: not converged: {failure:?}; broken: {violations:#?}\nlast calls:\n  {last}\n\
+            "{scenario} {which}: not converged: {failure:?}; violations: {violations:#?}\nlast calls:\n  {last}\n\
              again: CRASH_RUN='{which}' cargo test -p moncluster-operator --test crash_points {scenario} -- --exact --nocapture"
         );
     }
 }
 
-/// One operator, until it dies or loses its lease.
+/// Runs one operator until it crashes or loses its lease.
 async fn operate(world: &World, proxy: &FaultProxy) {
     let clock = Clock::simulated(world.now());
     let monitors = Arc::new(Simulated { world: world.clone(), proxy: proxy.clone() });
@@ -270,7 +271,7 @@ impl Monitors for Simulated {
     }
 }
 
-/// The cluster that a scenario begins with; made once.
+/// Returns the initial snapshot of a scenario, built once.
 pub(crate) fn start(from: Origin) -> Arc<Snapshot> {
     static MADE: OnceLock<Mutex<BTreeMap<Origin, Arc<Snapshot>>>> = OnceLock::new();
     let mut made = MADE.get_or_init(Mutex::default).lock().unwrap_or_else(std::sync::PoisonError::into_inner);
@@ -293,7 +294,7 @@ fn make(from: Origin) -> Snapshot {
             Origin::Five => 5,
         };
         world.put("monclusters", NAMESPACE, CLUSTER, cluster(replicas));
-        let life = tokio::spawn(world.clone().run());
+        let simulation = tokio::spawn(world.clone().run());
         let proxy = world.proxy(0, Faults::default(), None);
         let settled = async {
             let began = Instant::now();
@@ -323,15 +324,15 @@ fn make(from: Origin) -> Snapshot {
         tokio::select! {
             biased;
             () = settled => {}
-            () = operate(&world, &proxy) => panic!("the operator ended"),
+            () = operate(&world, &proxy) => panic!("the operator exited"),
         }
-        life.abort();
+        simulation.abort();
         assert_eq!(world.violations(), Vec::<String>::new());
         world.snapshot()
     })
 }
 
-/// A spec whose deadlines a test can wait for.
+/// Returns a spec with timeouts short enough for tests.
 pub(crate) fn cluster(replicas: u32) -> Value {
     json!({"metadata": {}, "spec": {
         "replicas": replicas,

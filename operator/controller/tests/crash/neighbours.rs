@@ -1,4 +1,4 @@
-//! What else there is in a Kubernetes cluster: quotas and policies, objects of other people, backups, GitOps.
+//! Scenarios with the rest of a Kubernetes cluster: quotas, policies, foreign objects, backups and GitOps.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 world.put("secrets", NAMESPACE, "test-mon-token", token);
                 world.put("secrets", NAMESPACE, "test-admin-keyring", json!({"data": {"theirs": "eWVz"}}));
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
-                // In the order in which they are in the way; whoever they belong to gives way.
+                // In the order in which they block the operator; their owner then deletes them.
                 for (kind, name) in [
                     ("secrets", "test-mon-token"),
                     ("configmaps", "test-mon-config"),
@@ -51,7 +51,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                     ("configmaps", "test-client"),
                 ] {
                     let theirs = world.get(kind, NAMESPACE, name);
-                    said(&world, "ObjectsApplied", &format!("{name} exists and is not of this MonCluster"))
+                    said(&world, "ObjectsApplied", &format!("{name} exists and does not belong to"))
                         .await;
                     assert_eq!(condition(&world, "ObjectsApplied")["reason"], "NameTaken");
                     assert_eq!(world.get(kind, NAMESPACE, name), theirs, "{kind} {name} was changed");
@@ -85,7 +85,8 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             now(|| {
-                // As they were made when the label was on everything, without a word to Argo CD.
+                // Objects as an older operator created them: with the instance label, and without the Argo CD
+                // annotation.
                 let change = json!({"metadata": {
                     "labels": {"app.kubernetes.io/instance": CLUSTER},
                     "annotations": {"argocd.argoproj.io/sync-options": null},
@@ -106,7 +107,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 claim["metadata"]["annotations"]["argocd.argoproj.io/sync-options"]
                     == "Prune=false,Delete=false"
             };
-            ensure(kept.iter().all(is_marked), || "Argo CD is not told to leave claims".into())
+            ensure(kept.iter().all(is_marked), || "the PVCs lack the Argo CD no-prune annotation".into())
         },
     },
     Scenario {
@@ -120,7 +121,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                     world.destroy("services", NAMESPACE, &object_of(name));
                     (name, service)
                 });
-                // One gets the address of another, which must not keep that from it.
+                // Services get each other's addresses, which must not prevent restoring them.
                 let others = [address(&services[1].1), address(&services[0].1), json!("10.96.240.1")];
                 for ((name, mut service), address) in services.into_iter().zip(others) {
                     service["spec"]["clusterIP"] = address;
@@ -149,7 +150,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 let calls = world.calls().split_off(before);
                 let again = calls.iter().filter(|call| call.contains("configmaps")).count();
                 assert!(again <= 2, "{again} times in a minute: {calls:#?}");
-                // Clients are told of the newcomer, though something before it is refused.
+                // The client config gets the new member, even though an earlier action is rejected.
                 delete_node_of(&world, &peon(&world));
                 for _ in 0..300 {
                     let config = world.get("configmaps", NAMESPACE, "test-client").unwrap();
@@ -172,10 +173,10 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 let evict = |name: &&str| world.evict(NAMESPACE, &pod_of(name));
-                // One that is out alone may go: its node may be drained.
+                // If only one member is out, it may be evicted, so that its node can be drained.
                 world.mute("c", 10_000);
                 sleep(Duration::from_secs(4)).await;
-                assert!(evict(&"c"), "a member that is out keeps its node");
+                assert!(evict(&"c"), "a member that is out blocks the drain");
                 while world.in_quorum().len() < 3 {
                     sleep(Duration::from_secs(1)).await;
                 }

@@ -1,4 +1,4 @@
-//! The operator's role as the chart makes it: in every scenario it may do that and nothing else.
+//! The operator's RBAC role from the chart. Every scenario enforces exactly these permissions.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use moncluster_memapi::Right;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// What `helm template` gives, which `cargo xtask chart` keeps up to date.
+/// Output of `helm template`, which `cargo xtask chart` keeps up to date.
 const CHART: &str = include_str!("../../../../charts/moncluster/testdata/golden-default.yaml");
 
-/// All rights of all roles that are bound to the operator.
+/// Returns the permissions of all roles that are bound to the operator.
 pub(crate) fn of_the_chart() -> BTreeSet<Right> {
     let objects: Vec<Value> =
         serde_yaml::Deserializer::from_str(CHART).map(|object| Value::deserialize(object).unwrap()).collect();

@@ -1,4 +1,4 @@
-//! What happens to a cluster, and how it must be afterwards.
+//! The main scenarios: actions on a cluster, and the expected final state.
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -15,9 +15,9 @@ pub(crate) use crate::whereabouts::*;
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
     pub(crate) from: Origin,
-    /// What happens.
+    /// The scenario's actions.
     pub(crate) act: fn(World) -> Act,
-    /// How it must be at the end.
+    /// Checks the expected final state.
     pub(crate) done: fn(&World) -> Result<(), String>,
 }
 
@@ -134,7 +134,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
                 let member = peon(&world);
                 world.destroy("services", NAMESPACE, &object_of(&member));
                 sleep(Duration::from_secs(10)).await;
-                // Its next pod needs what may have gone with the Service.
+                // The next pod needs any object that may have been garbage-collected with the Service.
                 world.delete("pods", NAMESPACE, &pod_of(&member));
             })
         },
@@ -288,7 +288,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             let (claims, secret) = (world.list("persistentvolumeclaims", NAMESPACE), "test-mon-keyring");
             ensure(
                 claims.len() == 3 && claims.iter().all(|it| it["metadata"]["deletionTimestamp"].is_null()),
-                || format!("{} claims are left", claims.len()),
+                || format!("{} PVCs are left", claims.len()),
             )?;
             ensure(world.get("secrets", NAMESPACE, secret).is_some(), || "the keyring is gone".into())
         },
@@ -340,11 +340,11 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             ensure(world.voters() == ["a", "b", "c"], || format!("not the old ones: {:?}", world.voters()))?;
             let recovery = world.get("monrecoveries", NAMESPACE, "moved").unwrap_or_default();
             ensure(recovery["status"]["phase"] == "Succeeded", || format!("{}", recovery["status"]))?;
-            // Should the MonCluster be lost again, the claims tell where its members are.
+            // The PVCs must record the new addresses, in case the MonCluster is lost again.
             let claims = world.list("persistentvolumeclaims", NAMESPACE);
             let at = |claim: &Value| claim["metadata"]["annotations"]["moncluster.io/address"].to_string();
             let old = claims.iter().map(at).find(|address| !address.starts_with("\"10.97."));
-            ensure(old.is_none(), || format!("a claim tells of {old:?}"))
+            ensure(old.is_none(), || format!("a PVC still has the address {old:?}"))
         },
     },
 ];
@@ -361,7 +361,7 @@ pub(crate) fn delete_node_of(world: &World, member: &str) {
     world.delete("nodes", "", &node);
 }
 
-/// No voter's volume is on a node that is gone.
+/// Checks that no voter's volume is on a deleted node.
 pub(crate) fn is_healed(world: &World) -> Result<(), String> {
     let is_lost = |name: &String| {
         let claim = world.get("persistentvolumeclaims", NAMESPACE, &format!("{}-data", object_of(name)));
@@ -374,12 +374,12 @@ pub(crate) fn is_healed(world: &World) -> Result<(), String> {
     ensure(lost.is_empty(), || format!("not replaced: {lost:?}"))
 }
 
-/// What people apply when these members are lost for good.
+/// Returns the MonRecovery for these permanently lost members.
 pub(crate) fn recovery(lost: &[&str]) -> Value {
     json!({"metadata": {}, "spec": {"cluster": CLUSTER, "lost": lost}})
 }
 
-/// So many vote and are in quorum, and nothing is left of those who were given up but what hangs on their nodes.
+/// Checks that `count` voters are in quorum, and that only objects stuck on dead nodes remain of the lost members.
 fn spread_over(world: &World, count: usize) -> Result<(), String> {
     let voters: BTreeSet<String> = world.voters().into_iter().collect();
     ensure(voters.len() == count && world.in_quorum().len() == count, || format!("voters {voters:?}"))?;
@@ -390,12 +390,12 @@ fn spread_over(world: &World, count: usize) -> Result<(), String> {
     ensure(["b", "e"].iter().all(|name| voters.contains(*name)), || format!("voters {voters:?}"))
 }
 
-/// All is as the spec says, and the status says so.
+/// Checks that the cluster matches the spec, and that the status reports it.
 pub(crate) fn is_settled(world: &World, replicas: u32) -> Result<(), String> {
     settled(world, replicas, false)
 }
 
-/// The same; on dead nodes there may be what their kubelets would have to end.
+/// Like `is_settled`, but allows pods that are stuck terminating on dead nodes.
 pub(crate) fn is_settled_without_dead(world: &World, replicas: u32) -> Result<(), String> {
     settled(world, replicas, true)
 }
@@ -420,7 +420,7 @@ fn settled(world: &World, replicas: u32, dead: bool) -> Result<(), String> {
     let pods = members_of(world, "pods");
     ensure(if dead { pods.is_superset(&voters) } else { pods == voters }, || format!("pods of {pods:?}"))?;
     let claims = members_of(world, "persistentvolumeclaims");
-    ensure(claims.is_superset(&voters), || format!("claims of {claims:?}"))?;
+    ensure(claims.is_superset(&voters), || format!("PVCs of {claims:?}"))?;
     let named: BTreeSet<String> = status["members"]
         .as_array()
         .into_iter()
@@ -443,11 +443,11 @@ fn settled(world: &World, replicas: u32, dead: bool) -> Result<(), String> {
     }
     let config = world.get("configmaps", NAMESPACE, "test-client").unwrap_or_default();
     let hosts = config["data"]["mon_host"].as_str().unwrap_or_default().matches("v2:").count();
-    ensure(hosts == count, || format!("clients are told of {hosts} monitors"))
+    ensure(hosts == count, || format!("the client config lists {hosts} monitors"))
 }
 
 fn is_gone(world: &World) -> Result<(), String> {
-    ensure(world.get("monclusters", NAMESPACE, CLUSTER).is_none(), || "the MonCluster is there".into())?;
+    ensure(world.get("monclusters", NAMESPACE, CLUSTER).is_none(), || "the MonCluster still exists".into())?;
     for kind in ["statefulsets", "pods", "poddisruptionbudgets", "networkpolicies"] {
         let left = world.list(kind, NAMESPACE).len();
         ensure(left == 0, || format!("{left} {kind} are left"))?;
@@ -478,7 +478,7 @@ fn same_revision(world: &World) -> Result<(), String> {
     ensure(pods == sets, || format!("pods {pods:?}, StatefulSets {sets:?}"))
 }
 
-/// As `kubectl drain` does it, node after node: cordon, evict until it is allowed, work on the node, uncordon.
+/// Drains the nodes one by one like `kubectl drain`: cordon, retry the eviction until allowed, wait, uncordon.
 async fn drain_all(world: World) {
     for member in world.voters() {
         let node = node_of(&world, &member);

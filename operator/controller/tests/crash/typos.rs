@@ -1,4 +1,4 @@
-//! A typo in each field of the spec that reaches members, a member lost while it stands, and its correction.
+//! Scenarios with a typo in each spec field that affects members. A member is lost before the typo is corrected.
 
 use std::time::Duration;
 
@@ -134,7 +134,8 @@ pub(crate) const CHANGES: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                // As an older operator left it: no record, PVCs of another class, and a node that was tainted later.
+                // State left by an older operator: no rollout status, PVCs of another class, and a node that was
+                // tainted later.
                 world.put("storageclasses", "", "fast", json!({"provisioner": "example.org/csi"}));
                 world.set("monclusters", NAMESPACE, CLUSTER, &["status", "rollout"], json!({}));
                 spec(&world, class("fast"));
@@ -240,7 +241,7 @@ pub(crate) const CHANGES: &[Scenario] = &[
     },
 ];
 
-/// One member is out until the operator rolls back; then the typo costs nothing more.
+/// Checks that one member is out until the operator rolls back, and that the typo has no further effect.
 async fn is_rolled_back(world: World, typo: Value, correction: Value) {
     spec(&world, typo);
     until_keeping(&world, 2, "the rollback", || condition(&world, "Ready")["reason"] == "RolledBack").await;

@@ -1,4 +1,4 @@
-//! Waits in the midst of a scenario.
+//! Wait helpers for scenarios.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::lab::NAMESPACE;
 use crate::scenario::{condition, is_settled, pod_of};
 
-/// Waits until a condition does not hold and says why.
+/// Waits until a condition is False with a message that contains `why`.
 pub(crate) async fn said(world: &World, kind: &str, why: &str) {
     let mut last = json!(null);
     for _ in 0..300 {
@@ -19,10 +19,10 @@ pub(crate) async fn said(world: &World, kind: &str, why: &str) {
         }
         sleep(Duration::from_secs(1)).await;
     }
-    panic!("{kind} does not say '{why}': {last}");
+    panic!("{kind} does not report '{why}': {last}");
 }
 
-/// Waits until all is well in between.
+/// Waits until the cluster has converged with three members.
 pub(crate) async fn settled(world: &World) {
     for _ in 0..1200 {
         if is_settled(world, 3).is_ok() {
@@ -33,7 +33,7 @@ pub(crate) async fn settled(world: &World) {
     panic!("{:?}", is_settled(world, 3));
 }
 
-/// Waits for a condition for so many seconds.
+/// Waits up to `seconds` for a predicate.
 pub(crate) async fn until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
     for _ in 0..seconds {
         if holds() {
@@ -44,7 +44,7 @@ pub(crate) async fn until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
     panic!("not within {seconds} s: {what}");
 }
 
-/// Waits for a condition, while the pods of at least so many voters run.
+/// Waits for a predicate, and asserts meanwhile that at least `running` voters run.
 pub(crate) async fn until_keeping(world: &World, running: usize, what: &str, holds: impl Fn() -> bool) {
     let runs = |name: &&String| {
         let pod = world.get("pods", NAMESPACE, &pod_of(name)).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Which members there are, and where they run.
+//! Lookups of members, their pods and their nodes.
 
 use std::collections::BTreeSet;
 
