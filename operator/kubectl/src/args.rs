@@ -9,20 +9,20 @@ use crate::export::Consumer;
     name = "kubectl-moncluster",
     bin_name = "kubectl moncluster",
     version,
-    about = "Look at clusters of Ceph monitors, and ask their operator for the few things that people decide",
+    about = "Inspect clusters of Ceph monitors, and request administrative actions from their operator",
     after_help = "Examples:\n  \
         kubectl moncluster status                 the only cluster of this namespace\n  \
-        kubectl moncluster status -w -c sample    live\n  \
-        kubectl moncluster -n ceph doctor         what is wrong and what to do; exit code 0, 2 or 3"
+        kubectl moncluster status -w -c sample    refresh continuously\n  \
+        kubectl moncluster -n ceph doctor         list problems and their fixes; exit code 0, 2 or 3"
 )]
 pub(crate) struct Arguments {
-    /// Namespace; the one of the kubeconfig's context if not given.
+    /// Namespace; defaults to the namespace of the kubeconfig context.
     #[arg(long, short, global = true)]
     pub(crate) namespace: Option<String>,
-    /// Context of the kubeconfig.
+    /// Name of the kubeconfig context to use.
     #[arg(long, global = true)]
     pub(crate) context: Option<String>,
-    /// The MonCluster; not needed where the namespace has only one.
+    /// Name of the MonCluster; optional if the namespace has only one.
     #[arg(long, short, global = true)]
     pub(crate) cluster: Option<String>,
     #[command(subcommand)]
@@ -31,77 +31,78 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// One screen: quorum, operation, disruption budget, alerts, members.
+    /// Show the quorum, current operation, disruption budget, alerts and members.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster status -w\n  \
         kubectl moncluster status -o json | jq .status.quorum.state")]
     Status {
-        /// Keep it up to date until interrupted.
+        /// Refresh the output until interrupted.
         #[arg(long, short)]
         watch: bool,
-        /// Form of the output.
+        /// Output format.
         #[arg(long, short, value_enum, default_value = "text")]
         output: Output,
     },
-    /// The members, with their addresses, nodes, pods, volumes and stores.
+    /// List the members with their addresses, nodes, pods, volumes and stores.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster members\n  \
         kubectl moncluster members -o json | jq '.[].nodeName'")]
     Members {
-        /// Form of the output.
+        /// Output format.
         #[arg(long, short, value_enum, default_value = "text")]
         output: Output,
     },
-    /// Give the place of a member to a new one, in one change of the monmap.
+    /// Replace a member with a new one, in a single monmap change.
     ///
-    /// The operator makes a newcomer, lets it copy the store, swaps the two, and removes the old one. It
-    /// refuses while another member is out of quorum or no spare node is there.
+    /// The operator creates a new member, waits for its store sync, swaps the two, and removes the old member. It
+    /// rejects the request while another member is out of quorum or there is no spare node.
     #[command(after_help = "Examples:\n  \
-        kubectl moncluster replace b --dry-run    says whether it would be accepted\n  \
-        kubectl moncluster replace b --wait       returns when it is done; exit code 1 if it was refused")]
+        kubectl moncluster replace b --dry-run    check whether it would be accepted\n  \
+        kubectl moncluster replace b --wait       wait for completion; exit code 1 if it was rejected")]
     Replace {
         /// The member's name, without `mon.`.
         member: String,
         #[command(flatten)]
         ask: Ask,
     },
-    /// Let the leader hand over to another member.
+    /// Make the leader step down in favour of another member.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster step-down --wait\n  \
-        kubectl moncluster step-down --dry-run    says whether it would be accepted")]
+        kubectl moncluster step-down --dry-run    check whether it would be accepted")]
     StepDown {
         #[command(flatten)]
         ask: Ask,
     },
-    /// Roll out again a spec that the operator has rolled back.
+    /// Retry the rollout of a spec that the operator has rolled back.
     ///
     /// Use it when the cause was outside of the spec, such as an image that had not been pushed yet.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster retry\n  \
-        kubectl moncluster retry --dry-run    says whether it would be accepted")]
+        kubectl moncluster retry --dry-run    check whether it would be accepted")]
     Retry {
         #[command(flatten)]
         ask: Ask,
     },
-    /// Let the members that are left go on, where a majority is lost for good, or the addresses of all.
+    /// Restore quorum after a majority of the members, or all of their addresses, are permanently lost.
     ///
-    /// Without --lost it says who could go on, and changes nothing. Those who are named must never run again, and what they alone
-    /// had acknowledged is lost. The operator brings the cluster back to size with new members.
+    /// Without --lost, this lists the surviving members and changes nothing. Members named in --lost must never run
+    /// again, and writes that only they acknowledged are lost. The operator then adds new members to restore the
+    /// cluster's size.
     #[command(after_help = "Examples:\n  \
-        kubectl moncluster recover                     says who is there and what to type\n  \
-        kubectl moncluster recover --lost b,c --wait   returns when there is a quorum\n  \
-        kubectl moncluster recover --new-addresses     after volumes came to another Kubernetes cluster")]
+        kubectl moncluster recover                     list the survivors and the command to run\n  \
+        kubectl moncluster recover --lost b,c --wait   wait until quorum is restored\n  \
+        kubectl moncluster recover --new-addresses     after volumes were moved to another Kubernetes cluster")]
     Recover {
-        /// Members that are lost for good, separated by commas.
+        /// Comma-separated names of the permanently lost members.
         #[arg(long, value_delimiter = ',')]
         lost: Vec<String>,
-        /// Give members other addresses, as Kubernetes cannot give them their own again.
+        /// Assign new addresses to the members, if Kubernetes cannot restore the old ones.
         #[arg(long)]
         new_addresses: bool,
         #[command(flatten)]
         ask: Ask,
     },
-    /// Stop the operator from changing anything; it goes on to observe.
+    /// Pause reconciliation: the operator keeps reporting status but changes nothing.
     #[command(
         after_help = "Sets spec.paused. Where a manifest is applied by GitOps, set it there instead.\n\n\
         Examples:\n  \
@@ -109,16 +110,16 @@ pub(crate) enum Command {
         kubectl moncluster pause -c sample --dry-run"
     )]
     Pause {
-        /// Ask the API server whether it would be accepted, and change nothing.
+        /// Validate the change with the API server, without applying it.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Let the operator change things again.
+    /// Resume reconciliation.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster resume\n  \
         kubectl moncluster resume -c sample --dry-run")]
     Resume {
-        /// Ask the API server whether it would be accepted, and change nothing.
+        /// Validate the change with the API server, without applying it.
         #[arg(long)]
         dry_run: bool,
     },
@@ -129,7 +130,7 @@ pub(crate) enum Command {
         kubectl moncluster hibernate\n  \
         kubectl moncluster hibernate -c sample --dry-run")]
     Hibernate {
-        /// Ask the API server whether it would be accepted, and change nothing.
+        /// Validate the change with the API server, without applying it.
         #[arg(long)]
         dry_run: bool,
     },
@@ -138,62 +139,62 @@ pub(crate) enum Command {
         kubectl moncluster wake\n  \
         kubectl moncluster wake -c sample --dry-run")]
     Wake {
-        /// Ask the API server whether it would be accepted, and change nothing.
+        /// Validate the change with the API server, without applying it.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Print what Rook or ceph-csi needs to use this cluster, as manifests.
+    /// Print the manifests that Rook or ceph-csi needs to use this cluster.
     ///
-    /// They hold the key of client.admin: for clients that may do less, put in another one.
+    /// They contain the key of client.admin. For clients that need fewer caps, substitute another key.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster export --for rook --to rook-ceph | kubectl apply -f -\n  \
         kubectl moncluster export --for csi")]
     Export {
-        /// The program that is to use it.
+        /// The consumer to generate manifests for.
         #[arg(long = "for", value_enum)]
         consumer: Consumer,
-        /// The namespace of whoever uses it; that of the MonCluster if not given.
+        /// Namespace of the consumer; defaults to the namespace of the MonCluster.
         #[arg(long)]
         to: Option<String>,
     },
-    /// Let a MonCluster be deleted where no operator runs any more.
+    /// Remove the finalizer, so that a MonCluster can be deleted without a running operator.
     ///
-    /// Takes the operator's finalizer off. Volumes, addresses and keys stay. An operator that runs does the same by itself, and
-    /// puts the finalizer back on a MonCluster that is not being deleted.
+    /// Volumes, addresses and keys are kept. A running operator removes the finalizer itself on deletion, and
+    /// restores it on a MonCluster that is not being deleted.
     #[command(after_help = "Examples:\n  \
-        kubectl moncluster release -n ceph              what keeps the namespace in Terminating\n  \
+        kubectl moncluster release -n ceph              unblock a namespace that is stuck in Terminating\n  \
         kubectl moncluster release -c sample --dry-run")]
     Release {
-        /// Ask the API server whether it would be accepted, and change nothing.
+        /// Validate the change with the API server, without applying it.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Say what is wrong and what to do.
+    /// Diagnose problems and suggest fixes.
     ///
-    /// Exit codes: 0 nothing; 2 something to look at; 3 the quorum is lost, at risk, or nobody looks after it;
-    /// 1 it could not be found out.
+    /// Exit codes: 0 no problems; 2 warnings; 3 the quorum is lost or at risk, or no operator manages it; 1 the
+    /// diagnosis failed.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster doctor\n  \
         kubectl moncluster doctor -n ceph -c sample")]
     Doctor,
 }
 
-/// How something is asked of the operator.
+/// Options of commands that send a request to the operator.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Ask {
-    /// Say what would be asked and whether it would be accepted, and ask nothing.
+    /// Print the request and whether it would be accepted, without sending it.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Return when it is done.
+    /// Wait until the operation has finished.
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) wait: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
 }
 
@@ -203,9 +204,9 @@ mod tests {
 
     use super::*;
 
-    /// Every command's help ends with examples, and they are commands that are understood.
+    /// Every command's help ends with examples, and the examples parse.
     #[test]
-    fn examples_are_shown_and_understood() {
+    fn help_examples_exist_and_parse() {
         let root = Arguments::command();
         let mut commands = vec![("kubectl moncluster".to_owned(), root.clone())];
         for command in root.get_subcommands() {
@@ -223,13 +224,13 @@ mod tests {
                 assert!(line.starts_with("kubectl moncluster "), "{path}: {line}");
                 // The first word is kubectl's, which runs the plugin.
                 let parsed = Arguments::try_parse_from(line.split(' ').skip(1));
-                assert!(parsed.is_ok(), "`{path} --help` shows what is not understood: {line}");
+                assert!(parsed.is_ok(), "`{path} --help` has an example that does not parse: {line}");
             }
         }
     }
 
     #[test]
-    fn the_command_line_holds_together() {
+    fn cli_is_valid() {
         Arguments::command().debug_assert();
         let parsed = Arguments::parse_from(["x", "replace", "b", "--wait", "-n", "ceph"]);
         assert_eq!(parsed.namespace.as_deref(), Some("ceph"));

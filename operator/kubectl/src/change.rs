@@ -1,5 +1,4 @@
-//! Requests to the operator: an annotation with the time in it, which the operator carries out once and by its own
-//! rules.
+//! Requests to the operator. A request is a timestamped annotation, which the operator validates and executes once.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -18,7 +17,7 @@ use crate::cluster::Access;
 use crate::timeout::limited;
 
 const POLL: Duration = Duration::from_millis(500);
-/// How long the operator may take to notice a request.
+/// Timeout for the operator to pick up a request.
 const TAKEN_UP_WITHIN: Duration = Duration::from_secs(60);
 /// A running operator refreshes the status more often than this.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(90);
@@ -30,42 +29,42 @@ pub(crate) enum Wish {
 }
 
 /// Sends the request.
-pub(crate) async fn ask(access: &Access, wish: Wish, how: Ask) -> Result<Next> {
+pub(crate) async fn ask(access: &Access, kind: Wish, options: Ask) -> Result<Next> {
     let cluster = access.cluster().await?;
     let now = Moment::from(Timestamp::now());
-    let request = request(&cluster, &wish, now)?;
+    let request = request(&cluster, &kind, now)?;
     let doubts = doubts(&cluster, &request, now);
     let patch = json!({"metadata": {
         "resourceVersion": cluster.metadata.resource_version,
         "annotations": {label::REQUEST: request.to_string()},
     }});
-    let params = PatchParams { dry_run: how.dry_run, ..PatchParams::default() };
+    let params = PatchParams { dry_run: options.dry_run, ..PatchParams::default() };
     let patched = access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await;
-    patched.context("the request cannot be written: try again, or see whether you may patch MonClusters")?;
-    if how.dry_run {
-        println!("would ask: {request}");
+    patched.context("cannot write the request: retry, or check that you may patch MonClusters")?;
+    if options.dry_run {
+        println!("would request: {request}");
         for doubt in &doubts {
-            println!("would be refused: {doubt}");
+            println!("would be rejected: {doubt}");
         }
         return Ok(Next::Exit(if doubts.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
     }
-    println!("asked: {request}");
+    println!("requested: {request}");
     for doubt in &doubts {
         eprintln!("warning: {doubt}");
     }
-    match how.wait {
+    match options.wait {
         true => Ok(Next::FollowRequest(request)),
         false => {
-            println!("kubectl moncluster status -w -n {} -c {} shows it", access.namespace, access.name);
+            println!("follow it with: kubectl moncluster status -w -n {} -c {}", access.namespace, access.name);
             Ok(Next::Exit(ExitCode::SUCCESS))
         }
     }
 }
 
-/// The request, with a time later than that of the last one.
-fn request(cluster: &MonCluster, wish: &Wish, now: Moment) -> Result<Request> {
+/// Builds the request, with a timestamp later than that of the previous one.
+fn request(cluster: &MonCluster, kind: &Wish, now: Moment) -> Result<Request> {
     let status = cluster.status.clone().unwrap_or_default();
-    let verb = match wish {
+    let verb = match kind {
         Wish::StepDown => Verb::StepDown,
         Wish::Retry => Verb::Retry,
         Wish::Replace(name) => {
@@ -82,19 +81,19 @@ fn request(cluster: &MonCluster, wish: &Wish, now: Moment) -> Result<Request> {
     Ok(Request { verb, asked: last.map_or(now, |last| last.max(now)) })
 }
 
-/// Why the operator would refuse it now, as far as the status shows.
+/// Returns the reasons why the operator would reject the request now, as far as the status shows.
 fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
     let status = cluster.status.clone().unwrap_or_default();
     let mut doubts = stopped(cluster, now);
     if let Some(operation) = &status.operation {
-        doubts.push(format!("{} is under way: it is looked at afterwards", operation.summary));
+        doubts.push(format!("{} is in progress: the request is handled afterwards", operation.summary));
     }
     if !status.quorum.state.holds() {
         doubts.push("there is no quorum".into());
     }
     match &request.verb {
         Verb::StepDown if status.quorum.in_quorum.len() < 2 => {
-            doubts.push("there is nobody to hand over to".into());
+            doubts.push("no other member is in quorum to take over".into());
         }
         Verb::Replace(name) => {
             if status.member(name).is_none_or(|member| member.rank.is_none()) {
@@ -105,7 +104,7 @@ fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
                 doubts.push("another member is out of quorum and is healed first".into());
             }
             let advice = status.healing.no_spare_node.as_ref();
-            doubts.extend(advice.map(|advice| format!("there is no spare node for a newcomer: {advice}")));
+            doubts.extend(advice.map(|advice| format!("there is no spare node for a new member: {advice}")));
         }
         Verb::Retry if status.rollout.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Failed) => {
             doubts.push("the spec is not rolled back".into());
@@ -115,35 +114,35 @@ fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
     doubts
 }
 
-/// Why the operator would not act on this cluster at all.
+/// Returns the reasons why the operator would not act on this cluster at all.
 pub(crate) fn stopped(cluster: &MonCluster, now: Moment) -> Vec<String> {
     let observed = cluster.status.as_ref().and_then(|status| status.quorum.observed_time);
     let reasons = [
         (cluster.metadata.deletion_timestamp.is_some(), "the MonCluster is being deleted"),
-        (cluster.spec.paused, "it is paused: kubectl moncluster resume"),
+        (cluster.spec.paused, "the MonCluster is paused: run kubectl moncluster resume"),
         (cluster.spec.healing.mode != HealingMode::Automatic, "spec.healing.mode is not Automatic"),
         (
             observed.is_none_or(|at| now.since(at) >= OPERATOR_TIMEOUT),
-            "the operator does not update the status: see whether it runs",
+            "the operator does not update the status: check that it is running",
         ),
     ];
     reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text.to_owned()).collect()
 }
 
-/// Waits for the end of a request.
+/// Waits until a request has finished.
 pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCode> {
-    let asked = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let mut last = String::new();
     loop {
         let status = limited(access.cluster()).await?.status.unwrap_or_default();
-        let ours = status.request.as_ref().filter(|taken| taken.asked >= request.asked);
-        match ours.map(|taken| (taken.result, taken.message.clone())) {
+        let handled = status.request.as_ref().filter(|taken| taken.asked >= request.asked);
+        match handled.map(|taken| (taken.result, taken.message.clone())) {
             Some((RequestResult::Done, message)) => {
                 println!("done: {message}");
                 return Ok(ExitCode::SUCCESS);
             }
             Some((RequestResult::Refused, message)) => {
-                eprintln!("refused: {message}");
+                eprintln!("rejected: {message}");
                 return Ok(ExitCode::FAILURE);
             }
             Some((RequestResult::Accepted, _)) => {
@@ -155,8 +154,8 @@ pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCod
                     last = now;
                 }
             }
-            None if asked.elapsed() > TAKEN_UP_WITHIN => {
-                bail!("the operator has not taken it up: see whether it runs, and kubectl moncluster doctor")
+            None if started.elapsed() > TAKEN_UP_WITHIN => {
+                bail!("the operator has not picked up the request: check that it is running, and run kubectl moncluster doctor")
             }
             None => {}
         }
@@ -193,7 +192,7 @@ pub(crate) async fn hibernate(access: &Access, hibernate: bool, dry_run: bool) -
     Ok(())
 }
 
-/// Takes the operator's finalizer off.
+/// Removes the operator's finalizer.
 pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<()> {
     let cluster = access.cluster().await?;
     let patch = json!({"metadata": {
@@ -203,15 +202,15 @@ pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<()> {
     let params = PatchParams { dry_run, ..PatchParams::default() };
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
     let would = if dry_run { "would be " } else { "" };
-    println!("{}/{} {would}released: its volumes and keys stay", access.namespace, access.name);
+    println!("{}/{} {would}released: its volumes and keys are kept", access.namespace, access.name);
     Ok(())
 }
 
-/// The finalizers that are left.
+/// Returns the finalizers without the operator's. Fails if the deletion policy is `Delete`.
 fn released(cluster: &MonCluster) -> Result<Vec<String>> {
     if cluster.spec.deletion_policy == DeletionPolicy::Delete {
         bail!(
-            "its deletionPolicy is Delete, and the operator would delete its volumes first: let one run, or change the \
+            "its deletionPolicy is Delete, and the operator would delete its volumes first: start the operator, or change the \
              policy to Retain"
         );
     }
@@ -240,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn only_members_can_be_replaced_and_times_only_grow() {
+    fn only_members_can_be_replaced_and_timestamps_increase() {
         let mut cluster = cluster();
         let now = Moment::from_unix_seconds(1_800_000_000);
         let made = request(&cluster, &Wish::Replace("mon.b".into()), now).unwrap();
@@ -259,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_keeps_its_data_is_released() {
+    fn release_requires_the_retain_policy() {
         let mut cluster = cluster();
         cluster.metadata.finalizers = Some(vec!["other".into(), label::FINALIZER.into()]);
         assert_eq!(released(&cluster).unwrap(), ["other"]);
@@ -268,20 +267,20 @@ mod tests {
     }
 
     #[test]
-    fn doubts_are_what_the_operator_would_say() {
+    fn rejection_reasons_match_the_operator() {
         let mut cluster = cluster();
         let now = Moment::from_unix_seconds(1_800_000_000);
-        let wish = request(&cluster, &Wish::Replace("b".into()), now).unwrap();
-        assert!(doubts(&cluster, &wish, now).is_empty());
-        assert_eq!(doubts(&cluster, &wish, now.after(OPERATOR_TIMEOUT)).len(), 1);
+        let replace = request(&cluster, &Wish::Replace("b".into()), now).unwrap();
+        assert!(doubts(&cluster, &replace, now).is_empty());
+        assert_eq!(doubts(&cluster, &replace, now.after(OPERATOR_TIMEOUT)).len(), 1);
         assert_eq!(doubts(&cluster, &request(&cluster, &Wish::Retry, now).unwrap(), now).len(), 1);
         cluster.spec.paused = true;
         let status = cluster.status.as_mut().unwrap();
         status.quorum.state = QuorumState::AtRisk;
         status.quorum.in_quorum.pop();
-        assert_eq!(doubts(&cluster, &wish, now).len(), 2);
+        assert_eq!(doubts(&cluster, &replace, now).len(), 2);
         cluster.spec.healing.mode = HealingMode::ObserveOnly;
         cluster.status.as_mut().unwrap().healing.no_spare_node = Some("add a node".into());
-        assert_eq!(doubts(&cluster, &wish, now).len(), 4);
+        assert_eq!(doubts(&cluster, &replace, now).len(), 4);
     }
 }

@@ -15,14 +15,14 @@ use crate::args::Arguments;
 use crate::screen::{PodLine, Screen};
 use crate::timeout::MONITOR_TIMEOUT;
 
-/// Access to one MonCluster.
+/// API client for one MonCluster.
 pub(crate) struct Access {
     client: Client,
     pub(crate) namespace: String,
     pub(crate) name: String,
 }
 
-/// A client of the API server, and the namespace to use. No request is sent yet.
+/// Creates a client for the API server, and returns it with the namespace to use. No request is sent yet.
 pub(crate) async fn connect(arguments: &Arguments) -> Result<(Client, String)> {
     let options = KubeConfigOptions { context: arguments.context.clone(), ..KubeConfigOptions::default() };
     let config = match (&arguments.context, Kubeconfig::read()) {
@@ -31,7 +31,7 @@ pub(crate) async fn connect(arguments: &Arguments) -> Result<(Client, String)> {
         (Some(_), Err(error)) => return Err(error).context("the kubeconfig cannot be read"),
     };
     let namespace = arguments.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-    Ok((Client::try_from(config).context("there is no way to the API server")?, namespace))
+    Ok((Client::try_from(config).context("cannot create a client for the API server")?, namespace))
 }
 
 impl Access {
@@ -56,7 +56,7 @@ impl Access {
         found.with_context(|| format!("there is no MonCluster {}/{}", self.namespace, self.name))
     }
 
-    /// An object of the cluster's namespace.
+    /// Reads an object in the cluster's namespace.
     pub(crate) async fn object<K>(&self, name: &str) -> Result<Option<K>>
     where
         K: kube::Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>
@@ -68,12 +68,12 @@ impl Access {
         api.get_opt(name).await.with_context(|| format!("{} {name} cannot be read", K::kind(&())))
     }
 
-    /// Everything for one screen. Pods and budget are shown if they may be read.
+    /// Reads the data for the status screen. Pods and the PDB are omitted if they cannot be read.
     pub(crate) async fn screen(&self) -> Result<Screen> {
         let cluster = self.cluster().await?;
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let ours = ListParams::default().labels(&format!("{}={}", label::CLUSTER, self.name));
-        let pods = pods.list(&ours).await.map(|list| list.items).unwrap_or_default();
+        let selector = ListParams::default().labels(&format!("{}={}", label::CLUSTER, self.name));
+        let pods = pods.list(&selector).await.map(|list| list.items).unwrap_or_default();
         let budgets: Api<PodDisruptionBudget> = Api::namespaced(self.client.clone(), &self.namespace);
         let names = ObjectNames { cluster: &self.name };
         let budget = budgets.get_opt(&names.budget()).await.ok().flatten();
@@ -92,10 +92,10 @@ impl Access {
         })
     }
 
-    /// The answer of each monitor's `/readyz`, through the API server. This works without a quorum and without the
-    /// operator.
+    /// Returns each monitor's `/readyz` response, through the API server's proxy. This needs neither a quorum nor
+    /// the operator.
     pub(crate) async fn readiness(&self, screen: &Screen) -> BTreeMap<String, String> {
-        let ask = async |pod: &PodLine| {
+        let probe = async |pod: &PodLine| {
             let path = format!(
                 "/api/v1/namespaces/{}/pods/https:{}:{}/proxy/readyz?verbose",
                 self.namespace, pod.name, pod.admin_port?
@@ -105,11 +105,11 @@ impl Access {
                 Ok(Ok(_)) => "ready".into(),
                 Ok(Err(kube::Error::Api(status))) => status.message.lines().collect::<Vec<_>>().join("; "),
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("nothing within {} s", MONITOR_TIMEOUT.as_secs()),
+                Err(_) => format!("no response within {} s", MONITOR_TIMEOUT.as_secs()),
             };
             Some((pod.member.clone(), text))
         };
-        futures::future::join_all(screen.pods.iter().map(ask)).await.into_iter().flatten().collect()
+        futures::future::join_all(screen.pods.iter().map(probe)).await.into_iter().flatten().collect()
     }
 }
 
@@ -119,7 +119,7 @@ async fn only_one(client: &Client, namespace: &str) -> Result<String> {
     let names: Vec<_> = list.items.into_iter().filter_map(|cluster| cluster.metadata.name).collect();
     match &names[..] {
         [name] => Ok(name.clone()),
-        [] => bail!("there is no MonCluster in namespace {namespace}: give another with -n"),
+        [] => bail!("there is no MonCluster in namespace {namespace}: select another namespace with -n"),
         several => bail!("there are several MonClusters, choose one with -c: {}", several.join(", ")),
     }
 }

@@ -1,4 +1,4 @@
-//! `kubectl moncluster doctor`: what is wrong, and what to do.
+//! `kubectl moncluster doctor`: diagnoses problems and suggests fixes.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use moncluster_api::{CauseOfOutage, QuorumState};
 use crate::render::alerts;
 use crate::screen::Screen;
 
-/// One result.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) grade: Grade,
     pub(crate) what: String,
-    /// What to do; empty if nothing.
+    /// The suggested fix; empty if there is none.
     pub(crate) advice: String,
 }
 
@@ -23,8 +23,8 @@ pub(crate) enum Grade {
     Bad,
 }
 
-/// Checks everything. `said` has each monitor's answer about its readiness, by name.
-pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<Finding> {
+/// Runs all checks. `readiness` holds each monitor's `/readyz` response, by name.
+pub(crate) fn examine(screen: &Screen, readiness: &BTreeMap<String, String>) -> Vec<Finding> {
     if let Some(since) = screen.status.hibernated_since {
         let what = format!("hibernated for {}", screen.ago(since));
         let advice = "kubectl moncluster wake starts the monitors".into();
@@ -34,7 +34,7 @@ pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<F
     findings.extend(screen.status.members.iter().filter_map(|member| {
         let cause = member.out_cause?;
         let name = &member.name;
-        let own = said.get(name.as_str()).map_or_else(String::new, |text| format!("; it says: {text}"));
+        let own = readiness.get(name.as_str()).map_or_else(String::new, |text| format!("; it reports: {text}"));
         Some(Finding {
             grade: Grade::Look,
             what: format!("mon.{name} is out of quorum: {cause}{own}"),
@@ -45,14 +45,14 @@ pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<F
         findings.push(Finding {
             grade: Grade::Look,
             what: format!("{} is past its deadline: {}", operation.summary, operation.message),
-            advice: "see what it waits for: the pods of the members it names, and the operator's log".into(),
+            advice: "check the pods of the members that it names, and the operator's log".into(),
         });
     }
-    let told = ["the operator has said", "Available", "Degraded", "FaultTolerant", "UpToDate"];
-    for alert in alerts(screen).into_iter().filter(|alert| !told.iter().any(|told| alert.starts_with(told))) {
+    let covered = ["the operator has not", "Available", "Degraded", "FaultTolerant", "UpToDate"];
+    for alert in alerts(screen).into_iter().filter(|alert| !covered.iter().any(|it| alert.starts_with(it))) {
         findings.push(Finding { grade: Grade::Look, what: alert, advice: String::new() });
     }
-    // Other reasons for not being ready are findings of their own.
+    // The other reasons for Ready=False have their own findings.
     let unready = ["RolledBack", "InvalidSpec", "KeyLost", "ReferenceUnusable", "ExternalMemberMissing"];
     if let Some(ready) = screen.status.condition("Ready").filter(|it| unready.contains(&it.reason.as_str())) {
         let what = format!("Ready {}: {}, {}", ready.status, ready.reason, ready.message);
@@ -61,7 +61,7 @@ pub(crate) fn examine(screen: &Screen, said: &BTreeMap<String, String>) -> Vec<F
     if screen.disruptions_allowed.is_none() && screen.replicas >= 3 {
         findings.push(Finding {
             grade: Grade::Look,
-            what: "there is no PodDisruptionBudget: a drain may take several members at once".into(),
+            what: "there is no PodDisruptionBudget: a drain may evict several members at once".into(),
             advice: "set spec.disruption.pdb to Auto".into(),
         });
     }
@@ -73,22 +73,22 @@ fn quorum(screen: &Screen) -> Finding {
     let what = format!("quorum {}: {}", quorum.state, quorum.summary);
     let (grade, advice) = match quorum.state {
         QuorumState::Full if quorum.fault_tolerance == 0 && screen.replicas >= 3 => {
-            (Grade::Look, "too few monitors vote yet: see what the operator waits for")
+            (Grade::Look, "too few monitors vote yet: check what the operator is waiting for")
         }
         QuorumState::Full => (Grade::Good, ""),
         QuorumState::Degraded => (Grade::Look, "the operator heals what it can: see the members below"),
         QuorumState::AtRisk => {
-            (Grade::Bad, "one more failure ends the quorum: leave the other members alone")
+            (Grade::Bad, "one more failure loses the quorum: do not disrupt the other members")
         }
         QuorumState::Lost => (
             Grade::Bad,
             "bring back nodes or volumes of members; if they are gone: kubectl moncluster recover",
         ),
         QuorumState::Unknown if !screen.status.bootstrapped => {
-            (Grade::Look, "the first monitor is being made: see the operation and its pod")
+            (Grade::Look, "the first monitor is being created: check the operation and its pod")
         }
         QuorumState::Unknown => {
-            (Grade::Bad, "too few monitors answer the operator: see pods, nodes and network policies")
+            (Grade::Bad, "too few monitors answer the operator: check pods, nodes and network policies")
         }
     };
     Finding { grade, what, advice: advice.into() }
@@ -97,16 +97,16 @@ fn quorum(screen: &Screen) -> Finding {
 fn operator(screen: &Screen) -> Finding {
     match screen.status.quorum.observed_time {
         Some(at) if screen.now.since(at).as_secs() < 90 => {
-            Finding { grade: Grade::Good, what: "the operator looks after it".into(), advice: String::new() }
+            Finding { grade: Grade::Good, what: "the operator is updating the status".into(), advice: String::new() }
         }
         Some(at) => Finding {
             grade: Grade::Bad,
-            what: format!("the operator has said nothing for {}", screen.ago(at)),
-            advice: "see its Deployment: the monitors go on without it, and nothing is healed".into(),
+            what: format!("the operator has not updated the status for {}", screen.ago(at)),
+            advice: "check its Deployment: the monitors keep running without it, but nothing is healed".into(),
         },
         None => Finding {
             grade: Grade::Bad,
-            what: "the operator has never looked at it".into(),
+            what: "the operator has never reconciled this MonCluster".into(),
             advice: "is it installed, and does it watch this namespace?".into(),
         },
     }
@@ -115,25 +115,25 @@ fn operator(screen: &Screen) -> Finding {
 const fn advice(cause: CauseOfOutage) -> &'static str {
     match cause {
         CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt | CauseOfOutage::AddressLost => {
-            "it is replaced at once, given a spare node"
+            "it is replaced immediately if there is a spare node"
         }
         CauseOfOutage::NodeDeleted | CauseOfOutage::OutOfService => {
-            "it is replaced at once, given a spare node"
+            "it is replaced immediately if there is a spare node"
         }
         CauseOfOutage::NodeUnreachable => {
             "bring the node back; or delete it, or taint it node.kubernetes.io/out-of-service, to replace it now"
         }
         CauseOfOutage::PodFailing => "see kubectl describe and kubectl logs of its pod",
         CauseOfOutage::Drained => "uncordon the node; or kubectl moncluster replace",
-        CauseOfOutage::Partitioned => "see the network of its node",
-        CauseOfOutage::SyncStalled => "see its log: it copies a store and gets no further",
-        CauseOfOutage::Synchronizing => "wait: it copies a store",
-        CauseOfOutage::Electing => "wait; if it lasts, see the network between it and the others",
+        CauseOfOutage::Partitioned => "check the network of its node",
+        CauseOfOutage::SyncStalled => "check its log: the store sync makes no progress",
+        CauseOfOutage::Synchronizing => "wait: the store sync is in progress",
+        CauseOfOutage::Electing => "wait; if this persists, check the network between it and the others",
         CauseOfOutage::Foreign => "its volume belongs to another cluster: see docs/guides/runbook.md",
     }
 }
 
-/// Text for people.
+/// Formats the findings as text.
 pub(crate) fn report(findings: &[Finding]) -> String {
     let mut text = String::new();
     for Finding { grade, what, advice } in findings {
@@ -150,7 +150,7 @@ pub(crate) fn report(findings: &[Finding]) -> String {
     text
 }
 
-/// Exit code 0, 2 or 3; 1 means that the check itself failed.
+/// Returns exit code 0, 2 or 3. Code 1 means that the check itself failed.
 pub(crate) fn exit_code(findings: &[Finding]) -> u8 {
     match findings.iter().map(|finding| finding.grade).max() {
         None | Some(Grade::Good) => 0,
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn exit_codes_tell_how_bad_it_is() {
+    fn exit_code_reflects_severity() {
         for (name, code) in [("full", 0), ("replacing", 2), ("lost", 3), ("new", 2)] {
             let findings = examine(&screen(name), &BTreeMap::new());
             assert_eq!(exit_code(&findings), code, "{name}: {findings:#?}");
@@ -177,17 +177,17 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_operator_is_bad_whatever_the_quorum_was() {
+    fn stale_status_is_critical_even_with_full_quorum() {
         let mut screen = screen("full");
         screen.now = screen.now.after(std::time::Duration::from_secs(600));
         let findings = examine(&screen, &BTreeMap::new());
         assert_eq!(exit_code(&findings), 3);
-        assert!(report(&findings).contains("said nothing for 10m"));
+        assert!(report(&findings).contains("not updated the status for 10m"));
     }
 
     #[test]
-    fn what_a_monitor_says_itself_is_passed_on() {
-        let said = BTreeMap::from([("b".to_owned(), "electing, not in quorum".to_owned())]);
-        assert!(report(&examine(&screen("replacing"), &said)).contains("it says: electing, not in quorum"));
+    fn readiness_response_is_reported() {
+        let readiness = BTreeMap::from([("b".to_owned(), "electing, not in quorum".to_owned())]);
+        assert!(report(&examine(&screen("replacing"), &readiness)).contains("it reports: electing, not in quorum"));
     }
 }

@@ -1,7 +1,7 @@
-//! Manifests for Rook and ceph-csi, under the names that they look for.
+//! Exports manifests for Rook and ceph-csi, under the names that they expect.
 //!
-//! They are copies, because Rook changes both objects, so the operator must not own them. After members were replaced,
-//! Rook asks the monitors itself; for ceph-csi the manifests must be exported again.
+//! The manifests are copies: Rook modifies both objects, so the operator must not own them. After a member is
+//! replaced, Rook updates its endpoints from the monitors; for ceph-csi the manifests must be exported again.
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
@@ -19,10 +19,10 @@ pub(crate) enum Consumer {
     Csi,
 }
 
-/// The manifests as YAML, for a namespace.
+/// Returns the manifests for a namespace as YAML.
 pub(crate) async fn export(access: &Access, consumer: Consumer, namespace: &str) -> Result<String> {
     let names = ObjectNames { cluster: &access.name };
-    let missing = "it is there once the first monitor leads: kubectl moncluster status";
+    let missing = "the client ConfigMap and Secret exist only once the first monitor leads: see kubectl moncluster status";
     let config: ConfigMap = access.object(&names.client_config()).await?.context(missing)?;
     let secret: Secret = access.object(&names.client_keyring()).await?.context(missing)?;
     let documents = manifests(consumer, namespace, &config, &secret)?;
@@ -69,7 +69,7 @@ fn manifests(consumer: Consumer, namespace: &str, config: &ConfigMap, secret: &S
 }
 
 fn old(key: &str) -> String {
-    format!("the cluster's objects have no {key}: an older operator made them, upgrade it")
+    format!("the cluster's objects have no {key}: an older operator created them, upgrade it")
 }
 
 #[cfg(test)]
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_finds_its_names() {
+    fn manifests_have_the_expected_names() {
         let config = json!({"data": {
             "data": "a=10.0.0.1:3300", "mapping": "{}", "maxMonId": "0", "csi-cluster-config-json": "[]",
             "config.json": "[1]", "ceph.conf": "[global]\n",
@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(named(Consumer::Rook), ["rook-ceph-mon", "rook-ceph-mon-endpoints"]);
         assert_eq!(named(Consumer::Csi), ["ceph-csi-config", "ceph-config", "ceph-csi"]);
         let rook = manifests(Consumer::Rook, "target", &config, &secret).unwrap();
-        assert_eq!(rook[0]["data"]["ceph-secret"], "cw==", "as the Secret has it");
+        assert_eq!(rook[0]["data"]["ceph-secret"], "cw==", "copied from the Secret");
         let bare = Secret::default();
         assert!(
             manifests(Consumer::Csi, "target", &config, &bare).unwrap_err().to_string().contains("upgrade")

@@ -1,4 +1,4 @@
-//! The kubectl plugin: shows a quorum on one screen, and makes the few changes that are left to people.
+//! The kubectl plugin: shows the state of a quorum, and submits the changes that need an administrator.
 //!
 //! It reads the MonCluster and its pods from the API server, so it works without a quorum. Changes are requests to the
 //! operator: the plugin never changes the members itself.
@@ -27,7 +27,7 @@ use crate::cluster::Access;
 use crate::screen::Screen;
 use crate::timeout::limited;
 
-/// Refreshes the screen even without changes, for ages and lost watches.
+/// Redraw interval of `--watch`. Redrawing without a change keeps ages current and needs no watch.
 const REDRAW: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// What is left to do once a command has answered.
+/// The remaining work after a command's initial requests.
 enum Next {
     Exit(ExitCode),
     Watch(Output),
@@ -61,7 +61,7 @@ enum Next {
 }
 
 async fn run(arguments: Arguments) -> Result<ExitCode> {
-    // Outside of the time limit: a credential plugin may wait for the user to log in.
+    // Not under the timeout: a credential plugin may wait for the user to log in.
     let (client, namespace) = cluster::connect(&arguments).await?;
     let (access, next) = limited(async {
         let access = Access::new(client, namespace, arguments.cluster).await?;
@@ -96,8 +96,8 @@ async fn answer(access: &Access, command: Command) -> Result<Next> {
         }
         Command::Doctor => {
             let screen = access.screen().await?;
-            let said = access.readiness(&screen).await;
-            let findings = doctor::examine(&screen, &said);
+            let readiness = access.readiness(&screen).await;
+            let findings = doctor::examine(&screen, &readiness);
             print!("{}", doctor::report(&findings));
             return Ok(Next::Exit(ExitCode::from(doctor::exit_code(&findings))));
         }
@@ -134,15 +134,15 @@ async fn watch(access: &Access, output: Output) -> Result<ExitCode> {
         let text = match limited(access.screen()).await {
             Ok(screen) => show(&screen)?,
             // During an outage the last screen must stay visible.
-            Err(error) => format!("{} {error:#}; trying again\n", Timestamp::now().strftime("%H:%M:%S")),
+            Err(error) => format!("{} {error:#}; retrying\n", Timestamp::now().strftime("%H:%M:%S")),
         };
         if text != last {
             let mut out = std::io::stdout().lock();
             if output == Output::Text && out.is_terminal() {
-                // Home, text, clear what is below: no flicker.
+                // Moves the cursor home, writes, and clears the rest, which avoids flicker.
                 write!(out, "\x1b[H{}\x1b[J", text.replace('\n', "\x1b[K\n"))?;
             } else {
-                // One screen after the other, an empty line between.
+                // Appends each screen, separated by an empty line.
                 let gap = if output == Output::Text && !last.is_empty() { "\n" } else { "" };
                 write!(out, "{gap}{text}")?;
             }

@@ -1,5 +1,5 @@
-//! `kubectl moncluster recover`: if a majority is lost for good, shows which members could continue, and requests it
-//! with a MonRecovery.
+//! `kubectl moncluster recover`: after a majority is permanently lost, lists the surviving members and creates a
+//! MonRecovery.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -17,11 +17,11 @@ use crate::timeout::limited;
 use crate::{Next, change};
 
 const POLL: Duration = Duration::from_millis(500);
-/// The operator observes every cluster more often than this.
+/// Timeout for the operator to pick up the MonRecovery. It observes every cluster more often than this.
 const TAKEN_UP_WITHIN: Duration = Duration::from_secs(90);
 
-/// If nothing is confirmed, it changes nothing.
-pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: bool, how: Ask) -> Result<Next> {
+/// Creates a MonRecovery. Without `lost` or `new_addresses`, only prints the recovery options.
+pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: bool, options: Ask) -> Result<Next> {
     let cluster = access.cluster().await?;
     if lost.is_empty() && !new_addresses {
         print!("{}", prospects(&cluster));
@@ -29,11 +29,11 @@ pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: boo
     }
     let name = format!("{}-{}", access.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
     let recovery = MonRecovery::new(&name, confirmed(&cluster, &access.name, lost, new_addresses)?);
-    let params = PostParams { dry_run: how.dry_run, ..PostParams::default() };
-    let made = access.recoveries().create(&params, &recovery).await;
-    made.context("the MonRecovery cannot be made: is its definition installed, and may you make one?")?;
-    if how.dry_run {
-        println!("monrecovery/{name} would be made");
+    let params = PostParams { dry_run: options.dry_run, ..PostParams::default() };
+    let created = access.recoveries().create(&params, &recovery).await;
+    created.context("cannot create the MonRecovery: check that its CRD is installed and that you may create one")?;
+    if options.dry_run {
+        println!("monrecovery/{name} would be created");
         let mut doubts = change::stopped(&cluster, Timestamp::now().into());
         if cluster.status.as_ref().is_some_and(|status| status.quorum.state.holds()) {
             doubts.push("there is a quorum".into());
@@ -43,17 +43,17 @@ pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: boo
         }
         return Ok(Next::Exit(if doubts.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
     }
-    println!("monrecovery/{name} made");
-    match how.wait {
+    println!("monrecovery/{name} created");
+    match options.wait {
         true => Ok(Next::FollowRecovery(name)),
         false => {
-            println!("kubectl get monrecovery -n {} {name} -w shows it", access.namespace);
+            println!("follow it with: kubectl get monrecovery -n {} {name} -w", access.namespace);
             Ok(Next::Exit(ExitCode::SUCCESS))
         }
     }
 }
 
-/// Parses the named members.
+/// Builds the MonRecovery's spec. Fails if a name is not a member.
 fn confirmed(
     cluster: &MonCluster,
     name: &str,
@@ -76,11 +76,11 @@ fn confirmed(
     Ok(MonRecoverySpec { cluster: name.into(), lost, new_addresses })
 }
 
-/// What people should know before they decide.
+/// Describes the members' state and the recovery options for the administrator.
 fn prospects(cluster: &MonCluster) -> String {
     let status = cluster.status.clone().unwrap_or_default();
     if status.quorum.state.holds() {
-        return format!("there is a quorum ({}): nothing is to be recovered\n", status.quorum.summary);
+        return format!("there is a quorum ({}): nothing to recover\n", status.quorum.summary);
     }
     let mut text = format!("quorum {}: {}\n", status.quorum.state, status.quorum.summary);
     let (mut out, mut left) = (Vec::new(), Vec::new());
@@ -91,7 +91,7 @@ fn prospects(cluster: &MonCluster) -> String {
         match member.state {
             MemberState::Unreachable => {
                 text.push_str(&format!(
-                    "  mon.{name} does not answer{cause}; it was seen to have {newest} values\n"
+                    "  mon.{name} does not answer{cause}; its last observed Paxos version is {newest}\n"
                 ));
                 out.push(name.to_string());
             }
@@ -101,24 +101,24 @@ fn prospects(cluster: &MonCluster) -> String {
             | MemberState::Probing
             | MemberState::Synchronizing
             | MemberState::Learner => {
-                text.push_str(&format!("  mon.{name} answers, and has {newest} values\n"));
+                text.push_str(&format!("  mon.{name} answers, and is at Paxos version {newest}\n"));
                 left.push(format!("mon.{name}"));
             }
         }
     }
     if left.is_empty() || out.is_empty() {
         text.push_str(
-            "Nobody can be told apart now: bring back nodes and volumes, and see kubectl moncluster doctor\n",
+            "Cannot distinguish lost from surviving members: restore nodes and volumes, and run kubectl moncluster doctor\n",
         );
         return text;
     }
     for name in &cluster.spec.external_members {
-        text.push_str(&format!("  mon.{name} is external: a recovery must give it up, too\n"));
+        text.push_str(&format!("  mon.{name} is external: a recovery must list it as lost, too\n"));
         out.push(name.to_string());
     }
     text.push_str(&format!(
-        "Bring back as many as you can: then nothing is lost. Only if {} are gone for good, and never run again, {} can go on \
-         with what is left:\n  kubectl moncluster recover --lost {} --wait\n",
+        "Restore as many members as you can: then no data is lost. Only if {} are permanently lost and never run again, {} can continue \
+         with the remaining data:\n  kubectl moncluster recover --lost {} --wait\n",
         out.iter().map(|name| format!("mon.{name}")).collect::<Vec<_>>().join(", "),
         left.join(", "),
         out.join(",")
@@ -126,9 +126,9 @@ fn prospects(cluster: &MonCluster) -> String {
     text
 }
 
-/// Waits for the end of a recovery.
+/// Waits until a recovery has finished.
 pub(crate) async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
-    let asked = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let mut last = None;
     loop {
         let found = limited(async { Ok(access.recoveries().get_opt(name).await?) }).await?;
@@ -141,8 +141,8 @@ pub(crate) async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
         match recovery.status.as_ref().map(|status| status.phase) {
             Some(RecoveryPhase::Succeeded) => return Ok(ExitCode::SUCCESS),
             Some(RecoveryPhase::Failed) => return Ok(ExitCode::FAILURE),
-            None if asked.elapsed() > TAKEN_UP_WITHIN => {
-                bail!("the operator has not taken it up: see whether it runs, and kubectl moncluster doctor")
+            None if started.elapsed() > TAKEN_UP_WITHIN => {
+                bail!("the operator has not picked up the MonRecovery: check that it is running, and run kubectl moncluster doctor")
             }
             Some(RecoveryPhase::Waiting | RecoveryPhase::Running) | None => {}
         }
@@ -174,16 +174,16 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_confirmed_by_guessing() {
+    fn options_list_survivors_and_the_command() {
         let mut cluster = cluster();
-        let said = prospects(&cluster);
-        assert!(said.contains("mon.a can go on") && said.contains("--lost b,c"), "{said}");
+        let text = prospects(&cluster);
+        assert!(text.contains("mon.a can continue") && text.contains("--lost b,c"), "{text}");
         cluster.status.as_mut().unwrap().quorum.state = QuorumState::Degraded;
-        assert!(prospects(&cluster).contains("nothing is to be recovered"));
+        assert!(prospects(&cluster).contains("nothing to recover"));
     }
 
     #[test]
-    fn only_members_are_lost() {
+    fn only_members_can_be_named_as_lost() {
         let made = confirmed(&cluster(), "sample", &["mon.b".into(), "c".into()], false).unwrap();
         assert_eq!((made.cluster.as_str(), made.lost.len()), ("sample", 2));
         assert!(

@@ -6,7 +6,7 @@ mod status;
 pub(crate) use self::members::members;
 pub(crate) use self::status::{alerts, status};
 
-/// A table as kubectl has them: columns as wide as they must be, two blanks between them.
+/// A kubectl-style table: columns fit their content and are separated by two spaces.
 struct Table(Vec<Vec<String>>);
 
 impl Table {
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
     use crate::screen::Screen;
 
-    /// `testdata/NAME.json` as `testdata/NAME.txt` has it; with `BLESS=1` the text is written.
+    /// Checks that `testdata/NAME.json` renders as `testdata/NAME.txt`. `BLESS=1` rewrites the text file.
     fn golden(name: &str) {
         let folder = format!("{}/testdata", env!("CARGO_MANIFEST_DIR"));
         let input = std::fs::read_to_string(format!("{folder}/{name}.json")).unwrap();
@@ -49,7 +49,7 @@ mod tests {
             std::fs::write(&path, &made).unwrap();
         }
         let wanted = std::fs::read_to_string(&path).unwrap_or_default();
-        assert_eq!(made, wanted, "{path} differs: run the test with BLESS=1 if that is meant");
+        assert_eq!(made, wanted, "{path} differs: run the test with BLESS=1 if that is intended");
     }
 
     #[test]

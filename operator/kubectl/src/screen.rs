@@ -1,4 +1,4 @@
-//! The data of one screen.
+//! The data shown on the status screen.
 
 use k8s_openapi::api::core::v1::Pod;
 use moncluster_api::{Moment, MonClusterStatus, label};
@@ -14,7 +14,7 @@ pub(crate) struct Screen {
     #[serde(default)]
     pub(crate) paused: bool,
     pub(crate) status: MonClusterStatus,
-    /// Disruptions that the PodDisruptionBudget allows now; none without a budget.
+    /// Disruptions that the PodDisruptionBudget allows now; `None` without a PDB.
     #[serde(default)]
     pub(crate) disruptions_allowed: Option<u32>,
     #[serde(default)]
@@ -52,7 +52,7 @@ impl PodLine {
 }
 
 impl Screen {
-    /// How long ago something was, in the largest unit that says enough.
+    /// Formats the time since `then`, in the largest unit that is precise enough.
     pub(crate) fn ago(&self, then: Moment) -> String {
         length(self.now.since(then).as_secs())
     }

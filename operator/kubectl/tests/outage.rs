@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-/// The answer to a request for a path; none leaves the request open.
+/// Returns the response for a path. `None` leaves the request unanswered.
 type Answers = fn(&str) -> Option<Value>;
 
 fn serve(stream: &TcpStream, answers: Answers) {
@@ -19,11 +19,11 @@ fn serve(stream: &TcpStream, answers: Answers) {
         let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}", body.len());
         write!(&mut &*stream, "{head}\r\n\r\n{body}").unwrap();
     }
-    // Until the client closes the connection.
+    // Waits until the client closes the connection.
     lines.for_each(drop);
 }
 
-/// Runs the plugin, which must end within 10 s.
+/// Runs the plugin, which must exit within 10 s.
 fn plugin(answers: Answers, arguments: &str) -> Output {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -78,14 +78,14 @@ fn degraded(path: &str) -> Option<Value> {
 #[test]
 fn doctor_does_not_wait_for_monitors_that_are_down() {
     let output = plugin(degraded, "doctor -c sample");
-    assert!(String::from_utf8_lossy(&output.stdout).contains("nothing within 3 s"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("no response within 3 s"), "{output:?}");
 }
 
 #[test]
 fn a_dry_run_fails_without_a_spare_node() {
     let output = plugin(degraded, "replace b --dry-run -c sample");
     assert!(
-        String::from_utf8_lossy(&output.stdout).contains("refused: there is no spare node"),
+        String::from_utf8_lossy(&output.stdout).contains("rejected: there is no spare node"),
         "{output:?}"
     );
     assert_eq!(output.status.code(), Some(1));

@@ -1,11 +1,11 @@
-//! Members as tables.
+//! Renders the member tables.
 
 use moncluster_api::MemberStatus;
 
 use super::Table;
 use crate::screen::Screen;
 
-/// What fits beside everything else.
+/// Renders the short table for the status screen.
 pub(super) fn short(screen: &Screen) -> String {
     let mut table = Table::new(&["MEMBER", "STATE", "QUORUM", "NODE", "POD", "VERSION"]);
     for member in &screen.status.members {
@@ -21,7 +21,7 @@ pub(super) fn short(screen: &Screen) -> String {
     table.text()
 }
 
-/// Everything that is known.
+/// Renders the full table.
 pub(crate) fn members(screen: &Screen) -> String {
     let header = [
         "MEMBER", "RANK", "STATE", "QUORUM", "ADDRESS", "NODE", "DOMAIN", "POD", "VOLUME", "PAXOS", "STORE",

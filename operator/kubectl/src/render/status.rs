@@ -1,11 +1,11 @@
-//! The one screen.
+//! Renders the status screen.
 
 use moncluster_api::{ConditionStatus, OperationResult};
 
 use super::members::short;
 use crate::screen::Screen;
 
-/// Quorum, operation, budget, alerts, members, what was done last.
+/// Renders the quorum, operation, PDB, alerts, members and recent operations.
 pub(crate) fn status(screen: &Screen) -> String {
     let status = &screen.status;
     let quorum = &status.quorum;
@@ -13,7 +13,7 @@ pub(crate) fn status(screen: &Screen) -> String {
     let ready = status.condition("Ready");
     let ready = match ready {
         Some(ready) => format!("Ready {} ({})", ready.status, ready.reason),
-        None => "not looked at yet".into(),
+        None => "not reconciled yet".into(),
     };
     let mut line = |name: &str, value: String| {
         text.push_str(format!("{name:<10} {value}").trim_end());
@@ -45,13 +45,13 @@ pub(crate) fn status(screen: &Screen) -> String {
         Some(operation) => {
             let age = screen.ago(operation.started_time);
             let left = match operation.deadline_time > screen.now {
-                true => format!("given up in {}", screen.until(operation.deadline_time)),
+                true => format!("times out in {}", screen.until(operation.deadline_time)),
                 false => "past its deadline".into(),
             };
             line("Operation", format!("{} for {age}, {left} ({})", operation.summary, operation.reason));
             line("", operation.message.clone());
             if let Some(why) = &operation.abort {
-                line("", format!("being taken back: {why}"));
+                line("", format!("aborting: {why}"));
             }
         }
     }
@@ -73,7 +73,7 @@ pub(crate) fn status(screen: &Screen) -> String {
             .candidates
             .iter()
             .map(|one| {
-                let answers = if one.reachable { "answers" } else { "silent" };
+                let answers = if one.reachable { "reachable" } else { "unreachable" };
                 format!("mon.{} at version {} ({answers})", one.name, one.last_committed)
             })
             .collect();
@@ -88,7 +88,7 @@ pub(crate) fn status(screen: &Screen) -> String {
         let heading = if index == 0 { "\nDone" } else { "" };
         let mark = match done.result {
             OperationResult::Succeeded => "",
-            OperationResult::Aborted => "given up: ",
+            OperationResult::Aborted => "aborted: ",
         };
         let ended = done.started_time.after(std::time::Duration::from_secs(done.duration_seconds));
         text.push_str(&format!(
@@ -103,12 +103,12 @@ pub(crate) fn status(screen: &Screen) -> String {
     text
 }
 
-/// What somebody should know: conditions that are not as they should be, and that nobody looks.
+/// Returns the alerts: unhealthy conditions, a paused cluster, and a status that the operator no longer updates.
 pub(crate) fn alerts(screen: &Screen) -> Vec<String> {
     let mut alerts = Vec::new();
     let silent = screen.status.quorum.observed_time.filter(|at| screen.now.since(*at).as_secs() >= 90);
     if let Some(at) = silent {
-        alerts.push(format!("the operator has said nothing for {}: is it running?", screen.ago(at)));
+        alerts.push(format!("the operator has not updated the status for {}: is it running?", screen.ago(at)));
     }
     if screen.paused {
         alerts.push("paused: nothing is healed or changed".into());
@@ -116,7 +116,7 @@ pub(crate) fn alerts(screen: &Screen) -> Vec<String> {
     for condition in &screen.status.conditions {
         let good = match condition.kind.as_str() {
             "Progressing" if condition.reason == "UpdateStalled" => ConditionStatus::True,
-            // Both are said elsewhere on the screen.
+            // Both are shown elsewhere on the screen.
             "Progressing" | "Ready" => continue,
             "Healing" if condition.reason == "Paused" => continue,
             "Degraded" => ConditionStatus::False,
