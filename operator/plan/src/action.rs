@@ -1,6 +1,6 @@
-//! Actions for the controller. An action says everything: the controller makes no choice of its own.
+//! Actions for the controller. An action is fully specified: the controller makes no decisions.
 //!
-//! `controller/build` makes the objects from the validated spec and the fields of the action.
+//! `controller/build` builds the objects from the validated spec and the fields of the action.
 //! [`moncluster_api::ObjectNames`] has their names.
 
 use std::collections::BTreeMap;
@@ -16,101 +16,101 @@ pub enum Action {
     AddFinalizer,
     /// Remove the finalizer: the MonCluster is deleted, with everything that it owns.
     RemoveFinalizer,
-    /// Apply an object of the cluster as a whole. Of existing Secrets with keys (`MonKeyring`, `Token`) only the labels
-    /// are changed.
+    /// Apply a cluster-wide support object. For an existing key Secret (`MonKeyring`, `Token`), only the labels are
+    /// changed.
     ApplySupport { kind: SupportKind },
-    /// Delete such an object: with the MonCluster, or because the spec no longer wants it.
+    /// Delete a support object, with the MonCluster or because the spec no longer needs it.
     DeleteSupport { kind: SupportKind },
     /// Apply a member's Service.
     ApplyService {
         member: MemberName,
-        /// The IP that it must get; none for a new member, which takes any.
+        /// The required IP; `None` for a new member, which accepts any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ip: Option<String>,
-        /// What gives it an IP that is reached from outside.
+        /// Type of external exposure, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         expose: Option<ExposeType>,
-        /// Whether it leads nowhere.
+        /// Whether the Service selects no pod.
         #[serde(default)]
         fenced: bool,
     },
     /// Delete a member's Service.
     DeleteService {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
-    /// Create a member's claim, with the other fields as annotations. If one of its name exists, that is an error.
+    /// Create a member's PVC, with the other fields as annotations. Fails if the name is taken.
     CreateClaim {
         member: MemberName,
-        /// The cluster's id.
+        /// The cluster's fsid.
         fsid: String,
         /// The member's address, `IP:PORT`.
         address: String,
-        /// What gave it the address, if that is reached from outside.
+        /// Type of external exposure of the address, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         expose: Option<ExposeType>,
     },
-    /// Remove a label from a claim that lets a GitOps tool prune it.
+    /// Remove the label that lets a GitOps tool prune a PVC.
     ProtectClaim {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
-    /// Enlarge a claim.
+    /// Expand a PVC.
     ResizeClaim {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
         bytes: u64,
     },
-    /// Mark a claim as the volume of a replaced or removed member.
+    /// Mark a PVC as belonging to a replaced or removed member.
     RetireClaim {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
-        /// When it may be deleted.
+        /// Time after which the PVC may be deleted.
         until: Moment,
     },
-    /// Write a member's new address to its claim.
+    /// Write a member's new address to its PVC.
     ReaddressClaim {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
         /// The address, `IP:PORT`.
         address: String,
-        /// What gave it the address, if that is reached from outside.
+        /// Type of external exposure of the address, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         expose: Option<ExposeType>,
     },
     DeleteClaim {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
-    /// Apply a member's StatefulSet with one replica, its update strategy OnDelete.
+    /// Apply a member's StatefulSet, with one replica and the OnDelete update strategy.
     ApplyStatefulSet {
         member: MemberName,
-        /// What its pods are.
+        /// The role of its pods.
         role: Role,
-        /// The cluster's id.
+        /// The cluster's fsid.
         fsid: String,
         /// The member's address, `IP:PORT`.
         address: String,
     },
-    /// Let a member's next pods change its store instead of running the monitor: all but the survivors leave the
-    /// monmap, and those who moved get their new addresses. This can be repeated.
+    /// Make a member's next pods edit the monmap in its store instead of running the monitor. They remove all but
+    /// the survivors and set the new addresses. This is idempotent.
     ShrinkMonmap {
         /// The member whose store it is.
         member: MemberName,
         /// The survivors.
         keep: Vec<MemberName>,
-        /// Their new addresses, `IP:PORT`, if they cannot have their old ones again.
+        /// The survivors' new addresses, `IP:PORT`, if the old ones are unavailable.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         moved: BTreeMap<MemberName, String>,
-        /// Marks the StatefulSet and its pods as those that change a store.
+        /// Revision that identifies the StatefulSet and pods that edit the store.
         revision: String,
-        /// The cluster's id.
+        /// The cluster's fsid.
         fsid: String,
         /// The member's address, `IP:PORT`.
         address: String,
@@ -118,26 +118,26 @@ pub enum Action {
     /// Delete a member's StatefulSet, and with it its pod.
     DeleteStatefulSet {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
-    /// Evict a pod. If the disruption budget refuses, this is tried again.
+    /// Evict a pod. If the PodDisruptionBudget blocks the eviction, it is retried.
     EvictPod {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
     /// Delete the pod of a member that is not in quorum.
     DeletePod {
         member: MemberName,
-        /// Which object exactly.
+        /// The exact object to act on.
         target: Target,
     },
-    /// Ask the leader for a change of the monmap.
+    /// Request a monmap change from the leader.
     Monitor(MonitorCall),
     /// Add a member's msgr1 address to the monmap, or remove it. Its msgr2 address stays.
     SetMsgr1 {
-        /// The monitor to ask.
+        /// The monitor that receives the command.
         via: MemberName,
         member: MemberName,
         /// Its msgr2 address, `IP:PORT`.
@@ -146,12 +146,12 @@ pub enum Action {
     },
     /// Give `client.admin` a new key of the same type.
     RotateAdminKey {
-        /// The monitor to ask.
+        /// The monitor that receives the command.
         via: MemberName,
     },
 }
 
-/// Identifies an object: it is read again before it is touched, and must still be this one.
+/// Identifies an object. It is reread before it is modified, and must still match.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Target {
@@ -161,8 +161,8 @@ pub struct Target {
     pub resource_version: String,
 }
 
-/// A change that goes through Paxos. It is refused (412) if the monmap has changed since, and is made once for each
-/// operation id.
+/// A change that goes through Paxos. It is rejected (412) if the monmap has changed since, and is applied once per
+/// operation ID.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct MonitorCall {
@@ -175,14 +175,14 @@ pub struct MonitorCall {
     pub operation_id: String,
 }
 
-/// A change of the monitors.
+/// A change of membership or leadership.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub enum Verb {
     /// `POST /v1/learners`.
     AddLearner {
         name: MemberName,
-        /// Where, `IP:PORT`.
+        /// msgr2 address, `IP:PORT`.
         address: String,
         /// Whether it also gets a msgr1 address.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -193,7 +193,7 @@ pub enum Verb {
     /// `POST /v1/members`.
     Add {
         name: MemberName,
-        /// Where, `IP:PORT`.
+        /// msgr2 address, `IP:PORT`.
         address: String,
         /// Whether it also gets a msgr1 address.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -203,9 +203,9 @@ pub enum Verb {
     Remove { name: MemberName },
     /// `POST /v1/members/{voter}/replace`.
     Replace {
-        /// The member that goes.
+        /// The outgoing member.
         voter: MemberName,
-        /// The member that comes.
+        /// The incoming member.
         learner: MemberName,
     },
     /// `POST /v1/leader/step-down`.
@@ -213,7 +213,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// Whether this makes a new monmap epoch.
+    /// Returns whether this creates a new monmap epoch.
     pub const fn changes_monmap(&self) -> bool {
         match self {
             Self::Add { .. } | Self::Remove { .. } | Self::Replace { .. } => true,
@@ -222,20 +222,20 @@ impl Verb {
     }
 }
 
-/// What a member's pods do when they start.
+/// Startup behaviour of a member's pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Make the store of a new cluster, with this monitor as the only member, if there is no store; then run.
+    /// If there is no store, create that of a new cluster with this monitor as the only member. Then run.
     Bootstrap,
-    /// Make an empty store if there is none; then follow, without a vote until the monmap gives one.
+    /// If there is no store, create an empty one. Then follow without a vote until added to the monmap.
     Learner,
     /// Run, and fail without a store. A voter never starts with an empty store.
     Voter,
 }
 
 impl Role {
-    /// As the label [`moncluster_api::label::ROLE`] has it.
+    /// Returns the value of the label [`moncluster_api::label::ROLE`].
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Bootstrap => "bootstrap",
@@ -245,14 +245,14 @@ impl Role {
     }
 }
 
-/// Objects of the cluster as a whole.
+/// Kinds of cluster-wide support objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SupportKind {
-    /// Secret: the key of `mon.`. It is made once, as the cluster's identity is lost with it.
+    /// Secret: the key of `mon.`. It is created once, because it is the cluster's identity.
     MonKeyring,
     /// Secret: the token of the monitors' HTTP endpoint.
     Token,
-    /// Secret: authority and certificate of the monitors' HTTP endpoint.
+    /// Secret: CA and certificate of the monitors' HTTP endpoint.
     Tls,
     /// ConfigMap: options of the monitors.
     MonConfig,
@@ -268,7 +268,8 @@ pub enum SupportKind {
 }
 
 impl SupportKind {
-    /// Whether the cluster depends on it for ever, so that it is made once and stays when the MonCluster is deleted.
+    /// Returns whether the object is part of the cluster's identity. Such an object is created once and outlives
+    /// the MonCluster.
     pub const fn is_identity(self) -> bool {
         match self {
             Self::MonKeyring => true,

@@ -1,4 +1,4 @@
-//! Why a member is out of quorum, and how long it may be.
+//! Diagnoses why a member is out of quorum, and the replacement timeout for each cause.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use moncluster_api::{CauseOfOutage, MemberName, MemberStatus};
 use crate::observation::{ClaimFact, ContainerState, MonState, PodFact};
 use crate::view::{View, is_running};
 
-/// The most likely cause, according to the observation.
+/// Returns the most likely cause of a member's outage.
 pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> CauseOfOutage {
     let name = &member.name;
     if view.answers_foreign(name) {
@@ -40,7 +40,7 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> CauseOfOutage {
     }
 }
 
-/// The cause according to the node: that of the pod, or if the pod has none, those that the volume is tied to.
+/// Returns the cause according to the pod's node or, for an unscheduled pod, the nodes that the volume is bound to.
 fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Option<CauseOfOutage> {
     let names: Vec<&String> = match pod.and_then(|pod| pod.node.as_ref()) {
         Some(node) => vec![node],
@@ -56,14 +56,14 @@ fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Opti
     if nodes.iter().all(|node| node.out_of_service) {
         return Some(CauseOfOutage::OutOfService);
     }
-    // Somebody works on a node that is cordoned and down, and means to bring it back.
+    // A node that is cordoned and down is under maintenance and expected to return.
     if nodes.iter().all(|node| node.cordoned) {
         return Some(CauseOfOutage::Drained);
     }
     nodes.iter().all(|node| !node.ready).then_some(CauseOfOutage::NodeUnreachable)
 }
 
-/// How long a member may be out for this cause; none: for ever.
+/// Returns how long a member may be out for this cause before it is replaced; `None` means never.
 pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: CauseOfOutage) -> Option<Duration> {
     let after = view.cluster.healing().replace_after;
     let or_never = |span: moncluster_api::Span| (!span.is_zero()).then_some(span.0);
@@ -75,7 +75,7 @@ pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: CauseOfOutage)
         CauseOfOutage::NodeUnreachable => or_never(after.node_unreachable),
         CauseOfOutage::PodFailing | CauseOfOutage::SyncStalled => or_never(after.pod_failing),
         CauseOfOutage::Drained => or_never(after.drained),
-        // The operator itself may be cut off, so two other members must miss it as well.
+        // The operator itself may be partitioned, so two other members must also report it as out of quorum.
         CauseOfOutage::Partitioned | CauseOfOutage::Electing => match view.peers_that_miss(name) >= 2 {
             true => or_never(after.node_unreachable),
             false => None,
@@ -84,7 +84,7 @@ pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: CauseOfOutage)
     }
 }
 
-/// Whether the cause is the volume, so that the same node can be used again.
+/// Returns whether the volume is at fault, so that the same node can be reused.
 pub(crate) const fn is_local(cause: CauseOfOutage) -> bool {
     match cause {
         CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt => true,
@@ -107,10 +107,10 @@ fn says_store_is_bad(pod: &PodFact) -> bool {
     pod.container != ContainerState::Running && matches!(pod.exit_code, Some(20 | 22))
 }
 
-/// Whether a monitor is down after it exited with code 25, "the disk is full" (docs/reference/exit-codes.md).
+/// Returns whether a monitor is down after it exited with code 25, disk full (docs/reference/exit-codes.md).
 pub(crate) fn has_full_disk(view: &View<'_>, name: &MemberName) -> bool {
     view.answer(name).is_none() && view.seen.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
 }
 
-/// A sync without progress for so long is stuck.
+/// A sync without progress for this long is stalled.
 const SYNC_STALLED_AFTER: Duration = Duration::from_secs(300);

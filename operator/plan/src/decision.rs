@@ -1,4 +1,4 @@
-//! Decisions.
+//! The planner's output: decisions, events and the rows of the decision table.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
 
-/// A decision: at most one action, and what to tell people.
+/// A decision: at most one action, with the status and events to publish.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decision {
-    /// Which row of the decision table it was.
+    /// The row of the decision table that matched.
     pub row: Row,
-    /// To be executed after the status is written.
+    /// The action to execute after the status is written.
     pub action: Option<Action>,
     /// The complete new status. It is only written if it differs.
     pub status: MonClusterStatus,
@@ -30,7 +30,7 @@ pub struct Decision {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Requeue {
-    /// At once.
+    /// Immediately.
     Now,
     After(Duration),
 }
@@ -40,19 +40,19 @@ pub enum Requeue {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Event {
     pub reason: Reason,
-    /// The member that it is about.
+    /// The member that the event is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberName>,
-    /// In a sentence.
+    /// Human-readable message.
     pub message: String,
 }
 
-/// An event's type, in Kubernetes' words.
+/// The Kubernetes event type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {
-    /// As it should be.
+    /// Normal operation.
     Normal,
-    /// Somebody should look.
+    /// Needs an administrator's attention.
     Warning,
 }
 
@@ -63,15 +63,15 @@ pub enum Reason {
     AddressChanged,
     /// The key of `client.admin` is being replaced, or was replaced.
     AdminKeyRotation,
-    /// A lost cluster was taken over.
+    /// The members of a lost MonCluster were adopted.
     Adopted,
-    /// The first monitor is being made.
+    /// The first monitor is being created.
     BootstrapStarted,
-    /// It leads.
+    /// The first monitor leads.
     BootstrapSucceeded,
-    /// Too many replacements within the hour.
+    /// The hourly limit or the backoff blocks a replacement.
     CircuitOpen,
-    /// Clocks differ.
+    /// The monitors' clocks are skewed.
     ClockSkew,
     /// Healing is due and not allowed.
     HealingSuspended,
@@ -81,52 +81,52 @@ pub enum Reason {
     HibernationEnded,
     /// Another monitor leads.
     LeaderChanged,
-    /// A member came back.
+    /// A member rejoined the quorum.
     MemberBackInQuorum,
     MemberOutOfQuorum,
     /// A member gets or loses its msgr1 address.
     Msgr1Changed,
-    /// Somebody else uses the name that a member's claim must have.
+    /// A foreign PVC has the name that a member's PVC needs.
     NameTaken,
     /// A replacement is due and there is no node for it.
     NoSpareNode,
-    /// An object was made, or made as it should be.
+    /// An object was created or updated.
     ObjectApplied,
-    /// The API server does not take what we ask for.
+    /// The API server rejected an object.
     ObjectRefused,
-    /// An object was deleted that nobody needs any more, or that was in the way.
+    /// An object was deleted because it was unused or blocked another.
     ObjectDeleted,
-    /// What would be done if it were allowed.
+    /// The action that the operator would take if it were allowed to.
     PlannedAction,
-    /// One more failure ends the quorum.
+    /// One more failure loses the quorum.
     QuorumAtRisk,
-    /// There is no quorum and can be none.
+    /// There is no quorum, and none can form.
     QuorumLost,
-    /// There is one again.
+    /// Quorum is restored.
     QuorumRestored,
-    /// A recovery was given up.
+    /// A recovery was aborted.
     RecoveryAborted,
-    /// Members that are left are to go on without those that are lost.
+    /// A recovery without the lost members has started.
     RecoveryStarted,
-    /// They do.
+    /// A recovery restored the quorum.
     RecoverySucceeded,
-    /// The cluster is at another Ceph release.
+    /// The cluster's Ceph release changed.
     ReleaseChanged,
-    /// The cluster cannot go to `spec.release`.
+    /// `spec.release` was rejected.
     ReleaseRefused,
-    /// A replacement was given up.
+    /// A replacement was aborted.
     ReplaceAborted,
     /// A replacement was started.
     ReplaceStarted,
     /// A replacement is done.
     ReplaceSucceeded,
-    /// A request of people was not followed.
+    /// An administrator's request was rejected.
     RequestRefused,
-    /// A pod is being made anew.
+    /// A pod is being recreated.
     RestartStarted,
-    /// It is in quorum again.
+    /// The restarted member is in quorum again.
     RestartSucceeded,
-    /// It is not.
+    /// A restart was aborted.
     RestartAborted,
     /// A member did not start with the spec, and the last good settings are used again.
     RolledBack,
@@ -134,34 +134,34 @@ pub enum Reason {
     RolloutHeld,
     /// The rollout of the spec continues.
     RolloutResumed,
-    /// One voter fewer.
+    /// A voter was removed.
     ScaleDown,
-    /// One voter more.
+    /// A voter was added.
     ScaleUp,
-    /// A change of size was started.
+    /// Scaling was started.
     ScaleStarted,
-    /// A change of size was given up.
+    /// Scaling was aborted.
     ScaleAborted,
     /// Two monitors lead, with different maps.
     SplitBrainSuspected,
     /// A monitor of another cluster was found.
     StaleMemberFenced,
-    /// The leader was asked to hand over.
+    /// The leader was asked to step down.
     StepDown,
     /// A volume is full, or cannot get the size or class that the spec asks for.
     StorageUnhealthy,
-    /// Somebody votes whom we did not make.
+    /// The monmap has a voter that the operator did not create.
     UnknownMember,
-    /// The volume of a member that is gone was kept.
+    /// The volume of a removed member was retained.
     VolumeRetained,
-    /// The volume of a member that is gone was deleted.
+    /// The volume of a removed member was deleted.
     VolumeDeleted,
-    /// A volume is to be larger.
+    /// A volume is being expanded.
     VolumeResized,
 }
 
 impl Reason {
-    /// Its type.
+    /// Returns the event type for this reason.
     pub const fn kind(self) -> EventKind {
         match self {
             Self::AddressChanged
@@ -223,60 +223,60 @@ impl Reason {
 pub enum Row {
     /// The MonCluster is being deleted.
     Deletion,
-    /// This replica is not in charge, or does not see enough.
+    /// This replica does not hold the lease, or its caches are stale.
     NotInCharge,
     /// A monitor of another cluster answers under a member's name.
     Fence,
     /// There are two leaders.
     SplitBrain,
-    /// People asked the operator to change nothing.
+    /// The spec pauses the operator or disables automatic healing.
     Paused,
-    /// People have confirmed that members are lost.
+    /// An administrator has confirmed that members are lost.
     Recover,
-    /// The finalizer or an object of the cluster as a whole is missing.
+    /// The finalizer or a cluster-wide support object is missing.
     Prepare,
     /// All monitors are to be stopped, or started again.
     Hibernate,
-    /// A new cluster begins.
+    /// A new cluster must be created.
     Bootstrap,
-    /// A cluster is there whose MonCluster was lost.
+    /// Volumes exist of a cluster whose MonCluster was lost.
     Adopt,
     /// The operator switches between the spec and the last good settings.
     Rollback,
-    /// No quorum is seen, and there may be one.
+    /// No quorum is observed, but one may exist.
     QuorumUnknown,
     QuorumLost,
     /// A member's pod fails and was built from other settings than those in effect.
     Repair,
-    /// An operation is under way.
+    /// An operation is in progress.
     Operation,
     /// A member's objects are missing.
     Recreate,
-    /// A monitor votes that the operator did not make.
+    /// The monmap has a voter that the operator did not create.
     UnknownMember,
-    /// People asked for something by annotation.
+    /// The request annotation holds a new request.
     Request,
-    /// A member is out for too long.
+    /// A member has been out of quorum for too long.
     Replace,
-    /// The same, but no node is free for another.
+    /// A replacement is due, but there is no spare node.
     NoSpareNode,
     /// There are too few voters.
     Grow,
     /// There are too many voters.
     Shrink,
-    /// A Service has another address than its member.
+    /// A Service's address differs from its member's.
     Readdress,
     /// Two members share a failure domain.
     Spread,
     /// The node of a member is cordoned.
     Drain,
-    /// A member's address is reached from outside, and should not be, or the other way round.
+    /// A member's external exposure differs from the spec.
     Expose,
-    /// A member cannot follow the spec with the volume that it has.
+    /// A member's volume prevents it from matching the spec.
     Migrate,
     /// A pod differs from the spec.
     Restart,
-    /// A member has a msgr1 address and should not, or the other way round.
+    /// A member's msgr1 address differs from the spec.
     Msgr1,
     /// The spec asks for a new key of `client.admin`.
     RotateKey,
@@ -284,6 +284,6 @@ pub enum Row {
     Resize,
     /// Objects belong to no member.
     Sweep,
-    /// Nothing is to be done.
+    /// There is nothing to do.
     Idle,
 }

@@ -1,20 +1,20 @@
-//! What the operator decides: a pure function from an observation to one decision.
+//! The operator's planner: a pure function from an observation to one decision.
 //!
 //! ```text
 //!   controller: observe --> Observation --> plan --> Decision --> controller: publish, then act
 //! ```
-//! [`plan`] knows no clock, no randomness, no hash order and no IO: the same observation gives the same
-//! decision. docs/reference/operator.md has the decision table; each row is a file in `row/`, each operation one in
+//! [`plan`] uses no clock, randomness, hash order or IO, so the same observation yields the same decision.
+//! docs/reference/operator.md has the decision table. Each row is a file in `row/`, and each operation a file in
 //! `operation/`.
 //!
-//! What the controller does with a [`Decision`], in this order, stopping at the first error:
+//! The controller handles a [`Decision`] in this order, and stops at the first error:
 //! 1. If `status` differs from the observed one, replace the status, under the observed resourceVersion; then write
 //!    `recovery`.
-//! 2. Execute `action`, if there is one: exactly that, under the preconditions in it.
+//! 2. Execute `action`, if any, under its preconditions.
 //! 3. Publish `events`.
-//! 4. Observe again when `requeue` says, or earlier when a watch fires.
+//! 4. Observe again after `requeue`, or earlier when a watch fires.
 //!
-//! As the status goes first, an operation is written down before its first side effect.
+//! Because the status is written first, an operation is recorded before its first side effect.
 
 mod action;
 mod cause;

@@ -1,4 +1,4 @@
-//! Everything that the plan knows, with its age. Whatever is not here cannot influence a decision.
+//! The planner's input, with timestamps. Nothing else can influence a decision.
 
 mod monitors;
 mod objects;
@@ -14,43 +14,43 @@ pub use self::objects::{
     StatefulSetFact, SupportFact, SupportState,
 };
 
-/// One look at the world.
+/// One observation of the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Observation {
-    /// When the look was finished.
+    /// Time at which the observation was completed.
     pub now: Moment,
     /// Random values, new in every observation.
     #[serde(default)]
     pub fresh: Fresh,
-    /// Whether we hold the Lease.
+    /// Whether this operator holds the Lease.
     #[serde(default)]
     pub lease_held: bool,
-    /// How new the Kubernetes objects below are.
+    /// Freshness of the Kubernetes objects below.
     pub caches: Caches,
     /// The MonCluster, apart from spec and status.
     #[serde(default)]
     pub cluster: ClusterFacts,
-    /// Its status, as of `cluster.resource_version`.
+    /// The MonCluster's status, as of `cluster.resource_version`.
     #[serde(default)]
     pub status: MonClusterStatus,
-    /// Objects that belong to the cluster as a whole: for each kind that should exist, how it is.
+    /// The state of each cluster-wide support object that should exist.
     #[serde(default)]
     pub support: Vec<SupportFact>,
-    /// What each monitor said last when it was asked for its status, directly and without the quorum. Everybody is
-    /// asked who has a Service or an entry in the status.
+    /// The last status probe of each monitor, sent directly and not through the quorum. Every member with a Service
+    /// or a status entry is probed.
     #[serde(default)]
     pub probes: BTreeMap<MemberName, Probe>,
     /// The newest monmap that was read through the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed: Option<Committed>,
-    /// What was read with monitor commands.
+    /// Facts read through monitor commands.
     #[serde(default)]
     pub ceph: CephFacts,
     /// Members' Services.
     #[serde(default)]
     pub services: BTreeMap<MemberName, ServiceFact>,
-    /// Members' claims with the volumes behind them.
+    /// Members' PVCs and their volumes.
     #[serde(default)]
     pub claims: BTreeMap<MemberName, ClaimFact>,
     /// Members' StatefulSets.
@@ -62,19 +62,20 @@ pub struct Observation {
     /// Every node.
     #[serde(default)]
     pub nodes: BTreeMap<String, NodeFact>,
-    /// Every node, judged by [`moncluster_api::ValidatedCluster::alternative`]; empty if there is no alternative.
+    /// Every node, evaluated against [`moncluster_api::ValidatedCluster::alternative`]; empty if there is no
+    /// alternative.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub alternative_nodes: BTreeMap<String, NodeFact>,
-    /// Members whose recorded address the API server refused to give to their Service, because it is taken.
+    /// Members whose recorded address the API server rejected for their Service, because it is taken.
     #[serde(default)]
     pub addresses_refused: Vec<MemberName>,
-    /// Members whose claim cannot be made, as somebody else has one of its name.
+    /// Members whose PVC cannot be created, because a foreign PVC has its name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims_taken: Vec<MemberName>,
     /// MonRecoveries of this cluster, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<RecoveryFact>,
-    /// What else it refuses.
+    /// Other rejections by the API server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
 }
@@ -85,34 +86,34 @@ pub struct Observation {
 pub struct RecoveryFact {
     pub name: String,
     pub uid: String,
-    /// The members that are lost, as people have confirmed.
+    /// The members that an administrator has confirmed as lost.
     pub lost: Vec<MemberName>,
-    /// Whether the others are to get new addresses.
+    /// Whether the survivors get new addresses.
     #[serde(default)]
     pub new_addresses: bool,
-    /// What it says of itself.
+    /// The MonRecovery's status.
     #[serde(default)]
     pub status: MonRecoveryStatus,
 }
 
-/// Random values; the plan uses one only where something new needs a name.
+/// Random values, which the planner uses only for new IDs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Fresh {
-    /// A UUID, should the cluster need an fsid.
+    /// A UUID, used if the cluster needs an fsid.
     pub fsid: String,
-    /// A short unique text, should an operation start: at most 40 letters, digits and dashes.
+    /// A unique ID, used if an operation starts: at most 40 letters, digits and dashes.
     pub operation: String,
 }
 
-/// How new the Kubernetes objects are.
+/// Freshness of the cached Kubernetes objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Caches {
-    /// When all watches were last known to be in order; absent before the first complete list.
+    /// Last time at which all watches were healthy; absent before the first complete list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub synced_at: Option<Moment>,
-    /// What the API server refused or did not answer since.
+    /// API server errors since then.
     #[serde(default)]
     pub errors: Vec<String>,
 }
@@ -121,16 +122,16 @@ pub struct Caches {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClusterFacts {
-    /// Its resourceVersion: what a status is written under.
+    /// The resourceVersion under which the status is written.
     #[serde(default)]
     pub resource_version: String,
-    /// Whether it is being deleted.
+    /// Whether the MonCluster is being deleted.
     #[serde(default)]
     pub deleting: bool,
-    /// Whether it has our finalizer.
+    /// Whether the MonCluster has the operator's finalizer.
     #[serde(default)]
     pub finalizer: bool,
-    /// Its annotation [`moncluster_api::label::REQUEST`].
+    /// The annotation [`moncluster_api::label::REQUEST`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     /// The selector of the members' pods, for the status.

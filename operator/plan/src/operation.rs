@@ -1,5 +1,5 @@
-//! The next step of an operation, derived from what exists. No step relies on having seen the end of the one before, so
-//! any operator can continue with `status.operation`.
+//! Derives the next step of an operation from the observed state. No step depends on having seen the previous one
+//! finish, so any operator can resume from `status.operation`.
 
 mod add;
 mod bootstrap;
@@ -36,17 +36,17 @@ pub(crate) fn proceed(p: &mut Planner<'_>) -> Option<Choice> {
             .unwrap_or_else(|| restart::next(p, &operation)),
         OperationKind::StepDown => yield_to_healing::give_way(p, &operation, Reason::StepDown)
             .unwrap_or_else(|| step_down::next(p, &operation)),
-        // Its row has come before; what is left is to read the map.
+        // `Row::Recover` has already run; only reading the monmap remains.
         OperationKind::Recover => p.wait(Step::Confirm, "waiting for the committed monmap"),
-        // Adopting is one write of the status; an operation of this kind is only ever history.
+        // Adoption is a single status write, so this kind normally appears only in the history.
         OperationKind::Adopt => {
             p.finish(OperationResult::Succeeded, Reason::Adopted, "members are known".into())
         }
     })
 }
 
-/// After the monmap has changed there is no way back. The remaining steps do not wait for ever, and not at all while a
-/// member must be replaced.
+/// Returns whether to stop waiting for confirmation. After the monmap has changed there is no rollback, so the
+/// remaining steps have a timeout, and do not wait at all while a member must be replaced.
 fn confirm_is_late(p: &Planner<'_>, operation: &Operation) -> bool {
     let since = if operation.step < Step::Confirm { p.now() } else { operation.step_time };
     p.now().since(since) >= CONFIRM_MAX || most_dead(p).is_some()

@@ -1,4 +1,5 @@
-//! Whether there is a node for another monitor. Only the scheduler knows for certain; this tells when there is none.
+//! Checks for spare nodes. Only the scheduler knows for certain that a pod fits; these checks detect when it
+//! cannot.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +8,12 @@ use moncluster_api::MemberName;
 use crate::observation::{ClaimFact, NodeFact};
 use crate::view::View;
 
-/// Whether some node could run a newcomer.
+/// Returns whether some node could run a new member.
 pub(crate) fn has_spare(view: &View<'_>) -> bool {
     spare(view).any(|(_, node)| !node.no_volume)
 }
 
-/// What people can do if there is none.
+/// Returns advice for the administrator if there is no spare node.
 pub(crate) fn advice(view: &View<'_>) -> String {
     let spec = view.cluster.spec();
     let template = &spec.storage.volume_claim_template;
@@ -22,7 +23,7 @@ pub(crate) fn advice(view: &View<'_>) -> String {
     let nodes = || view.seen.nodes.values();
     match spare(view).next() {
         Some((name, _)) => format!(
-            "node {name} has no free volume of {size}{class}: give it one, delete a claim that is kept there, add another \
+            "node {name} has no free volume of {size}{class}: add one, delete a PVC that is retained there, add another \
              node, or correct spec.storage"
         ),
         None if nodes().any(|node| node.fits) && !nodes().any(|node| is_allowed(view, node)) => {
@@ -36,17 +37,17 @@ pub(crate) fn advice(view: &View<'_>) -> String {
     }
 }
 
-/// Whether a new pod of this member, built from the spec, would find a node now.
+/// Returns whether a new pod of this member, built from the spec, could be scheduled now.
 pub(crate) fn can_restart(view: &View<'_>, name: &MemberName) -> bool {
     homes(view, name).any(|node| is_usable(view, node))
 }
 
-/// Whether the spec allows none of the nodes that this member's volume can be used on.
+/// Returns whether the spec excludes all nodes on which this member's volume can be used.
 pub(crate) fn must_move(view: &View<'_>, name: &MemberName) -> bool {
     !homes(view, name).any(|node| is_allowed(view, node))
 }
 
-/// The nodes that a member's volume can be used on, without the failure domains that other members occupy.
+/// Returns the nodes on which a member's volume can be used, except in failure domains that other members occupy.
 fn homes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
     let tied = view.store(name).and_then(|claim| claim.nodes.as_ref());
     let others = view.voters.iter().filter(|other| *other != name && view.cluster.spread_required());
@@ -59,7 +60,7 @@ fn homes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v 
         .map(|(_, node)| node)
 }
 
-/// The claim of a former member, if its volume is all that a spare node lacks.
+/// Returns the former member whose retained PVC holds the only volume of an otherwise spare node.
 pub(crate) fn in_the_way<'a>(view: &View<'a>) -> Option<&'a MemberName> {
     let wanted: BTreeSet<&String> = spare(view).map(|(name, _)| name).collect();
     let mut kept = view
@@ -71,10 +72,10 @@ pub(crate) fn in_the_way<'a>(view: &View<'a>) -> Option<&'a MemberName> {
     kept.find(|(_, claim)| holds(claim)).map(|(name, _)| name)
 }
 
-/// Nodes that could run a newcomer if they had a volume.
+/// Returns the nodes that could run a new member if they had a volume.
 ///
-/// If monitors must not share a failure domain, the domains of all members are taken, also that of a member that
-/// leaves, whose pod may still be there.
+/// If monitors must not share a failure domain, the domains of all members count as occupied. That includes an
+/// outgoing member, whose pod may still exist.
 fn spare<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v String, &'v NodeFact)> {
     let taken: BTreeSet<&str> = match view.cluster.spread_required() {
         true => view.seen.status.members.iter().filter_map(|member| domain_of(view, &member.name)).collect(),
@@ -84,7 +85,7 @@ fn spare<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v String, &'v NodeFa
     nodes.filter(move |(name, node)| is_usable(view, node) && !taken.contains(domain(name, node)))
 }
 
-/// The failure domain of a member, or its last one.
+/// Returns a member's current or last failure domain.
 pub(crate) fn domain_of<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a str> {
     let member = view.seen.status.member(name)?;
     let pod = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
@@ -95,12 +96,12 @@ pub(crate) fn domain_of<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a st
     }
 }
 
-/// A node's failure domain; none for a node that is gone.
+/// Returns a node's failure domain, or `None` for a deleted node.
 pub(crate) fn domain_of_node<'a>(view: &View<'a>, node: &'a str) -> Option<&'a str> {
     Some(domain(node, view.seen.nodes.get(node)?))
 }
 
-/// The node of a member, or its last one, if it can run a monitor.
+/// Returns whether a member's current or last node can run a monitor.
 pub(crate) fn home_is_usable(view: &View<'_>, name: &MemberName) -> bool {
     let pod = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
     let node = pod.or_else(|| view.seen.status.member(name)?.node_name.as_ref());
@@ -108,10 +109,10 @@ pub(crate) fn home_is_usable(view: &View<'_>, name: &MemberName) -> bool {
         .is_some_and(|node| is_usable(view, node) && !node.no_volume)
 }
 
-/// If two voters share a failure domain, the one to replace.
+/// Returns the voter to replace if two share a failure domain.
 pub(crate) fn crowded(view: &View<'_>) -> Option<MemberName> {
     let mut members: Vec<_> = view.voters.iter().collect();
-    // The leader stays, otherwise the older one.
+    // The leader is kept, or else the older member.
     members.sort_by_key(|name| (Some(*name) != view.leader(), name.index(), (*name).clone()));
     let mut taken = BTreeSet::new();
     let crowding =

@@ -1,4 +1,4 @@
-//! Makes a decision from an observation.
+//! Computes a decision from an observation.
 
 use moncluster_api::{HealingMode, ValidatedCluster};
 
@@ -45,7 +45,7 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
 
 fn rest(p: &mut Planner<'_>) -> Choice {
     let choice = row::first(&row::REST, p).unwrap_or_else(|| p.rest(Row::Idle));
-    // While an operation waits, or nothing is to be done, the objects around the members can be corrected.
+    // Support objects can be corrected while an operation waits or the planner is idle.
     let idle = choice.action.is_none() && choice.requeue != Requeue::Now && row::leaves_room(choice.row);
     match row::around(p) {
         Some(action) if idle => {
@@ -62,10 +62,10 @@ fn decide(mut p: Planner<'_>, choice: Choice) -> Decision {
     let Choice { row, action, requeue } = choice;
     // Some rows publish a more detailed event themselves.
     let action_event = action.as_ref().and_then(|action| action_event::event(row, action));
-    let is_told = |event: &Event| {
-        p.events.iter().any(|told| told.reason == event.reason && told.member == event.member)
+    let is_published = |event: &Event| {
+        p.events.iter().any(|it| it.reason == event.reason && it.member == event.member)
     };
-    let action_event = action_event.filter(|event| !is_told(event));
+    let action_event = action_event.filter(|event| !is_published(event));
     let status = suppress_noise(&p.view.seen.status, p.status);
     Decision { row, action, status, events: p.events, action_event, recovery: p.recovery, requeue }
 }

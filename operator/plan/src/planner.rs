@@ -1,4 +1,4 @@
-//! Shared by rows and operations: the new status, and the ways to end a row.
+//! State and helpers shared by rows and operations: the new status, and the constructors of a row's result.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use crate::action::{Action, MonitorCall, Role, Target, Verb};
 use crate::decision::{Event, Reason, Requeue, Row};
 use crate::view::View;
 
-/// A decision in the making.
+/// A decision under construction.
 #[derive(Debug, Clone)]
 pub(crate) struct Planner<'a> {
     pub(crate) view: View<'a>,
     pub(crate) status: MonClusterStatus,
     pub(crate) events: Vec<Event>,
-    /// What should be done but cannot be, for the conditions.
+    /// Work that is due but blocked, for the conditions.
     pub(crate) blocked: Option<Blocked>,
     /// New status of a MonRecovery, by its name.
     pub(crate) recovery: Option<(String, MonRecoveryStatus)>,
 }
 
-/// Why something is not done though it is due.
+/// The reason why due work is blocked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Blocked {
     pub(crate) reason: Reason,
@@ -45,7 +45,7 @@ pub(crate) struct Start<'t> {
     pub(crate) target: MemberName,
     pub(crate) replacement: Option<MemberName>,
     pub(crate) reason: &'t str,
-    /// Time limit, after which it is given up.
+    /// Timeout after which the operation is aborted.
     pub(crate) within: Duration,
     pub(crate) pod_uid: Option<String>,
 }
@@ -59,7 +59,7 @@ impl Planner<'_> {
         self.events.push(Event { reason, member: member.cloned(), message });
     }
 
-    /// Reports why something is not done. Publishes an event only if the reason is new.
+    /// Records why work is blocked. Publishes an event only if the reason is new.
     pub(crate) fn block(&mut self, reason: Reason, member: Option<&MemberName>, message: String) {
         let known = self.view.seen.status.condition("Healing");
         if known.is_none_or(|known| known.reason != format!("{reason:?}")) {
@@ -68,7 +68,7 @@ impl Planner<'_> {
         self.blocked = Some(Blocked { reason, message });
     }
 
-    /// Nothing is to be done until something changes.
+    /// Returns a choice without an action, requeued after the probe interval.
     pub(crate) fn rest(&self, row: Row) -> Choice {
         Choice { row, action: None, requeue: Requeue::After(self.view.cluster.healing().probe_interval.0) }
     }
@@ -89,7 +89,7 @@ impl Planner<'_> {
         name
     }
 
-    /// Whether there is an id for the operation and room for another member.
+    /// Returns whether there is an ID for the operation and room for another member.
     pub(crate) fn can_begin(&self) -> bool {
         !self.view.seen.fresh.operation.is_empty() && self.status.members.len() < MEMBERS_MAX
     }
@@ -114,7 +114,7 @@ impl Planner<'_> {
             message: String::new(),
             summary: String::new(),
         });
-        self.at(Step::Plan, "written down".into());
+        self.at(Step::Plan, "planned".into());
         Choice { row, action: None, requeue: Requeue::Now }
     }
 
@@ -128,13 +128,13 @@ impl Planner<'_> {
         replaced.drain(..surplus);
     }
 
-    /// Does not count a replacement that was given up because it was not needed.
+    /// Removes a replacement from the hourly count, if it was aborted because it was not needed.
     pub(crate) fn uncount_replacement(&mut self, operation: &Operation) {
         let is_it = |done: &Replaced| done.member == operation.target && done.time == operation.started_time;
         self.status.healing.replacements.retain(|done| !is_it(done));
     }
 
-    /// Notes where the operation is.
+    /// Records the operation's current step and message.
     pub(crate) fn at(&mut self, step: Step, message: String) {
         let now = self.now();
         if let Some(operation) = &mut self.status.operation {
@@ -151,19 +151,19 @@ impl Planner<'_> {
         }
     }
 
-    /// One step of the operation.
+    /// Records a step of the operation and returns its action.
     pub(crate) fn step(&mut self, step: Step, message: impl Into<String>, action: Action) -> Choice {
         self.at(step, message.into());
         self.act(Row::Operation, action)
     }
 
-    /// The operation waits.
+    /// Records what the operation is waiting for.
     pub(crate) fn wait(&mut self, step: Step, message: impl Into<String>) -> Choice {
         self.at(step, message.into());
         Choice { row: Row::Operation, action: None, requeue: Requeue::After(SOON) }
     }
 
-    /// The operation is over.
+    /// Finishes the operation and moves it to the history.
     pub(crate) fn finish(&mut self, result: OperationResult, reason: Reason, message: String) -> Choice {
         if let Some(operation) = self.status.operation.take() {
             if operation.reason == REQUESTED
@@ -196,7 +196,7 @@ impl Planner<'_> {
         Choice { row: Row::Operation, action: None, requeue: Requeue::Now }
     }
 
-    /// A change by the monitors, planned under the map that is certain now. None while no map is.
+    /// Builds a monitor request, conditional on the current committed monmap. Returns `None` while that is unknown.
     pub(crate) fn call(&self, operation: &Operation, verb: Verb) -> Option<Action> {
         let map = self.view.map?;
         let (via, _) = self.view.speaker?;
@@ -212,7 +212,7 @@ impl Planner<'_> {
         Some(Action::Monitor(MonitorCall { via: via.clone(), verb, expected_epoch: map.epoch, operation_id }))
     }
 
-    /// A member's StatefulSet; none while its address is not known.
+    /// Returns the action that applies a member's StatefulSet, or `None` while its address is unknown.
     pub(crate) fn stateful_set(&self, member: &MemberName, role: Role) -> Option<Action> {
         Some(Action::ApplyStatefulSet {
             member: member.clone(),
@@ -239,17 +239,17 @@ pub(crate) fn target(uid: &str, resource_version: &str) -> Target {
     Target { uid: uid.into(), resource_version: resource_version.into() }
 }
 
-/// The id of a request to remove a learner. The monitors answer a request by what they answered its id before and do
-/// nothing, so under one id for all a learner who was back, because its announcement came late, would stay for good. A
-/// removal may well be done twice: the name is nobody else's.
+/// Returns the ID of a request to remove a learner. The monitors replay the earlier result for a known ID. With a
+/// fixed ID, a learner that reappeared because its registration was delayed could never be removed. Removing twice
+/// is harmless, because names are not reused.
 pub(crate) fn removal_id(what: &str, now: Moment) -> String {
     format!("{what}-{}", now.unix_seconds())
 }
 
-/// The reason of operations that people asked for.
+/// The reason of operations that an administrator requested.
 pub(crate) const REQUESTED: &str = "Requested";
 
-/// Watches wake us when something happens; this is for what has no watch.
+/// Polling interval for state that no watch covers.
 pub(crate) const SOON: Duration = Duration::from_secs(1);
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3600);

@@ -1,4 +1,4 @@
-//! The status as far as it is observation: members, quorum, endpoints. What is done about it is added by the rows.
+//! Computes the observed part of the status: members, quorum and endpoints. The rows add the operations.
 
 pub(crate) mod action_event;
 pub(crate) mod conditions;
@@ -19,7 +19,7 @@ use crate::decision::{Event, Reason};
 use crate::placement;
 use crate::view::{View, ip_of};
 
-/// The observed status brought up to date, and what is worth telling about the difference.
+/// Returns the status updated from the observation, and the events for its changes.
 pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     let mut status = view.seen.status.clone();
     status.observed_generation = view.cluster.generation();
@@ -35,7 +35,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     status.updated_replicas = voters.filter(|name| is_updated(view, name)).count() as u32;
     rollout::update(view, &mut status);
     release::update(view, &mut status);
-    // The key of a new or adopted cluster counts as current, and a request can be taken back.
+    // The key of a new or adopted cluster counts as current, and a rotation request can be withdrawn.
     let generation = view.cluster.spec().auth.admin_key_generation.unwrap_or(0);
     if !status.bootstrapped || generation <= status.auth.admin_key_generation {
         status.auth = AuthStatus { admin_key_generation: generation, replacing_admin_key: None };
@@ -62,14 +62,14 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     (status, events)
 }
 
-/// Whether a voter's pod is as the spec says.
+/// Returns whether a voter's pod matches the spec.
 pub(crate) fn is_updated(view: &View<'_>, name: &MemberName) -> bool {
     let wanted = view.seen.stateful_sets.get(name).map(|set| &set.revision_wanted);
     let has = view.seen.pods.get(name).map(|pod| &pod.revision);
     wanted.is_some() && wanted == has
 }
 
-/// Whether we made this monitor: something of it is ours.
+/// Returns whether the operator manages this monitor: it has a status entry or an object of this cluster.
 pub(crate) fn is_ours(view: &View<'_>, name: &MemberName) -> bool {
     let seen = view.seen;
     seen.status.member(name).is_some()
@@ -78,7 +78,7 @@ pub(crate) fn is_ours(view: &View<'_>, name: &MemberName) -> bool {
         || seen.claims.get(name).is_some_and(|claim| claim.retired_until.is_none())
 }
 
-/// A voter of ours that the status has lost gets its entry back, and its name is never given again.
+/// Restores the status entry of a managed voter that lacks one, and ensures that its name is never reused.
 fn recover_members(view: &View<'_>, status: &mut MonClusterStatus) {
     if view.map.is_none() {
         return;
@@ -152,7 +152,7 @@ fn endpoints(view: &View<'_>, status: &MonClusterStatus) -> Endpoints {
     }
 }
 
-/// Voters whose stores are there, with the newest data first.
+/// Returns the voters whose stores exist, the one with the newest data first.
 pub(crate) fn candidates(view: &View<'_>, status: &MonClusterStatus) -> Vec<Candidate> {
     let mut candidates: Vec<_> = status
         .members
@@ -186,7 +186,7 @@ fn recovery(view: &View<'_>, status: &MonClusterStatus) -> Recovery {
     let addresses = match lost.is_empty() {
         true => String::new(),
         false => format!(
-            "Kubernetes does not give members their addresses back ({}): free them if other Services have them. If Services \
+            "Kubernetes cannot restore the members' addresses ({}): free them if other Services have them. If Services \
              have a new range of addresses: kubectl moncluster recover --new-addresses. ",
             lost.join(", ")
         ),
@@ -195,17 +195,17 @@ fn recovery(view: &View<'_>, status: &MonClusterStatus) -> Recovery {
         0 if !addresses.is_empty() => addresses.trim_end().to_owned(),
         _ => format!(
             "{addresses}{missing} more monitor(s) must come back for a quorum: bring back the nodes or volumes of those that \
-             are out, and the operator does the rest. Only if they are gone for good: kubectl moncluster recover."
+             are out, and the operator does the rest. Only if they are permanently lost: kubectl moncluster recover."
         ),
     };
     Recovery { candidates, advice }
 }
 
-/// Events about what changed by itself.
+/// Returns the events for changes that the operator did not cause.
 fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
     let before = &view.seen.status;
     let mut events = Vec::new();
-    let mut tell = |reason, member: Option<&MemberName>, message: String| {
+    let mut emit = |reason, member: Option<&MemberName>, message: String| {
         events.push(Event { reason, member: member.cloned(), message });
     };
     for member in &status.members {
@@ -213,12 +213,12 @@ fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
         let name = &member.name;
         match (was, member.out_since, member.out_cause) {
             (None, Some(_), Some(cause)) => {
-                tell(Reason::MemberOutOfQuorum, Some(name), format!("mon.{name} is out of quorum: {cause}"));
+                emit(Reason::MemberOutOfQuorum, Some(name), format!("mon.{name} is out of quorum: {cause}"));
             }
             (Some(since), None, _) if member.in_quorum => {
                 let seconds = view.seen.now.since(since).as_secs();
                 let text = format!("mon.{name} is back in quorum after {seconds} s");
-                tell(Reason::MemberBackInQuorum, Some(name), text);
+                emit(Reason::MemberBackInQuorum, Some(name), text);
             }
             _ => {}
         }
@@ -226,7 +226,7 @@ fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
     if let (Some(old), Some(new)) = (&before.quorum.leader, &status.quorum.leader)
         && old != new
     {
-        tell(Reason::LeaderChanged, Some(new), format!("mon.{new} leads, after mon.{old}"));
+        emit(Reason::LeaderChanged, Some(new), format!("mon.{new} leads, after mon.{old}"));
     }
     let (old, new) = (before.quorum.state, status.quorum.state);
     if status.bootstrapped && old != new {
@@ -234,16 +234,16 @@ fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
             QuorumState::Lost => {
                 let text =
                     status.recovery.as_ref().map_or_else(String::new, |recovery| recovery.advice.clone());
-                tell(Reason::QuorumLost, None, format!("no quorum: {text}"));
+                emit(Reason::QuorumLost, None, format!("no quorum: {text}"));
             }
             QuorumState::AtRisk => {
-                let text = format!("{} in quorum: one more failure ends it", status.quorum.summary);
-                tell(Reason::QuorumAtRisk, None, text);
+                let text = format!("{} in quorum: one more failure loses the quorum", status.quorum.summary);
+                emit(Reason::QuorumAtRisk, None, text);
             }
             QuorumState::Full | QuorumState::Degraded | QuorumState::Unknown => {}
         }
         if old == QuorumState::Lost && new.holds() {
-            tell(Reason::QuorumRestored, None, format!("{} in quorum", status.quorum.summary));
+            emit(Reason::QuorumRestored, None, format!("{} in quorum", status.quorum.summary));
         }
     }
     events

@@ -1,4 +1,4 @@
-//! The decision table of docs/reference/operator.md, one row a file, tried in this order.
+//! The decision table of docs/reference/operator.md. Each row is a file, and rows are tried in the order below.
 
 pub(crate) mod backoff;
 pub(crate) mod migrate;
@@ -41,10 +41,10 @@ use crate::planner::{Choice, Planner};
 
 type Try = fn(&mut Planner<'_>) -> Option<Choice>;
 
-/// Rows that hold whatever people have asked us not to do.
+/// Rows that apply even while the cluster is paused.
 pub(crate) const FIRST: [Try; 3] = [deletion::decide, fence::decide, split_brain::decide];
 
-/// The others.
+/// The remaining rows.
 pub(crate) const REST: [Try; 28] = [
     prepare::decide,
     hibernate::decide,
@@ -76,17 +76,17 @@ pub(crate) const REST: [Try; 28] = [
     rotate_key::decide,
 ];
 
-/// Before there is a quorum to lose, the operation that makes the first one goes before the rows that ask for one.
+/// Runs the bootstrap operation ahead of the rows that require a quorum.
 fn bootstrap_under_way(p: &mut Planner<'_>) -> Option<Choice> {
     if p.status.bootstrapped { None } else { operation::proceed(p) }
 }
 
-/// The first row that matches; the last one always does.
+/// Returns the choice of the first row that matches.
 pub(crate) fn first(rows: &[Try], p: &mut Planner<'_>) -> Option<Choice> {
     rows.iter().find_map(|row| row(p))
 }
 
-/// Whether support objects may be put right where nothing else is to be done.
+/// Returns whether support objects may be corrected when this row has no action.
 pub(crate) const fn leaves_room(row: Row) -> bool {
     match row {
         Row::Deletion | Row::NotInCharge | Row::Fence | Row::SplitBrain | Row::Paused | Row::Prepare => false,

@@ -1,5 +1,5 @@
-//! A monitor that does not run and was made from an older spec: a bad image or bad limits may be the very reason, and
-//! Kubernetes never replaces such a pod by itself. The template is put right first, then the pod goes.
+//! Repairs a monitor that does not run and was built from an older spec. A bad image or bad limits may be the
+//! cause, and Kubernetes never replaces such a pod. The template is updated first, and then the pod is deleted.
 
 use moncluster_api::MemberName;
 
@@ -7,12 +7,12 @@ use crate::action::{Action, Role};
 use crate::planner::{Planner, target};
 use crate::view::{View, is_running};
 
-/// What the next start of this monitor still needs. A pod that runs is left alone.
+/// Returns the next action that brings this monitor up to date. A running pod is left alone.
 pub(crate) fn renew(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     let seen = p.view.seen;
     let set = seen.stateful_sets.get(name).filter(|set| !set.deleting)?;
     if set.revision != set.revision_wanted || !set.is_whole() {
-        // A voter has a store, and must never make another.
+        // A voter has a store, and must never create another.
         let role = if p.view.is_voter(name) { Role::Voter } else { set.role };
         return p.stateful_set(name, role);
     }
@@ -22,7 +22,7 @@ pub(crate) fn renew(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     idle.then(|| Action::DeletePod { member: name.clone(), target })
 }
 
-/// Evidence that a monitor does not start, as opposed to starting slowly.
+/// Returns evidence that a monitor fails to start, as opposed to starting slowly.
 pub(crate) fn start_failure(view: &View<'_>, name: &MemberName) -> Option<String> {
     if view.answer(name).is_some() {
         return None;
@@ -38,13 +38,13 @@ pub(crate) fn start_failure(view: &View<'_>, name: &MemberName) -> Option<String
     pod.start_error.clone().or(exited).filter(|_| !pod.deleting)
 }
 
-/// The scheduler's message if it finds no node for a member's pod.
+/// Returns the scheduler's message if a member's pod is unschedulable.
 pub(crate) fn scheduling_failure<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a str> {
     let pod = view.seen.pods.get(name).filter(|pod| pod.unschedulable)?;
     Some(pod.unschedulable_why.as_deref().unwrap_or("it cannot be scheduled"))
 }
 
-/// Whether a member's pod, or its StatefulSet while there is no pod, is built from the settings in effect.
+/// Returns whether a member's pod, or its StatefulSet while there is no pod, is built from the settings in effect.
 pub(crate) fn is_current(view: &View<'_>, name: &MemberName) -> bool {
     view.seen.stateful_sets.get(name).is_some_and(|set| {
         *view.seen.pods.get(name).map_or(&set.revision, |pod| &pod.revision) == set.revision_wanted

@@ -1,4 +1,4 @@
-//! What an observation means: who leads, who is in quorum, what is certain.
+//! Interprets an observation: the leader, the members in quorum, and the committed monmap.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,18 +9,18 @@ use crate::observation::{Answer, ClaimFact, ClaimPhase, Committed, ContainerStat
 use crate::observation::{MonState, PodFact};
 use crate::report::is_ours;
 
-/// An observation and what follows from it.
+/// An observation and the facts derived from it.
 #[derive(Debug, Clone)]
 pub(crate) struct View<'a> {
     pub(crate) cluster: &'a ValidatedCluster,
     pub(crate) seen: &'a Observation,
-    /// The member that speaks for the quorum: its leader, or a peon where the leader does not answer us.
+    /// The member whose report describes the quorum: the leader, or a peon if the leader does not respond.
     pub(crate) speaker: Option<(&'a MemberName, &'a Answer)>,
-    /// The monmap as the quorum committed it; only when that is certain as of now.
+    /// The committed monmap, only if it is known to be current.
     pub(crate) map: Option<&'a Committed>,
-    /// The voters, by rank, as far as is known.
+    /// The known voters, by rank.
     pub(crate) voters: Vec<MemberName>,
-    /// Those of them in quorum.
+    /// The voters that are in quorum.
     pub(crate) in_quorum: BTreeSet<MemberName>,
     pub(crate) state: QuorumState,
 }
@@ -52,20 +52,20 @@ impl<'a> View<'a> {
         view
     }
 
-    /// Evaluates something as if the other one of the spec and the last good settings were in effect.
+    /// Calls `evaluate` as if the alternative settings (the spec or `lastGood`) were in effect.
     pub(crate) fn with_alternative<T>(&self, evaluate: impl FnOnce(&View<'_>) -> T) -> Option<T> {
         let cluster = self.cluster.alternative()?;
         let seen = Observation { nodes: self.seen.alternative_nodes.clone(), ..self.seen.clone() };
         Some(evaluate(&View::new(cluster, &seen)))
     }
 
-    /// Old facts are no facts.
+    /// Returns whether a fact from this time is recent enough to use.
     fn is_fresh(&self, at: moncluster_api::Moment) -> bool {
         let limit = (self.cluster.healing().probe_interval.0 * 2).max(FRESH_MIN);
         self.seen.now.since(at) <= limit && at.since(self.seen.now) <= limit
     }
 
-    /// What a monitor of this cluster says now.
+    /// Returns a monitor's fresh status, if it belongs to this cluster.
     pub(crate) fn answer(&self, name: &MemberName) -> Option<&'a Answer> {
         self.any_answer(name).filter(|answer| !self.is_foreign(answer))
     }
@@ -74,7 +74,7 @@ impl<'a> View<'a> {
         self.seen.probes.get(name).filter(|probe| self.is_fresh(probe.at))?.answer.as_ref()
     }
 
-    /// Whether what answers under this name belongs to another cluster.
+    /// Returns whether the monitor under this name belongs to another cluster.
     pub(crate) fn answers_foreign(&self, name: &MemberName) -> bool {
         self.any_answer(name).is_some_and(|answer| self.is_foreign(answer))
     }
@@ -83,7 +83,7 @@ impl<'a> View<'a> {
         self.seen.status.fsid.as_ref().is_some_and(|fsid| *fsid != answer.fsid)
     }
 
-    /// Everybody who answers now and belongs to this cluster.
+    /// Returns the fresh statuses of all monitors of this cluster.
     pub(crate) fn answers(&self) -> impl Iterator<Item = (&'a MemberName, &'a Answer)> {
         self.seen.probes.keys().filter_map(|name| Some((name, self.answer(name)?)))
     }
@@ -141,7 +141,7 @@ impl<'a> View<'a> {
                 _ => QuorumState::AtRisk,
             };
         }
-        // Those who answer are in no quorum, or one of them would speak. Is there room for one elsewhere?
+        // No responding monitor is in a quorum. Counts the voters that could form one without them.
         let elsewhere = self
             .voters
             .iter()
@@ -156,7 +156,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Whether Kubernetes proves that no process of this member runs.
+    /// Returns whether Kubernetes proves that no process of this member runs.
     fn is_certainly_down(&self, name: &MemberName) -> bool {
         let Some(pod) = self.seen.pods.get(name) else {
             return !self.is_external(name);
@@ -171,10 +171,10 @@ impl<'a> View<'a> {
         }
     }
 
-    /// How many voters are on their way into the quorum: they answer, have what was committed, and will be counted as soon as
-    /// anybody else fails. One may have been let in just now; or the last election was won before its vote had come, and
-    /// there is soon another. A voter may stand for election by a map that its peers have shown, with the commit of that map still
-    /// on its way: then it answers with the map before.
+    /// Counts the voters that are about to join the quorum: they respond, have the committed data, and would count
+    /// as soon as another member failed. Such a voter was just added, or its vote arrived after the last election
+    /// was won, and another election follows soon. A voter may stand for election under a monmap learned from its
+    /// peers before that map's commit reaches it; it then reports the previous epoch.
     fn arriving(&self, speaker: &Answer) -> usize {
         let status = &self.seen.status;
         let newcomer = status.operation.as_ref().map(|it| it.replacement.as_ref().unwrap_or(&it.target));
@@ -185,9 +185,10 @@ impl<'a> View<'a> {
         let arrives = |answer: &Answer| {
             let takes_part = match answer.state {
                 MonState::Probing | MonState::Electing | MonState::Peon | MonState::Learner => true,
-                // While clients write, it must first fetch the values that it has missed. A full copy begins with none.
+                // While clients write, the voter must first fetch the versions that it missed. A full sync starts
+                // at 0.
                 MonState::Synchronizing => answer.last_committed > 0,
-                // It has answered before the election, and the speaker after it.
+                // The voter responded before the election, and the quorum source after it.
                 MonState::Leader => answer.election_epoch < speaker.election_epoch,
                 MonState::Shutdown => false,
             };
@@ -199,7 +200,7 @@ impl<'a> View<'a> {
         outside.filter(|name| self.answer(name).is_some_and(arrives)).count()
     }
 
-    /// Live voters beyond a majority.
+    /// Returns the number of voters in quorum beyond a majority.
     pub(crate) fn slack(&self) -> i64 {
         slack(self.in_quorum.len(), self.voters.len())
     }
@@ -208,17 +209,17 @@ impl<'a> View<'a> {
         self.voters.contains(name)
     }
 
-    /// Whether the spec says that this monitor runs elsewhere. A member of this MonCluster never does.
+    /// Returns whether the spec lists this monitor as external. A member of this MonCluster never is.
     pub(crate) fn is_external(&self, name: &MemberName) -> bool {
         self.cluster.spec().external_members.contains(name) && !is_ours(self, name)
     }
 
-    /// The voters that `spec.replicas` counts: neither external nor unknown ones.
+    /// Counts the voters that `spec.replicas` covers: neither external nor unknown ones.
     pub(crate) fn replicas(&self) -> u32 {
         self.voters.iter().filter(|name| is_ours(self, name)).count() as u32
     }
 
-    /// A name in `spec.externalMembers` that is not an external voter: not added yet, or mistyped.
+    /// Returns a name in `spec.externalMembers` that is not an external voter: not added yet, or mistyped.
     pub(crate) fn missing_external(&self) -> Option<&'a MemberName> {
         self.cluster
             .spec()
@@ -231,12 +232,12 @@ impl<'a> View<'a> {
         self.speaker.and_then(|(_, speaker)| speaker.leader.as_ref())
     }
 
-    /// Whether everybody but this one is in quorum.
+    /// Returns whether all other voters are in quorum.
     pub(crate) fn others_in_quorum(&self, name: &MemberName) -> bool {
         self.voters.iter().all(|voter| voter == name || self.in_quorum.contains(voter))
     }
 
-    /// A claim that holds this member's store: the very one that was recorded, and usable.
+    /// Returns the PVC that holds this member's store, if it is the recorded one and is usable.
     pub(crate) fn store(&self, name: &MemberName) -> Option<&'a ClaimFact> {
         let recorded = self.seen.status.member(name).and_then(|member| member.pvc_uid.as_ref());
         self.seen.claims.get(name).filter(|claim| {
@@ -247,12 +248,12 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Whether a member is reached from outside, or is not, as the spec says.
+    /// Returns whether a member's external exposure matches the spec.
     pub(crate) fn is_exposed_as_wanted(&self, name: &MemberName) -> bool {
         self.seen.status.member(name).is_none_or(|member| member.expose == self.cluster.expose())
     }
 
-    /// How many of the other members in quorum say that this one is not.
+    /// Counts the other members in quorum that report this one as out of quorum.
     pub(crate) fn peers_that_miss(&self, name: &MemberName) -> usize {
         let misses = |peer: &&MemberName| {
             *peer != name && self.answer(peer).is_some_and(|answer| !answer.quorum.contains(name))
@@ -261,15 +262,15 @@ impl<'a> View<'a> {
     }
 }
 
-/// A voter that has been out of quorum for longer, though it answers, is kept from it by something.
+/// A voter that responds but has been out of quorum for longer than this no longer counts as joining.
 const ARRIVING_MAX: Duration = Duration::from_secs(10);
 
-/// How many values a voter may lack that is on its way into the quorum: between two answers some are committed.
+/// Maximum lag of a joining voter, in Paxos versions. Some are committed between two probes.
 const ARRIVING_LAG_MAX: u64 = 1000;
 
-/// Live voters beyond a majority of `size`.
+/// Returns the number of live voters beyond a majority of `size`.
 pub(crate) fn slack(live: usize, size: usize) -> i64 {
-    // Both are numbers of monitors in a map: far below any limit.
+    // Both count monitors in a monmap, so the casts cannot overflow.
     live as i64 - i64::from(majority(size as u32))
 }
 
@@ -280,12 +281,12 @@ pub(crate) fn is_running(pod: &PodFact) -> bool {
     }
 }
 
-/// `IP:PORT`, with an IPv6 address in brackets.
+/// Formats `IP:PORT`, with an IPv6 address in brackets.
 pub(crate) fn endpoint(ip: &str, port: u16) -> String {
     if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
 }
 
-/// The IP of an `IP:PORT`.
+/// Returns the IP of an `IP:PORT`.
 pub(crate) fn ip_of(address: &str) -> Option<String> {
     let (ip, _) = address.rsplit_once(':')?;
     Some(ip.trim_start_matches('[').trim_end_matches(']').to_owned())
@@ -294,6 +295,6 @@ pub(crate) fn ip_of(address: &str) -> Option<String> {
 /// A round of probes may take a few seconds, however short the interval is.
 const FRESH_MIN: Duration = Duration::from_secs(10);
 
-/// Three election timeouts of a stock monitor (mon_election_timeout is 5 s): with no leader for so long there is
-/// no election that is merely slow.
+/// Three election timeouts of ceph-mon (`mon_election_timeout` is 5 s). After this long without a leader, the cause
+/// is not merely a slow election.
 pub(crate) const LEADERLESS_MAX: Duration = Duration::from_secs(15);

@@ -1,9 +1,9 @@
-//! The plan against a small model of Kubernetes and monitors, exhaustively: every order of operator steps, of the
-//! world settling, of faults and of the operator dying between writing its status and acting.
+//! Model-checks the planner against a small model of Kubernetes and the monitors. It explores every order of
+//! operator steps, controller steps, faults, and operator crashes between the status write and the action.
 //!
-//! In every state that is reached: nothing that the operator does takes a quorum below its majority, no claim of a
-//! voter is touched, no name is used twice, no voter starts with an empty store. From every state on the plan
-//! comes to rest, and wherever the world allows it with as many monitors as were asked for.
+//! In every reachable state: the operator never takes a quorum below its majority, never touches a voter's PVC and
+//! never reuses a name, and no voter starts with an empty store. From every state the planner reaches a fixed
+//! point, with the desired number of monitors wherever that is possible.
 
 #![allow(
     clippy::unwrap_used,
@@ -27,11 +27,12 @@ use edit::Edit;
 use explore::{Explored, explore, settle_down};
 use world::{Fault, World};
 
-/// Runs one scenario; prints how much was seen, and fails on nothing having been seen.
+/// Runs one scenario and prints the size of the state space. Fails if no fixed point with a full quorum was
+/// reached.
 fn check(name: &str, start: World, faults: &[Fault], faults_max: usize, states_max: usize) {
     let Explored { states, transitions, rests, full } = explore(start, faults, faults_max, states_max);
     println!("{name}: {states} states, {transitions} transitions, {rests} fixed points, {full} of them full");
-    assert!(rests > 0 && full > 0, "{name}: nothing came to rest");
+    assert!(rests > 0 && full > 0, "{name}: no fixed point with a full quorum");
 }
 
 const KILL: [Fault; 1] = [Fault::KillNode];
@@ -64,7 +65,7 @@ fn three_with_hard_faults() {
 
 #[test]
 fn three_with_soft_faults() {
-    check("3 monitors, 2 faults that Kubernetes mends", steady(3, 4), &SOFT, 2, 200_000);
+    check("3 monitors, 2 faults that Kubernetes repairs", steady(3, 4), &SOFT, 2, 200_000);
 }
 
 #[test]
@@ -103,9 +104,9 @@ fn a_new_revision_of_three() {
 
 #[test]
 fn a_request_to_replace() {
-    let mut ask = steady(3, 5);
-    ask.ask("replace:b");
-    check("replace b as requested, 1 fault", ask, &HARD, 1, 200_000);
+    let mut world = steady(3, 5);
+    world.ask("replace:b");
+    check("replace b as requested, 1 fault", world, &HARD, 1, 200_000);
 }
 
 #[test]
@@ -113,7 +114,7 @@ fn no_spare_node() {
     check("3 monitors on 3 nodes, 1 lost volume", steady(3, 3), &[Fault::LoseVolume], 1, 200_000);
 }
 
-/// An edit of the spec, which is taken back at any moment or never, and the loss of a node or a pod at any moment.
+/// Checks a spec edit that is reverted at any moment or never, with the loss of a node or a pod at any moment.
 fn check_edit(edit: Edit, nodes: usize) {
     let mut world = steady(3, nodes);
     world.change(edit);
@@ -169,7 +170,7 @@ fn a_new_cluster_with_a_typo_is_corrected() {
 fn hibernation_begins_and_ends_at_any_moment() {
     let toggle = [Fault::ToggleHibernation];
     check("hibernation of 3", steady(3, 4), &toggle, 2, 200_000);
-    let mut ask = steady(1, 2);
-    ask.ask("replace:a");
-    check("hibernation while the only member is replaced", ask, &toggle, 2, 200_000);
+    let mut world = steady(1, 2);
+    world.ask("replace:a");
+    check("hibernation while the only member is replaced", world, &toggle, 2, 200_000);
 }

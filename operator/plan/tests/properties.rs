@@ -1,5 +1,5 @@
-//! The invariants of docs/reference/operator.md on random observations: healthy clusters with any number of damages, most of
-//! them such as never happen together.
+//! Checks the invariants of docs/reference/operator.md on random observations: healthy clusters with any number of
+//! faults, most of which never occur together.
 
 #![allow(
     clippy::unwrap_used,
@@ -25,7 +25,7 @@ use moncluster_plan::{
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
-/// One damage: which, to whom, and a number to make something of.
+/// One fault: its kind, the affected member, and a random parameter.
 type Damage = (u8, usize, u64);
 
 const KINDS: u8 = 50;
@@ -44,9 +44,9 @@ fn damaged(size: usize, damages: &[Damage]) -> (MonClusterSpec, Observation) {
 }
 
 #[allow(clippy::too_many_lines, reason = "a table of damages")]
-fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, whom, number): Damage) {
-    let name = base::name(whom % (size + 2));
-    let node = format!("n{}", whom % 7 + 1);
+fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, target, number): Damage) {
+    let name = base::name(target % (size + 2));
+    let node = format!("n{}", target % 7 + 1);
     let past = |seconds: u64| Moment::from_unix_seconds(seen.now.unix_seconds() - (seconds % 5000) as i64);
     let then = past(number);
     match kind {
@@ -162,7 +162,7 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
         44 | 45 => seen.recoveries.push(RecoveryFact {
             name: format!("recovery-{number}"),
             uid: if number % 4 == 0 { "before".into() } else { format!("recovery-{number}") },
-            lost: (0..=number as usize % 4).map(|more| base::name((whom + more) % (size + 1))).collect(),
+            lost: (0..=number as usize % 4).map(|more| base::name((target + more) % (size + 1))).collect(),
             new_addresses: number % 5 == 0,
             status: MonRecoveryStatus::default(),
         }),
@@ -214,7 +214,7 @@ fn operation(seen: &Observation, name: &MemberName, number: u64, then: Moment) -
 fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError> {
     let cluster = base::cluster(spec.clone());
     let decision = plan(&cluster, seen);
-    // I12: deterministic; total, or we would not be here.
+    // I12: the planner is deterministic. It is also total, or it would have panicked above.
     prop_assert_eq!(&decision, &plan(&cluster, seen));
     let (before, after) = (&seen.status, &decision.status);
     let action = decision.action.as_ref();
@@ -222,7 +222,7 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
         prop_assert!(action.is_none() && before == after);
         return Ok(decision.row);
     }
-    // I2: an operation is written down in a decision of its own, and never replaces another.
+    // I2: an operation is recorded in a decision of its own, and never replaces another.
     let ids = |operation: &Option<Operation>| operation.as_ref().map(|operation| operation.id.clone());
     if after.operation.is_some() && ids(&before.operation) != ids(&after.operation) {
         prop_assert!(before.operation.is_none() && action.is_none(), "{:?}", decision);
@@ -240,7 +240,7 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
             decision.row != Row::Bootstrap || seen.claims.values().all(|c| c.retired_until.is_some())
         );
     }
-    // What the schema allows.
+    // The schema's limits.
     prop_assert!(after.history.len() <= 10 && after.members.len() <= 32 && after.conditions.len() <= 16);
     let names: BTreeSet<_> = after.members.iter().map(|member| &member.name).collect();
     prop_assert_eq!(names.len(), after.members.len());
@@ -261,16 +261,16 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
     Ok(decision.row)
 }
 
-/// People are told of every operation that begins, and of every action that is not a step of one.
+/// Checks that there is an event for every operation that starts, and for every action outside an operation.
 fn told(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
     let is_about = |member: Option<&MemberName>| {
         decision.events.iter().any(|event| event.member.as_ref() == member && !event.message.is_empty())
     };
     if let (None, Some(begun)) = (&seen.status.operation, &decision.status.operation) {
-        prop_assert!(is_about(Some(&begun.target)), "begun in silence: {:?}", decision);
+        prop_assert!(is_about(Some(&begun.target)), "started without an event: {:?}", decision);
     }
     let Some(action) = &decision.action else { return Ok(()) };
-    let (member, deeds): (_, &[Reason]) = match action {
+    let (member, reasons): (_, &[Reason]) = match action {
         Action::AddFinalizer | Action::ApplySupport { .. } => (None, &[Reason::ObjectApplied]),
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
         Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
@@ -300,7 +300,7 @@ fn told(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
     };
     let mut of_it =
         decision.events.iter().chain(&decision.action_event).filter(|event| event.member.as_ref() == member);
-    prop_assert!(of_it.any(|event| deeds.contains(&event.reason)), "done in silence: {:?}", decision);
+    prop_assert!(of_it.any(|event| reasons.contains(&event.reason)), "executed without an event: {:?}", decision);
     Ok(())
 }
 
@@ -315,12 +315,12 @@ fn mutation(
     let deleting = seen.cluster.deleting;
     match action {
         Action::Monitor(call) => {
-            // I1, I3: only with a map that a leader served, under its epoch, with an id.
+            // I1, I3: only with a monmap that a leader served, under its epoch, and with an operation ID.
             let map = map.ok_or_else(|| TestCaseError::fail("a change without a committed map"))?;
             prop_assert_eq!(call.expected_epoch, map.epoch);
             prop_assert!(!call.operation_id.is_empty());
             let via = seen.probes.get(&call.via).and_then(|probe| probe.answer.as_ref());
-            let via = via.ok_or_else(|| TestCaseError::fail("by way of somebody silent"))?;
+            let via = via.ok_or_else(|| TestCaseError::fail("sent through an unreachable monitor"))?;
             prop_assert!(via.ready && via.monmap_epoch == map.epoch);
             // I4.
             let size = map.voters.len() as i64;
@@ -351,7 +351,7 @@ fn mutation(
         }
         Action::CreateClaim { member, .. } => prop_assert!(!seen.claims.contains_key(member)),
         Action::DeleteStatefulSet { member, target } => {
-            // I7; the exception has a step of its own, or is a newcomer without a vote.
+            // I7. The exceptions are the Vacate step and a new member without a vote.
             prop_assert_eq!(&target.uid, &seen.stateful_sets[member].uid);
             let vacates = operation.is_some_and(|operation| operation.step == Step::Vacate);
             let given_up = operation.is_some_and(|operation| {
@@ -369,11 +369,11 @@ fn mutation(
             prop_assert!(restarts || pod.container != ContainerState::Running);
         }
         Action::ApplyStatefulSet { member, role, .. } => {
-            // A role that may make a store is never given to somebody who votes.
+            // A voter never gets a role that may create a store.
             prop_assert!(*role == Role::Voter || !votes(member));
         }
         Action::ShrinkMonmap { member, keep, .. } => {
-            // Only what people have confirmed, in a store that is there, and without a quorum.
+            // Only as an administrator confirmed, in an existing store, and without a quorum.
             let operation = operation.ok_or_else(|| TestCaseError::fail("no operation"))?;
             prop_assert!(operation.kind == OperationKind::Recover && operation.survivors == *keep);
             prop_assert!(keep.contains(member));
@@ -413,9 +413,9 @@ proptest! {
     }
 }
 
-/// A first monitor that votes already, and whose StatefulSet somebody deleted before its operation had ended.
+/// The first monitor already votes, and its StatefulSet was deleted before the bootstrap finished.
 #[test]
-fn bootstrap_gives_a_voter_no_role_that_makes_a_store() {
+fn bootstrap_gives_a_voter_no_role_that_creates_a_store() {
     let (spec, seen) = damaged(2, &[(4, 5, 0), (35, 1, 28_534)]);
     check(&spec, &seen).unwrap();
 }
@@ -431,5 +431,5 @@ fn random_observations_reach_most_rows() {
         rows.insert(check(&spec, &seen).unwrap());
     }
     println!("{} rows: {rows:?}", rows.len());
-    assert!(rows.len() >= 18, "the damages reach too little: {rows:?}");
+    assert!(rows.len() >= 18, "the faults reach too few rows: {rows:?}");
 }

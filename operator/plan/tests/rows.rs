@@ -1,6 +1,7 @@
-//! The decision table, row by row: `testdata/rows/*.yaml` holds observations and what is decided.
+//! Tests the decision table row by row: `testdata/rows/*.yaml` holds observations and the expected decisions.
 //!
-//! A file says how it differs from a healthy cluster: `base` (`empty`, `three`, `five`), `spec`, `out` (members
+//! A file describes how it differs from a healthy cluster: `base` (`empty`, `three`, `five`), `spec`, `out`
+//! (members
 //! that do not answer), `members` (changes of their status entries) and `observation` (a merge patch).
 //! With `BLESS=1` the expectations are written; commit them only if you understand what changed them.
 
@@ -58,12 +59,12 @@ struct Expect {
     /// Kind, target, replacement, reason, step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     operation: Option<String>,
-    /// Those that are not as in a healthy cluster, as `STATUS REASON`.
+    /// Conditions that differ from a healthy cluster's, as `STATUS REASON`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     conditions: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     events: Vec<Reason>,
-    /// What a MonRecovery is told: phase and message.
+    /// The status written to a MonRecovery: phase and message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     recovery: Option<String>,
     requeue: String,
@@ -96,8 +97,8 @@ fn every_row_decides_as_its_files_say() {
     println!("{} files, {} rows", paths.len(), rows.len());
 }
 
-/// The monitors remember a removal by its id, also one that found nothing. A learner whose announcement came after it was
-/// removed under the same id again, which did nothing, for ever.
+/// The monitors remember a removal by its ID, even if it found nothing. A learner that was registered after that
+/// removal used to be removed under the same ID again, which never had any effect.
 #[test]
 fn a_learner_that_is_back_is_removed_under_another_id() {
     for file in ["21-orphan-learner", "10-replace-back"] {
@@ -118,9 +119,9 @@ fn a_learner_that_is_back_is_removed_under_another_id() {
     }
 }
 
-/// What is given up for a replacement is followed by it: the next decision begins it, without a pause.
+/// An operation that is aborted for a replacement is followed by it: the next decision starts it without delay.
 #[test]
-fn healing_follows_what_gave_way() {
+fn healing_starts_after_preempting_an_operation() {
     let gone = json!({
         "services": {"d": null}, "claims": {"d": null}, "pods": {"d": null}, "statefulSets": {"d": null},
         "committed": {"learners": []},
@@ -135,7 +136,7 @@ fn healing_follows_what_gave_way() {
         }
         let (cluster, mut seen) = look(&case);
         if has_newcomer {
-            // It was given up, and nothing of it is left.
+            // The operation was aborted, and its objects are deleted.
             seen.status = begun;
         }
         let ended = plan(&cluster, &seen);
@@ -147,9 +148,9 @@ fn healing_follows_what_gave_way() {
     }
 }
 
-/// An election among four may be won before the fourth vote has come; there is soon another.
+/// An election among four may be won before the fourth vote arrives; another election follows soon.
 #[test]
-fn who_is_late_for_an_election_counts_for_a_while() {
+fn voter_late_for_an_election_counts_temporarily() {
     [MonState::Electing, MonState::Synchronizing, MonState::Leader].into_iter().for_each(late_voter_counts);
 }
 
@@ -197,7 +198,7 @@ fn look(case: &Case) -> (ValidatedCluster, Observation) {
     (base::cluster(spec), seen)
 }
 
-/// RFC 7386; nothing where the patch is null at the top.
+/// Applies an RFC 7386 merge patch. A null patch at the top level changes nothing.
 fn merge(value: &mut Value, patch: &Value) {
     let Value::Object(fields) = patch else { return };
     for (name, patch) in fields {
@@ -235,7 +236,7 @@ fn expect(decision: &Decision) -> Expect {
         operation,
         conditions: if decision.row == Row::NotInCharge { BTreeMap::new() } else { conditions.collect() },
         events: decision.events.iter().chain(&decision.action_event).map(|event| event.reason).collect(),
-        recovery: decision.recovery.as_ref().map(|(_, told)| format!("{:?}: {}", told.phase, told.message)),
+        recovery: decision.recovery.as_ref().map(|(_, it)| format!("{:?}: {}", it.phase, it.message)),
         requeue: match decision.requeue {
             Requeue::Now => "now".into(),
             Requeue::After(pause) => format!("{}s", pause.as_secs()),

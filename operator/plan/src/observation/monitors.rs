@@ -1,17 +1,17 @@
-//! What monitors say.
+//! Facts reported by the monitors.
 
 use std::collections::BTreeMap;
 
 use moncluster_api::{CephRelease, MemberName, Moment};
 use serde::{Deserialize, Serialize};
 
-/// The last attempt to ask a monitor for its status (`GET /v1/status`).
+/// The last status probe of a monitor (`GET /v1/status`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Probe {
-    /// When the attempt ended.
+    /// Time at which the probe completed.
     pub at: Moment,
-    /// What it said; absent when it did not answer.
+    /// The response; absent if there was none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<Answer>,
 }
@@ -20,31 +20,31 @@ pub struct Probe {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Answer {
-    /// The cluster's id.
+    /// The cluster's fsid.
     pub fsid: String,
-    /// What it is doing.
+    /// The monitor's state.
     pub state: MonState,
-    /// Whether it is in a quorum and serves.
+    /// Whether the monitor is in a quorum and serves clients.
     #[serde(default)]
     pub ready: bool,
-    /// The leader that it knows.
+    /// The leader, according to this monitor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<MemberName>,
-    /// The members in quorum, as it knows.
+    /// The members in quorum, according to this monitor.
     #[serde(default)]
     pub quorum: Vec<MemberName>,
     #[serde(default)]
     pub election_epoch: u32,
-    /// Its monmap's epoch.
+    /// Epoch of the monitor's monmap.
     #[serde(default)]
     pub monmap_epoch: u32,
-    /// Its monmap, then learners.
+    /// The monitors in its monmap, followed by the learners.
     #[serde(default)]
     pub members: Vec<MapMember>,
-    /// The oldest Paxos version that it keeps.
+    /// The oldest Paxos version that has not been trimmed.
     #[serde(default)]
     pub first_committed: u64,
-    /// The newest that it has.
+    /// The newest committed Paxos version.
     #[serde(default)]
     pub last_committed: u64,
     /// Bytes that a running sync has copied.
@@ -53,37 +53,37 @@ pub struct Answer {
     /// Health checks that are raised, by name.
     #[serde(default)]
     pub health_checks: BTreeMap<String, String>,
-    /// Version of the program.
+    /// Version of the monitor.
     #[serde(default)]
     pub version: String,
-    /// What the store takes, in bytes.
+    /// Size of the store, in bytes.
     #[serde(default)]
     pub store_bytes: u64,
-    /// Size of its file system, in bytes.
+    /// Size of the store's file system, in bytes.
     #[serde(default)]
     pub disk_bytes_total: u64,
-    /// What is free of it, in bytes.
+    /// Free space on the store's file system, in bytes.
     #[serde(default)]
     pub disk_bytes_available: u64,
 }
 
-/// `state` of a monitor's status. The monitor has an enum of its own for it: the two share no crate and meet at the
-/// interface, so that either can run beside another version of the other.
+/// `state` of a monitor's status. The monitor has its own enum: the two share only the HTTP interface and no crate,
+/// so that their versions can differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MonState {
-    /// It looks for the others.
+    /// Probing for peers.
     Probing,
-    /// It copies a store.
+    /// Copying the store from a peer.
     Synchronizing,
-    /// It is in an election.
+    /// In an election.
     Electing,
     Leader,
-    /// It votes and follows.
+    /// In quorum, following the leader.
     Peon,
-    /// It follows without a vote.
+    /// Following the leader without a vote.
     Learner,
-    /// It is going down.
+    /// Shutting down.
     Shutdown,
 }
 
@@ -92,13 +92,13 @@ pub enum MonState {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct MapMember {
     pub name: MemberName,
-    /// Its rank; absent for a learner.
+    /// Rank in the monmap; absent for a learner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rank: Option<u32>,
-    /// Whether it is in quorum.
+    /// Whether the member is in quorum.
     #[serde(default)]
     pub in_quorum: bool,
-    /// How many committed values it lacks, where the leader says.
+    /// Number of committed Paxos versions that the member lags behind, if the leader reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<u64>,
 }
@@ -107,12 +107,12 @@ pub struct MapMember {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Committed {
-    /// When it was read.
+    /// Time at which the monmap was read.
     pub at: Moment,
-    /// Through which monitor.
+    /// The monitor that it was read from.
     pub via: MemberName,
     pub epoch: u32,
-    /// The cluster's id.
+    /// The cluster's fsid.
     pub fsid: String,
     /// The voters, by rank.
     pub voters: Vec<Voter>,
@@ -124,7 +124,7 @@ pub struct Committed {
     pub release: Option<CephRelease>,
 }
 
-/// What was read with monitor commands.
+/// Facts read through monitor commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct CephFacts {
@@ -136,7 +136,7 @@ pub struct CephFacts {
     pub osds: Option<OsdRelease>,
 }
 
-/// What the OSD map says about upgrades.
+/// The facts from the OSD map that constrain upgrades.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct OsdRelease {
@@ -146,14 +146,14 @@ pub struct OsdRelease {
     pub required: Option<CephRelease>,
 }
 
-/// A monitor and where it is.
+/// A monitor's name and address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Voter {
     pub name: MemberName,
-    /// Its msgr2 address, `IP:PORT`.
+    /// msgr2 address, `IP:PORT`.
     pub address: String,
-    /// Whether it also has a msgr1 address.
+    /// Whether the monitor also has a msgr1 address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub msgr1: bool,
 }

@@ -1,49 +1,49 @@
-//! What Kubernetes says.
+//! Facts about Kubernetes objects.
 
 use moncluster_api::{ExposeType, Moment};
 use serde::{Deserialize, Serialize};
 
 use crate::action::{Role, SupportKind};
 
-/// An object that belongs to the cluster as a whole.
+/// A cluster-wide support object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SupportFact {
     pub kind: SupportKind,
     pub state: SupportState,
-    /// Whether the API server refused just now to have it put right.
+    /// Whether the API server recently rejected applying the object.
     #[serde(default)]
     pub refused: bool,
 }
 
-/// How an object is, compared with what it should be.
+/// The state of a support object, compared with its desired state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum SupportState {
-    /// As it should be.
+    /// Up to date.
     Current,
-    /// It is not there.
+    /// Does not exist.
     Missing,
-    /// It is there and different, or its certificate runs out.
+    /// Differs from the desired state, or its certificate is due for renewal.
     Differs,
-    /// It cannot be made yet: what goes into it is not known.
+    /// Cannot be created yet, because its content is unknown.
     Waiting,
-    /// It is there and as it should be, but for a label that lets a GitOps tool prune it.
+    /// Up to date, except for a label that lets a GitOps tool prune it.
     Prunable,
-    /// It is there, ours, and the spec wants none any more.
+    /// Exists and belongs to this cluster, but the spec no longer needs it.
     Unwanted,
-    /// People keep it, and it is not there or cannot be used; in words, with what to do.
+    /// Provided by the administrator, and missing or unusable. The message states the fix.
     Unusable(String),
 }
 
-/// Something that the API server does not take from us, as long as it does not.
+/// A request that the API server currently rejects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Refusal {
-    /// Whether it is because somebody else has an object of that name.
+    /// Whether the cause is a foreign object of the same name.
     #[serde(default)]
     pub taken: bool,
-    /// What was tried, and why it was refused.
+    /// The attempted request and the reason for the rejection.
     pub message: String,
 }
 
@@ -55,22 +55,22 @@ pub struct ServiceFact {
     /// resourceVersion.
     #[serde(default)]
     pub resource_version: String,
-    /// The IP that its member has by it, once there is one: its cluster IP, or that of its load balancer.
+    /// The member's IP, once assigned: the cluster IP, or the load balancer's IP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip: Option<String>,
-    /// What gives it an IP that is reached from outside.
+    /// Type of external exposure, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expose: Option<ExposeType>,
-    /// Whether its load balancer has a name instead of an IP.
+    /// Whether the load balancer has a hostname instead of an IP.
     #[serde(default)]
     pub only_named: bool,
     /// Whether it has the msgr1 port.
     #[serde(default)]
     pub msgr1: bool,
-    /// Whether it leads nowhere, because the member is fenced.
+    /// Whether the Service selects no pod, because the member is fenced.
     #[serde(default)]
     pub fenced: bool,
-    /// Whether anything else of it is not as it should be; its address apart.
+    /// Whether anything other than the address differs from the desired state.
     #[serde(default)]
     pub outdated: bool,
     /// Whether it is being deleted.
@@ -78,7 +78,7 @@ pub struct ServiceFact {
     pub deleting: bool,
 }
 
-/// A member's claim with the volume behind it.
+/// A member's PVC and its volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClaimFact {
@@ -106,7 +106,7 @@ pub struct ClaimFact {
     /// Whether it has a label that lets a GitOps tool prune it.
     #[serde(default)]
     pub prunable: bool,
-    /// What it asks for, in bytes.
+    /// Requested size in bytes.
     #[serde(default)]
     pub bytes: u64,
     /// The size of its volume in bytes, once it has one.
@@ -118,29 +118,29 @@ pub struct ClaimFact {
     /// Whether its storage class or access modes differ from the spec's.
     #[serde(default)]
     pub outdated: bool,
-    /// Whether its storage class lets it grow.
+    /// Whether the storage class allows volume expansion.
     #[serde(default)]
     pub expandable: bool,
     /// Whether it is bound to a volume that does not exist any more or has failed.
     #[serde(default)]
     pub volume_missing: bool,
-    /// The nodes that its volume is tied to, existing or not; absent when it can be anywhere. With
-    /// `storage.portability` other than `Auto`, what that says: `Portable` absent, `NodeLocal` the pod's node.
+    /// The nodes that the volume is bound to, whether or not they exist; absent if it can attach anywhere.
+    /// `storage.portability` overrides this: absent for `Portable`, the pod's node for `NodeLocal`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClaimPhase {
-    /// It has no volume yet.
+    /// Not bound to a volume yet.
     #[default]
     Pending,
     Bound,
-    /// It had one.
+    /// The bound volume no longer exists.
     Lost,
 }
 
-/// A member's StatefulSet. Its update strategy is OnDelete: what it says is for the next pod.
+/// A member's StatefulSet. Its update strategy is OnDelete, so changes apply to the next pod.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct StatefulSetFact {
@@ -148,18 +148,18 @@ pub struct StatefulSetFact {
     /// resourceVersion.
     #[serde(default)]
     pub resource_version: String,
-    /// What its pods are.
+    /// The role of its pods.
     pub role: Role,
     /// Hash of its template, without the role: annotation [`moncluster_api::label::REVISION`].
     #[serde(default)]
     pub revision: String,
-    /// What that hash would be if it were applied now.
+    /// The hash of the desired template.
     #[serde(default)]
     pub revision_wanted: String,
-    /// How many pods it is to have; a member is one.
+    /// Desired number of pods; 1 for a healthy member.
     #[serde(default = "one")]
     pub replicas: u32,
-    /// Whether the ConfigMap that its pods mount is there and as it should be. The two are applied together.
+    /// Whether the pods' ConfigMap exists and is up to date. It is applied together with the StatefulSet.
     #[serde(default = "yes")]
     pub configured: bool,
     /// Whether it is being deleted.
@@ -168,7 +168,7 @@ pub struct StatefulSetFact {
 }
 
 impl StatefulSetFact {
-    /// Whether a pod would come of it that can start.
+    /// Returns whether the StatefulSet would create a pod that can start.
     pub const fn is_whole(&self) -> bool {
         self.replicas == 1 && self.configured
     }
@@ -198,25 +198,25 @@ pub struct PodFact {
     /// Whether it is being deleted.
     #[serde(default)]
     pub deleting: bool,
-    /// The node that it is on; absent while it is not scheduled.
+    /// The pod's node; absent while it is not scheduled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Whether the scheduler found no node for it.
     #[serde(default)]
     pub unschedulable: bool,
-    /// Why, in its words.
+    /// The scheduler's message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unschedulable_why: Option<String>,
     /// The monitor's container.
     #[serde(default)]
     pub container: ContainerState,
-    /// Why the kubelet cannot start the container, such as `ImagePullBackOff`; absent while it only takes time.
+    /// Why the kubelet cannot start the container, such as `ImagePullBackOff`; absent if it is merely slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_error: Option<String>,
-    /// How it ended last, whether or not it runs again.
+    /// Exit code of the last termination, even if the container runs again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
-    /// Hash of the template that it was made from.
+    /// Hash of the template that the pod was created from.
     #[serde(default)]
     pub revision: String,
 }
@@ -228,11 +228,11 @@ pub enum PodPhase {
     Pending,
     /// Started.
     Running,
-    /// Ended.
+    /// Terminated successfully.
     Succeeded,
-    /// Ended.
+    /// Terminated with an error.
     Failed,
-    /// The node does not say.
+    /// The node does not report the state.
     Unknown,
 }
 
@@ -241,9 +241,9 @@ pub enum ContainerState {
     /// Not started, or between two starts.
     #[default]
     Waiting,
-    /// It runs.
+    /// Running.
     Running,
-    /// It ended.
+    /// Exited.
     Terminated,
 }
 
@@ -262,11 +262,12 @@ pub struct NodeFact {
     /// Whether it is being deleted.
     #[serde(default)]
     pub deleting: bool,
-    /// Whether a monitor may run there as far as node selector, affinity and taints say (those that come with being
-    /// cordoned, not ready or unreachable apart).
+    /// Whether the node selector, affinity and taints allow a monitor on the node. The taints for cordoned, not
+    /// ready and unreachable nodes are ignored.
     #[serde(default)]
     pub fits: bool,
-    /// Whether a new claim would find no volume there: its class makes none, and those that there are have claims.
+    /// Whether a new PVC would find no volume on the node: its class has no provisioner, and all existing volumes
+    /// are bound.
     #[serde(default)]
     pub no_volume: bool,
     /// Its value of `placement.topologyKey`.

@@ -1,4 +1,4 @@
-//! Adds a voter: the newcomer follows as a learner until it has all data, and then gets its vote.
+//! Adds a voter: the new member follows as a learner until it has caught up, and is then added to the monmap.
 
 use std::ops::ControlFlow::Break;
 
@@ -28,13 +28,13 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.wait(Step::Commit, "waiting for all members to be in quorum");
     }
     if slack(live + 1, size + 1) < slack(live, size).min(1) {
-        return p.wait(Step::Commit, "waiting until one more voter costs nothing");
+        return p.wait(Step::Commit, "waiting until another voter does not reduce fault tolerance");
     }
     let Some(address) = p.address(&name) else {
         return p.wait(Step::Commit, "waiting for the Service's address");
     };
     match p.call(operation, Verb::Add { name: name.clone(), address, msgr1: p.has_msgr1(&name) }) {
-        Some(action) => p.step(Step::Commit, format!("giving mon.{name} a vote"), action),
+        Some(action) => p.step(Step::Commit, format!("adding mon.{name} to the monmap"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
 }
@@ -54,10 +54,10 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, name: &MemberName) ->
         return Some(newcomer::why_late(p, name));
     }
     if p.view.cluster.replicas() <= p.view.replicas() {
-        return Some("it is no longer wanted".into());
+        return Some("it is no longer needed".into());
     }
     if newcomer::is_taken(p, name) {
-        return Some(format!("somebody else has a claim for a mon.{name}"));
+        return Some(format!("the PVC name for mon.{name} is already taken"));
     }
     if newcomer::has_obsolete_claim(p, name) {
         return Some(newcomer::OBSOLETE_CLAIM.into());

@@ -1,5 +1,5 @@
-//! Makes the first monitor: Service, claim and StatefulSet. It makes its own store with itself as the only voter. All
-//! others join later as learners, so that there is never a second mkfs.
+//! Creates the first monitor: Service, PVC and StatefulSet. It initializes its store with itself as the only voter.
+//! All others join later as learners, so that there is never a second mkfs.
 
 use std::ops::ControlFlow::{Break, Continue};
 
@@ -17,7 +17,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = operation.target.clone();
     let is_begun = p.view.is_voter(&name) || seen.stateful_sets.contains_key(&name);
     if !is_begun && newcomer::is_taken(p, &name) && p.can_begin() {
-        return another_name(p, &name, &format!("somebody else has a claim for a mon.{name}"));
+        return another_name(p, &name, &format!("the PVC name for mon.{name} is already taken"));
     }
     if !p.view.is_voter(&name)
         && let Some(choice) = abandon_claim(p, &name)
@@ -29,24 +29,24 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         Break(choice) => return choice,
     };
     let Some(fsid) = p.status.fsid.clone() else {
-        return p.wait(Step::Provision, "waiting for the cluster's id");
+        return p.wait(Step::Provision, "waiting for the cluster's fsid");
     };
     if !seen.claims.contains_key(&name) {
         return p.step(
             Step::Provision,
-            "making the claim",
+            "creating the PVC",
             Action::CreateClaim { expose: newcomer::expose(p, &name), member: name, fsid, address },
         );
     }
     if !seen.stateful_sets.contains_key(&name) {
-        // A monitor that votes has made its store, and must never make another.
+        // A voter already has its store, and must never create another.
         let role = if p.view.is_voter(&name) { Role::Voter } else { Role::Bootstrap };
         let action = Action::ApplyStatefulSet { member: name, role, fsid, address };
         return p.step(Step::Provision, "starting the monitor", action);
     }
     // No other row would apply a corrected spec to it.
     if let Some(action) = template::renew(p, &name) {
-        return p.step(Step::Provision, "starting the monitor as the spec says now", action);
+        return p.step(Step::Provision, "starting the monitor with the updated spec", action);
     }
     match p.view.answer(&name) {
         Some(answer) if answer.state == MonState::Leader && answer.ready => {
@@ -59,8 +59,9 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
 }
 
-/// Gives up a PVC that waits for a mistyped size or class. The pod goes first, and the PVC is retired only in the version
-/// in which it was still pending: so it never held a store, and there is no second mkfs.
+/// Abandons a PVC that is pending because of a mistyped size or class. The pod is deleted first, and the PVC is
+/// retired only at the resourceVersion at which it was still pending. So it never held a store, and there is no
+/// second mkfs.
 fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
     let seen = p.view.seen;
     let claim = seen.claims.get(name).filter(|_| p.can_begin())?;
@@ -85,7 +86,7 @@ fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
     })
 }
 
-/// Starts over with the next name. `Row::Sweep` deletes what was made of the member so far.
+/// Starts over with the next name. `Row::Sweep` deletes the objects created so far.
 fn another_name(p: &mut Planner<'_>, taken: &MemberName, why: &str) -> Choice {
     p.forget(taken);
     let name = p.newcomer();

@@ -9,8 +9,8 @@ use crate::action::Action;
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner, target};
 
-/// StatefulSet, Service, and the mark on the claim. It does not wait for a pod on a dead node, as nothing depends on
-/// it.
+/// Deletes the StatefulSet and the Service, and marks the PVC as retired. Does not wait for a pod on a dead node,
+/// because nothing depends on it.
 pub(super) fn retire(p: &mut Planner<'_>, name: &MemberName, keep: Duration) -> ControlFlow<Choice> {
     let seen = p.view.seen;
     // I7: the member has left the map before its pod is deleted. The map was read through the quorum in this
@@ -47,7 +47,7 @@ pub(super) fn retire(p: &mut Planner<'_>, name: &MemberName, keep: Duration) -> 
             target: target(&claim.uid, &claim.resource_version),
             until,
         };
-        return Break(p.step(Step::Retire, format!("marking the claim of mon.{name}"), action));
+        return Break(p.step(Step::Retire, format!("retiring the PVC of mon.{name}"), action));
     }
     p.forget(name);
     Continue(())

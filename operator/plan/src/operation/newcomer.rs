@@ -1,4 +1,4 @@
-//! Creates a new member, lets it copy the store, and undoes this if necessary.
+//! Creates a new member, waits for its store sync, and rolls this back if necessary.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::planner::{Choice, Planner, target};
 use crate::report::is_ours;
 use crate::template;
 
-/// Service, claim, entry as a learner, StatefulSet. Then it waits until the newcomer has caught up.
+/// Creates the Service, the PVC, the learner entry and the StatefulSet. Then waits until the member has caught up.
 pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &MemberName) -> ControlFlow<Choice> {
     let seen = p.view.seen;
     let address = match find_address(p, name) {
@@ -20,11 +20,11 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
         Break(choice) => return Break(choice),
     };
     let Some(fsid) = p.status.fsid.clone() else {
-        return Break(p.wait(Step::Provision, "waiting for the cluster's id"));
+        return Break(p.wait(Step::Provision, "waiting for the cluster's fsid"));
     };
     if !seen.claims.contains_key(name) {
         let action = Action::CreateClaim { member: name.clone(), fsid, address, expose: expose(p, name) };
-        return Break(p.step(Step::Provision, format!("making the claim of mon.{name}"), action));
+        return Break(p.step(Step::Provision, format!("creating the PVC of mon.{name}"), action));
     }
     let Some(map) = p.view.map else {
         return Break(p.wait(Step::Provision, "waiting for the committed monmap"));
@@ -32,7 +32,7 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
     if !map.learners.iter().any(|learner| learner.name == *name) {
         let verb = Verb::AddLearner { name: name.clone(), address, msgr1: p.has_msgr1(name) };
         return Break(match p.call(operation, verb) {
-            Some(action) => p.step(Step::Provision, format!("announcing mon.{name} as a learner"), action),
+            Some(action) => p.step(Step::Provision, format!("registering mon.{name} as a learner"), action),
             None => p.wait(Step::Provision, "waiting for the committed monmap"),
         });
     }
@@ -40,26 +40,26 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
         let action = Action::ApplyStatefulSet { member: name.clone(), role: Role::Learner, fsid, address };
         return Break(p.step(Step::Provision, format!("starting mon.{name}"), action));
     }
-    // The spec may have been corrected since the newcomer was made.
+    // The spec may have been corrected since the member was created.
     if let Some(action) = template::renew(p, name) {
-        return Break(p.step(Step::Provision, format!("starting mon.{name} as the spec says now"), action));
+        return Break(p.step(Step::Provision, format!("starting mon.{name} with the updated spec"), action));
     }
     match lacks(p, name) {
         Some(behind) if behind <= BEHIND_MAX => Continue(()),
-        Some(behind) => Break(p.wait(Step::Sync, format!("mon.{name} lacks {behind} values"))),
+        Some(behind) => Break(p.wait(Step::Sync, format!("mon.{name} is {behind} Paxos versions behind"))),
         None => Break(p.wait(Step::Sync, waits_for(p, name))),
     }
 }
 
-/// Makes a new member's Service, and waits until that has an address.
+/// Creates a new member's Service, and waits until it has an address.
 pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlow<Choice, String> {
     let expose = p.view.cluster.expose();
     let service = p.view.seen.services.get(name);
-    // One that waits for an address follows a corrected spec: perhaps nobody gives it one.
+    // A Service without an address follows spec changes, because it might otherwise never get one.
     let differs = |service: &ServiceFact| service.expose != expose || service.outdated;
     if service.is_none_or(|service| service.ip.is_none() && differs(service) && !service.deleting) {
         let action = Action::ApplyService { member: name.clone(), ip: None, expose, fenced: false };
-        return Break(p.step(Step::Provision, format!("making the Service of mon.{name}"), action));
+        return Break(p.step(Step::Provision, format!("creating the Service of mon.{name}"), action));
     }
     match p.address(name).filter(|_| service.is_some_and(|service| service.ip.is_some())) {
         Some(address) => Continue(address),
@@ -71,41 +71,41 @@ pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlo
     }
 }
 
-/// What gave a new member its address, if that is reached from outside.
+/// Returns the type of a new member's external exposure, if any.
 pub(super) fn expose(p: &Planner<'_>, name: &MemberName) -> Option<ExposeType> {
     p.status.member(name)?.expose
 }
 
-/// Why a member that is to be reached from outside has no address.
+/// Returns why an externally exposed member has no address.
 fn no_address(p: &Planner<'_>, name: &MemberName) -> Option<String> {
     let service = p.view.seen.services.get(name).filter(|service| service.ip.is_none())?;
     service.expose?;
     Some(match service.only_named {
         true => format!(
-            "the load balancer of mon.{name} has a name and no IP address, which monitors need: choose another kind by \
+            "the load balancer of mon.{name} has a name and no IP address, which monitors need: choose another kind with \
              network.expose"
         ),
-        false => format!("no load balancer has given mon.{name} an address, as network.expose demands"),
+        false => format!("no load balancer has given mon.{name} an address, which network.expose requires"),
     })
 }
 
 fn waits_for(p: &Planner<'_>, name: &MemberName) -> String {
     match template::scheduling_failure(&p.view, name) {
-        Some(why) => format!("no node takes mon.{name}: {why}"),
+        Some(why) => format!("cannot schedule mon.{name}: {why}"),
         None => format!("waiting for mon.{name} to follow the quorum"),
     }
 }
 
-/// Why the time limit has passed.
+/// Returns the reason for a timeout.
 pub(crate) fn why_late(p: &Planner<'_>, name: &MemberName) -> String {
     match (no_address(p, name), template::scheduling_failure(&p.view, name)) {
         (Some(why), _) => why,
-        (None, Some(why)) => format!("no node took mon.{name}: {why}"),
+        (None, Some(why)) => format!("could not schedule mon.{name}: {why}"),
         (None, None) => format!("mon.{name} did not catch up in time"),
     }
 }
 
-/// How many values a learner lacks, if both the leader and the learner report that it follows.
+/// Returns a learner's lag in Paxos versions, if both the leader and the learner report that it follows.
 fn lacks(p: &Planner<'_>, name: &MemberName) -> Option<u64> {
     let itself = p.view.answer(name)?;
     let (_, speaker) = p.view.speaker?;
@@ -116,18 +116,18 @@ fn lacks(p: &Planner<'_>, name: &MemberName) -> Option<u64> {
     known.behind.or(estimate).filter(|_| itself.state == MonState::Learner)
 }
 
-/// Whether the time limit has passed. It does not apply while the newcomer's sync makes progress.
+/// Returns whether the operation has timed out. The timeout does not apply while the store sync makes progress.
 pub(crate) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
     let progress = p.status.member(name).and_then(|member| member.sync_progress_time);
     let extended = progress.map_or(operation.deadline_time, |at: Moment| at.after(SYNC_STALLED_AFTER));
     p.now() > operation.deadline_time.max(extended)
 }
 
-/// Why the newcomer will never start: its volume is lost, or its node, or the node that its volume is tied to. No data
-/// is lost with it, so nothing waits for its return.
+/// Returns why the new member can never start: its volume, its node or its volume's node is lost. It holds no
+/// unique data, so nothing waits for its return.
 pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<CauseOfOutage> {
     let member = p.status.member(name)?;
-    // Before its claim exists there is nothing to lose.
+    // Before its PVC exists there is nothing to lose.
     member.pvc_uid.as_ref()?;
     let silent = p.view.answer(name).is_none();
     let placed = p.view.seen.pods.get(name).is_some_and(|pod| pod.node.is_some());
@@ -150,29 +150,29 @@ pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<CauseOfOutage> 
     lost.then_some(cause)
 }
 
-/// Whether somebody else has a claim with its name. The next newcomer gets another name.
+/// Returns whether a foreign PVC has the member's PVC name. The next new member gets another name.
 pub(super) fn is_taken(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.seen.claims_taken.contains(name) && !p.view.seen.claims.contains_key(name)
 }
 
-/// Whether its PVC still waits for a volume that the spec no longer asks for. A PVC cannot be corrected, so the next
-/// newcomer gets a new one.
+/// Returns whether the member's PVC is pending for a volume that the spec no longer requests. A PVC cannot be
+/// corrected, so the next new member gets a new one.
 pub(super) fn has_obsolete_claim(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.seen.claims.get(name).is_some_and(|claim| {
         claim.phase == ClaimPhase::Pending && (claim.outdated || claim.bytes > p.view.cluster.storage_bytes())
     })
 }
 
-/// The reason for giving up a newcomer with such a PVC.
+/// The abort reason for a new member with an obsolete PVC.
 pub(super) const OBSOLETE_CLAIM: &str =
-    "the PVC of the newcomer is pending, and another size or class is wanted now";
+    "the PVC of the new member is pending, and another size or class is wanted now";
 
-/// Whether the next attempt may fail in the same way, so that it must wait.
+/// Returns whether the next attempt may fail in the same way, and so needs a backoff.
 pub(super) fn has_failed(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
     is_late(p, operation, name) || loss(p, name).is_some_and(is_local)
 }
 
-/// Deletes what was made for it, the learner's entry first. `Row::Sweep` deletes the claim later.
+/// Deletes the new member's learner entry, and then its objects. `Row::Sweep` deletes the PVC later.
 pub(super) fn take_back(
     p: &mut Planner<'_>,
     operation: &Operation,
@@ -185,7 +185,7 @@ pub(super) fn take_back(
     if map.learners.iter().any(|learner| learner.name == *name) {
         let verb = Verb::RemoveLearner { name: name.clone() };
         return Break(match p.call(operation, verb) {
-            Some(action) => p.step(Step::Abort, format!("taking mon.{name} back"), action),
+            Some(action) => p.step(Step::Abort, format!("removing learner mon.{name}"), action),
             None => p.wait(Step::Abort, "waiting for the committed monmap"),
         });
     }
@@ -209,13 +209,13 @@ pub(super) fn take_back(
             target: target(&claim.uid, &claim.resource_version),
             until: p.now(),
         };
-        return Break(p.step(Step::Abort, format!("marking the claim of mon.{name}"), action));
+        return Break(p.step(Step::Abort, format!("retiring the PVC of mon.{name}"), action));
     }
     p.forget(name);
     Continue(())
 }
 
-/// A joining monitor may lack as many values (`paxos_max_join_drift`); the monitor has the same limit.
+/// Maximum lag of a joining monitor, in Paxos versions. The monitor has the same limit (`paxos_max_join_drift`).
 const BEHIND_MAX: u64 = 10;
 
 const SYNC_STALLED_AFTER: Duration = Duration::from_secs(300);

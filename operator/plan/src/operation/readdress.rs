@@ -1,5 +1,5 @@
-//! Gives a member's Service the address that the monmap has for the member. Members are known by their address, so it
-//! is the Service that is wrong.
+//! Restores a Service's address to the one in the monmap. The address is the member's identity, so the Service is
+//! what must change.
 
 use moncluster_api::{Operation, OperationResult, Step};
 
@@ -25,7 +25,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
                 format!("the Service of mon.{name} cannot have {wanted} again: mon.{name} is replaced");
             p.finish(OperationResult::Aborted, Reason::AddressChanged, text)
         }
-        Some(service) if service.deleting => p.wait(Step::Restore, "waiting for the Service to go"),
+        Some(service) if service.deleting => p.wait(Step::Restore, "waiting for the Service to be deleted"),
         Some(service) if service.ip.is_none() => p.wait(Step::Restore, "waiting for the Service's address"),
         Some(service) => {
             let action = Action::DeleteService {
@@ -38,7 +38,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             let expose = p.status.member(name).and_then(|member| member.expose);
             let action =
                 Action::ApplyService { member: name.clone(), ip: Some(wanted), expose, fenced: false };
-            p.step(Step::Restore, "making the Service with the right address", action)
+            p.step(Step::Restore, "creating the Service with the right address", action)
         }
     }
 }

@@ -1,12 +1,12 @@
-//! Lets the survivors continue without a majority that is lost for good, or at new addresses where their own are.
+//! Restores quorum with the survivors after a majority is permanently lost, or moves them to new addresses.
 //!
 //! ```text
 //!   Plan -> Fence -> (Provision) -> Commit -> Restore -> Confirm -> done
 //!       \________________________/      in all stores, before anybody starts again
 //!         Abort: as long as no store has been changed
 //! ```
-//! The members' own StatefulSets do the work: with another template their pods change the store instead of running the
-//! monitor. So there is never a second process on a store. `Row::Grow` adds new members afterwards.
+//! The members' own StatefulSets do the work: with another template, their pods edit the store instead of running
+//! the monitor. So a store is never opened by two processes. `Row::Grow` adds new members afterwards.
 
 use moncluster_api::{MemberName, Operation, OperationResult, Step};
 
@@ -15,7 +15,8 @@ use crate::decision::{Reason, Requeue, Row};
 use crate::planner::{Choice, Planner, target};
 use crate::view::endpoint;
 
-/// None while it waits for the quorum: `Row::QuorumUnknown` and `Row::QuorumLost` help to get one.
+/// Returns `None` while waiting for the quorum, so that `Row::QuorumUnknown` and `Row::QuorumLost` can help to form
+/// it.
 pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     if p.view.map.is_some() && p.view.voters.iter().all(|name| operation.survivors.contains(name)) {
         return Some(settle(p, operation));
@@ -28,9 +29,9 @@ pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice>
             return Some(choice);
         }
     }
-    // Two quorums would be the worst outcome.
+    // Lost members must have stopped first, to rule out a split brain.
     if let Some(name) = at_large(p, operation) {
-        return Some(p.wait(operation.step.max(Step::Fence), format!("waiting for mon.{name} to end")));
+        return Some(p.wait(operation.step.max(Step::Fence), format!("waiting for mon.{name} to stop")));
     }
     if operation.step < Step::Commit
         && operation.reason == ADDRESSES_LOST
@@ -44,13 +45,13 @@ pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice>
     }
 }
 
-/// Whether an operation has given this member up.
+/// Returns whether a recovery treats this member as lost.
 pub(crate) fn gives_up(operation: Option<&Operation>, name: &MemberName) -> bool {
     operation.is_some_and(|operation| !operation.survivors.is_empty() && !operation.survivors.contains(name))
 }
 
 fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
-    if !p.view.seen.recoveries.iter().any(|asked| asked.uid == operation.id) {
+    if !p.view.seen.recoveries.iter().any(|recovery| recovery.uid == operation.id) {
         return Some("its MonRecovery was deleted".into());
     }
     let mut answering = p.view.answers().map(|(name, _)| name);
@@ -58,7 +59,8 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
     Some(format!("mon.{back} answers, so it is not lost"))
 }
 
-/// Only objects were changed, and `Row::QuorumUnknown` and `Row::QuorumLost` make them again.
+/// Aborts the recovery. Only Kubernetes objects were changed, and `Row::QuorumUnknown` and `Row::QuorumLost`
+/// recreate them.
 fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
     for member in p.status.members.iter_mut().filter(|member| gives_up(Some(operation), &member.name)) {
         member.fenced = false;
@@ -72,10 +74,11 @@ fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     let (member, set) = sets.find(|(name, set)| gives_up(Some(operation), name) && !set.deleting)?;
     let action =
         Action::DeleteStatefulSet { member: member.clone(), target: target(&set.uid, &set.resource_version) };
-    Some(p.step(Step::Fence, format!("mon.{member} is not to start again"), action))
+    Some(p.step(Step::Fence, format!("fencing mon.{member}"), action))
 }
 
-/// A lost member that may still run. For members on silent nodes, people have confirmed the loss.
+/// Returns a lost member that may still run. For a member on an unreachable node, the administrator's confirmation
+/// counts.
 fn at_large(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
     let seen = p.view.seen;
     let node_is_up = |name: &MemberName| {
@@ -86,8 +89,8 @@ fn at_large(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
     lost.find(|name| node_is_up(name) || p.view.answer(name).is_some()).cloned()
 }
 
-/// Lets every survivor's Service have any address. Once all have one, these are the members' addresses: written down before
-/// the first store is changed, so that all stores get the same ones.
+/// Lets every survivor's Service take any address. Once all have one, records them in the status before the first
+/// store is changed, so that all stores get the same addresses.
 fn relocate(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     let mut found = Vec::new();
     for name in &operation.survivors {
@@ -95,7 +98,7 @@ fn relocate(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
             None => {
                 let expose = p.view.cluster.expose();
                 let action = Action::ApplyService { member: name.clone(), ip: None, expose, fenced: false };
-                return Some(p.step(Step::Provision, format!("making a Service for mon.{name}"), action));
+                return Some(p.step(Step::Provision, format!("creating a Service for mon.{name}"), action));
             }
             Some(service) => match &service.ip {
                 Some(ip) if !service.deleting => {
@@ -115,7 +118,7 @@ fn relocate(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     None
 }
 
-/// Marks StatefulSets and pods that change a store.
+/// Returns the revision that identifies the StatefulSets and pods that edit a store.
 fn task(operation: &Operation) -> String {
     format!("recover-{}", operation.id).chars().take(63).collect()
 }
@@ -134,8 +137,8 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         let (member, keep) = (name.clone(), operation.survivors.clone());
         let has_moved = operation.reason == ADDRESSES_LOST;
         let text = match has_moved {
-            true => format!("mon.{name} is to learn the new addresses"),
-            false => format!("mon.{name} is to leave the others behind"),
+            true => format!("writing the new addresses to the monmap of mon.{name}"),
+            false => format!("removing the lost members from the monmap of mon.{name}"),
         };
         let survivors = operation.survivors.iter().filter(|_| has_moved);
         let moved = survivors.filter_map(|name| Some((name.clone(), p.address(name)?))).collect();
@@ -143,7 +146,7 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.step(Step::Commit, text, action);
     }
     if let Some(action) = renew(p, operation, |pod| pod != revision) {
-        return p.step(Step::Commit, "the monitors that are left make room for that", action);
+        return p.step(Step::Commit, "stopping the surviving monitors to edit their monmaps", action);
     }
     for name in &operation.survivors {
         let pod = seen.pods.get(name).filter(|pod| pod.revision == revision);
@@ -151,7 +154,7 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             Some(0) => {}
             Some(code) => {
                 let text = format!(
-                    "the map of mon.{name} cannot be changed: that ended with {code}, see the log of its pod; if it is \
+                    "cannot edit the monmap of mon.{name}: exit code {code}, see the log of its pod; if it is \
                      lost, too, name it in another MonRecovery"
                 );
                 return p.wait(Step::Commit, text);
@@ -159,7 +162,7 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             None => return p.wait(Step::Commit, format!("waiting for the store of mon.{name}")),
         }
     }
-    p.at(Step::Restore, "all maps are changed".into());
+    p.at(Step::Restore, "all monmaps are updated".into());
     Choice { row: Row::Operation, action: None, requeue: Requeue::Now }
 }
 
@@ -172,12 +175,12 @@ fn start(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     };
     if let Some(name) = operation.survivors.iter().find(has_task) {
         let action = p.stateful_set(name, Role::Voter)?;
-        return Some(p.step(Step::Restore, format!("mon.{name} is a monitor again"), action));
+        return Some(p.step(Step::Restore, format!("restoring the StatefulSet of mon.{name}"), action));
     }
     if let Some(action) = renew(p, operation, |pod| pod == revision) {
-        return Some(p.step(Step::Restore, "starting the monitors that are left", action));
+        return Some(p.step(Step::Restore, "starting the surviving monitors", action));
     }
-    p.at(Step::Confirm, "waiting for a quorum of those that are left".into());
+    p.at(Step::Confirm, "waiting for a quorum of the surviving monitors".into());
     None
 }
 

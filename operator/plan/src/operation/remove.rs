@@ -1,4 +1,4 @@
-//! Removes a voter. If it leads, it hands over first. Then the monmap changes, and then its objects are deleted.
+//! Removes a voter. A leader steps down first. Then the monmap changes, and then the member's objects are deleted.
 
 use std::ops::ControlFlow::Break;
 use std::time::Duration;
@@ -23,22 +23,22 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let late = p.now() > operation.deadline_time;
     if late || !is_still_right(p, operation) {
         // Nothing has to be undone.
-        let text = format!("mon.{name} stays: removing it is not due or not safe any more");
+        let text = format!("mon.{name} was not removed: the removal is no longer needed or not safe");
         return p.finish(OperationResult::Aborted, Reason::ScaleAborted, text);
     }
     if p.view.leader() == Some(name) && p.view.in_quorum.len() > 1 {
         return match p.call(operation, Verb::StepDown) {
-            Some(action) => p.step(Step::StepDown, format!("mon.{name} leads: it hands over"), action),
+            Some(action) => p.step(Step::StepDown, format!("asking leader mon.{name} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
     match p.call(operation, Verb::Remove { name: name.clone() }) {
-        Some(action) => p.step(Step::Commit, format!("taking mon.{name} out of the monmap"), action),
+        Some(action) => p.step(Step::Commit, format!("removing mon.{name} from the monmap"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
 }
 
-/// There are still too many voters, and all that stay are in quorum and a majority.
+/// Returns whether there are still too many voters, and the remaining ones are all in quorum and form a majority.
 fn is_still_right(p: &Planner<'_>, operation: &Operation) -> bool {
     let view = &p.view;
     let name = &operation.target;
@@ -67,6 +67,6 @@ fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     if let Break(choice) = leaver::retire(p, name, keep) {
         return choice;
     }
-    let text = format!("mon.{name} is out: {} members", p.view.voters.len());
+    let text = format!("mon.{name} was removed: {} members", p.view.voters.len());
     p.finish(OperationResult::Succeeded, Reason::ScaleDown, text)
 }

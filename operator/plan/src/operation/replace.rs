@@ -1,5 +1,5 @@
-//! Replaces a voter. The newcomer copies the store as a learner while the old member keeps its vote; then both change
-//! places in one monmap epoch. Before that epoch everything can be undone, after it nothing is.
+//! Replaces a voter. The new member copies the store as a learner while the old member keeps its vote; then they
+//! are swapped in one monmap epoch. Before that epoch the operation can be rolled back, and after it never.
 //!
 //! ```text
 //!   Plan -> Provision -> (Vacate) -> Sync -> (StepDown) -> Commit -> Confirm -> Retire -> done
@@ -22,7 +22,7 @@ use crate::view::slack;
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let old = &operation.target;
     let Some(new) = operation.replacement.clone() else {
-        let text = "there is no name for the newcomer".to_owned();
+        let text = "the operation names no replacement".to_owned();
         return p.finish(OperationResult::Aborted, Reason::ReplaceAborted, text);
     };
     if p.view.is_voter(&new) {
@@ -51,22 +51,22 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
         return Some(newcomer::why_late(p, new));
     }
     if newcomer::is_taken(p, new) {
-        return Some(format!("somebody else has a claim for a mon.{new}"));
+        return Some(format!("the PVC name for mon.{new} is already taken"));
     }
     if let Some(cause) = newcomer::loss(p, new) {
         return Some(format!("mon.{new} is lost: {cause}"));
     }
     if operation.reason == EXPOSE && view.is_exposed_as_wanted(old) {
-        return Some("it is no longer wanted".into());
+        return Some("it is no longer needed".into());
     }
     if newcomer::has_obsolete_claim(p, new) {
         return Some(newcomer::OBSOLETE_CLAIM.into());
     }
-    // A newcomer that runs is kept if the old member has failed meanwhile.
+    // A running new member is kept if the old member has failed meanwhile.
     if operation.reason == MIGRATE && (view.in_quorum.contains(old) || view.answer(new).is_none()) {
         let is_outdated = view.seen.claims.get(new).is_some_and(|claim| claim.outdated);
         if is_outdated || migrate::reason(p, old).is_none() {
-            return Some("it is no longer wanted".into());
+            return Some("it is no longer needed".into());
         }
     }
     let is_unreachable =
@@ -81,7 +81,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
     }
 }
 
-/// Whether a replacement with this reason is that of a healthy member.
+/// Returns whether this reason replaces a healthy member.
 pub(crate) fn is_voluntary(reason: &str) -> bool {
     [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE].contains(&reason)
 }
@@ -107,8 +107,8 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
     p.finish(OperationResult::Aborted, Reason::ReplaceAborted, text)
 }
 
-/// The only case in which a pod is deleted before the map has changed: its store is lost, so it cannot vote, and its
-/// node is the only one left.
+/// Frees the old member's node. This is the only case in which a pod is deleted before the monmap changes: its
+/// store is lost, so it cannot vote, and no other node is available.
 fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Option<Choice> {
     let seen = p.view.seen;
     let old = &operation.target;
@@ -118,28 +118,28 @@ fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Optio
     let set = seen.stateful_sets.get(old).filter(|set| !set.deleting && stuck && lost && holds)?;
     let action =
         Action::DeleteStatefulSet { member: old.clone(), target: target(&set.uid, &set.resource_version) };
-    Some(p.step(Step::Vacate, format!("mon.{old} has no store: it makes room for mon.{new}"), action))
+    Some(p.step(Step::Vacate, format!("mon.{old} has no store: freeing its node for mon.{new}"), action))
 }
 
 fn commit(p: &mut Planner<'_>, operation: &Operation, old: &MemberName, new: &MemberName) -> Choice {
     let view = &p.view;
     let stays = view.in_quorum.iter().filter(|voter| *voter != old).count();
     let size = view.voters.len();
-    // The newcomer follows and answers, so it counts (I4).
+    // The new member is caught up and reachable, so it counts (I4).
     if slack(stays + 1, size) < view.slack().min(1) {
-        return p.wait(Step::Commit, "waiting until the swap costs nothing");
+        return p.wait(Step::Commit, "waiting until the swap does not reduce fault tolerance");
     }
     if view.in_quorum.contains(old) && !view.others_in_quorum(old) {
         return p.wait(Step::Commit, "waiting for the other members to be in quorum");
     }
     if view.leader() == Some(old) && view.in_quorum.len() > 1 {
         return match p.call(operation, Verb::StepDown) {
-            Some(action) => p.step(Step::StepDown, format!("mon.{old} leads: it hands over"), action),
+            Some(action) => p.step(Step::StepDown, format!("asking leader mon.{old} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
     match p.call(operation, Verb::Replace { voter: old.clone(), learner: new.clone() }) {
-        Some(action) => p.step(Step::Commit, format!("mon.{new} takes the place of mon.{old}"), action),
+        Some(action) => p.step(Step::Commit, format!("replacing mon.{old} with mon.{new} in the monmap"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
 }
@@ -151,7 +151,7 @@ fn settle(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Choic
     if !steady && operation.step <= Step::Confirm && !super::confirm_is_late(p, operation) {
         return p.wait(Step::Confirm, format!("waiting for mon.{new} to stay in quorum"));
     }
-    // It votes now, so its next pod must never make a store.
+    // The member votes now, so its next pod must never create a store.
     if p.view.seen.stateful_sets.get(new).is_some_and(|set| set.role != Role::Voter && !set.deleting)
         && let Some(action) = p.stateful_set(new, Role::Voter)
     {
@@ -173,7 +173,7 @@ pub(crate) const SPREAD: &str = "Spread";
 /// The reason of replacements before a drain.
 pub(crate) const DRAIN: &str = "Drain";
 
-/// The reason of replacements for an address that is reached from outside, or is not any more.
+/// The reason of replacements after a change of `network.expose`.
 pub(crate) const EXPOSE: &str = "Expose";
 
 /// The reason of replacements for a placement or a storage class that a restart cannot apply.

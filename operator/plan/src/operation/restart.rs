@@ -1,4 +1,4 @@
-//! Recreates a member's pod. If it leads, it hands over first.
+//! Recreates a member's pod. A leader steps down first.
 
 use moncluster_api::{Operation, OperationResult, Step};
 
@@ -18,7 +18,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
     if p.now() > operation.deadline_time {
         let text =
-            format!("mon.{name} is not back in time; no other pod is touched: see its pod and its log");
+            format!("mon.{name} did not rejoin in time; no other pod is restarted: check its pod and its log");
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
     if let Some(why) = reason_to_keep_pod(p, operation) {
@@ -27,14 +27,14 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
     let Some(set) = seen.stateful_sets.get(name) else {
         return match p.stateful_set(name, Role::Voter) {
-            Some(action) => p.step(Step::Restore, format!("making the StatefulSet of mon.{name}"), action),
+            Some(action) => p.step(Step::Restore, format!("creating the StatefulSet of mon.{name}"), action),
             None => p.wait(Step::Restore, "waiting for the address"),
         };
     };
     if (set.revision != set.revision_wanted || !set.is_whole())
         && let Some(action) = p.stateful_set(name, Role::Voter)
     {
-        return p.step(Step::Restore, format!("the next pod of mon.{name} is as the spec says"), action);
+        return p.step(Step::Restore, format!("updating the pod template of mon.{name}"), action);
     }
     match seen.pods.get(name) {
         Some(pod) if operation.pod_uid.as_ref() == Some(&pod.uid) && !pod.deleting => {
@@ -52,7 +52,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
 }
 
-/// Why a pod that is still in quorum must stay after all.
+/// Returns why a pod that is still in quorum must not be restarted after all.
 fn reason_to_keep_pod(p: &Planner<'_>, operation: &Operation) -> Option<&'static str> {
     let (view, name) = (&p.view, &operation.target);
     let pod = view.seen.pods.get(name)?;
@@ -60,7 +60,7 @@ fn reason_to_keep_pod(p: &Planner<'_>, operation: &Operation) -> Option<&'static
         return None;
     }
     if is_updated(view, name) || view.cluster.is_fallback() {
-        return Some("the change was taken back");
+        return Some("the change was reverted");
     }
     (!placement::can_restart(view, name)).then_some("its new pod would find no node")
 }
@@ -83,22 +83,22 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
     }
     if view.leader() == Some(name) && view.in_quorum.len() > 1 {
         return match p.call(operation, Verb::StepDown) {
-            Some(action) => p.step(Step::StepDown, format!("mon.{name} leads: it hands over"), action),
+            Some(action) => p.step(Step::StepDown, format!("asking leader mon.{name} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
-    // The disruption budget decides about an eviction, and may still count a member that has left.
+    // The PDB decides about the eviction, and may still count a removed member.
     let budget = view.seen.support.iter().find(|fact| fact.kind == SupportKind::DisruptionBudget);
     if budget.is_some_and(|fact| fact.state == SupportState::Differs) {
         let action = Action::ApplySupport { kind: SupportKind::DisruptionBudget };
-        return p.step(Step::Evict, "putting the disruption budget right", action);
+        return p.step(Step::Evict, "updating the PodDisruptionBudget", action);
     }
     // With one or two members the budget is zero, but the change was requested.
     let action = match view.slack() {
         slack if slack >= 1 => Action::EvictPod { member: name.clone(), target },
         _ => Action::DeletePod { member: name.clone(), target },
     };
-    p.step(Step::Evict, format!("the pod of mon.{name} goes"), action)
+    p.step(Step::Evict, format!("stopping the pod of mon.{name}"), action)
 }
 
 fn confirm(p: &mut Planner<'_>, operation: &Operation) -> Choice {
@@ -112,6 +112,6 @@ fn confirm(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         let text = format!("mon.{name} is back in quorum, and the spec is not in effect");
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
-    let text = format!("mon.{name} runs as the spec says");
+    let text = format!("mon.{name} runs with the current spec");
     p.finish(OperationResult::Succeeded, Reason::RestartSucceeded, text)
 }

@@ -1,4 +1,4 @@
-//! Lets the leader hand over, as people have requested.
+//! Makes the leader step down, on an administrator's request.
 
 use moncluster_api::{Operation, OperationResult, Step};
 
@@ -17,7 +17,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             p.finish(OperationResult::Aborted, Reason::StepDown, text)
         }
         Some(_) if p.view.in_quorum.len() > 1 => match p.call(operation, Verb::StepDown) {
-            Some(action) => p.step(Step::StepDown, "the leader hands over", action),
+            Some(action) => p.step(Step::StepDown, "asking the leader to step down", action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         },
         Some(_) | None => p.wait(Step::StepDown, "waiting for another member in quorum"),

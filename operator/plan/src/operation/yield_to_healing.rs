@@ -1,6 +1,6 @@
-//! Healing comes first. An operation that needs all members in quorum would wait for a dead member until its time
-//! limit. So it is given up for that member's replacement, as long as the monmap has not changed. Its row begins it
-//! again when all members are back.
+//! Healing preempts other operations. An operation that needs all members in quorum would wait for a dead member
+//! until its timeout. So it is aborted in favour of that member's replacement, as long as the monmap has not
+//! changed. Its row restarts it when all members are back.
 
 use moncluster_api::{CauseOfOutage, MemberName, Operation, OperationResult};
 
@@ -9,7 +9,8 @@ use crate::planner::{Choice, Planner};
 use crate::row::replace;
 use crate::view::View;
 
-/// The member that must be replaced before this operation continues; none if the replacement could not begin at once.
+/// Returns the member that must be replaced before this operation continues, if the replacement can start
+/// immediately.
 pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
     let (name, cause) = replace::most_dead(p)?;
     // A member whose pod is being recreated may return, unless it has no node or no store.
@@ -29,12 +30,12 @@ pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberNa
     without.status.operation.filter(|begun| begun.replacement.is_some()).map(|begun| begun.target)
 }
 
-/// Ends an operation of which nothing must be undone.
+/// Aborts an operation that needs no rollback, if a replacement must go first.
 pub(super) fn give_way(p: &mut Planner<'_>, operation: &Operation, reason: Reason) -> Option<Choice> {
     let name = waiting(p, operation)?;
     Some(p.finish(OperationResult::Aborted, reason, first(&name)))
 }
 
 pub(super) fn first(name: &MemberName) -> String {
-    format!("mon.{name} is to be replaced first")
+    format!("mon.{name} must be replaced first")
 }

@@ -1,17 +1,17 @@
-//! Events for actions outside of operations. For an operation there is one at its beginning and one at its end, not for
-//! each step.
+//! Events for actions outside operations. An operation has one event at its start and one at its end, not one per
+//! step.
 
 use moncluster_api::MemberName;
 
 use crate::action::{Action, Verb};
 use crate::decision::{Event, Reason, Row};
 
-/// The event for an action; none for a step of an operation.
+/// Returns the event for an action, or `None` for a step of an operation.
 pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
     let (reason, member, message) = match action {
         // These also happen while an operation waits.
         Action::AddFinalizer => (Reason::ObjectApplied, None, "the finalizer is set".to_owned()),
-        Action::RemoveFinalizer => (Reason::ObjectDeleted, None, "the finalizer is taken off".to_owned()),
+        Action::RemoveFinalizer => (Reason::ObjectDeleted, None, "the finalizer is removed".to_owned()),
         Action::ApplySupport { kind } => (Reason::ObjectApplied, None, format!("{kind:?} is applied")),
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
         Action::RotateAdminKey { .. } => {
@@ -42,31 +42,31 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
 fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)> {
     Some(match action {
         Action::ApplyService { member, fenced: false, .. } => {
-            (Reason::ObjectApplied, member, "its Service is made as it should be".into())
+            (Reason::ObjectApplied, member, "its Service is applied".into())
         }
         Action::ApplyService { member, .. } => {
-            let text = "its Service leads nowhere until it is itself again";
+            let text = "its Service has no endpoints while the member is fenced";
             (Reason::StaleMemberFenced, member, text.into())
         }
         Action::DeleteService { member, .. } => {
             (Reason::ObjectDeleted, member, "its Service is deleted".into())
         }
-        Action::CreateClaim { member, .. } => (Reason::ObjectApplied, member, "its claim is made".into()),
+        Action::CreateClaim { member, .. } => (Reason::ObjectApplied, member, "its PVC is created".into()),
         Action::ProtectClaim { member, .. } => {
-            (Reason::ObjectApplied, member, "its claim has no label any more by which Argo CD prunes".into())
+            (Reason::ObjectApplied, member, "its PVC is protected from Argo CD pruning".into())
         }
         Action::ReaddressClaim { member, address, .. } => {
-            (Reason::AddressChanged, member, format!("its claim says that it is at {address} now"))
+            (Reason::AddressChanged, member, format!("its PVC records the new address {address}"))
         }
         Action::ResizeClaim { member, bytes, .. } => {
-            (Reason::VolumeResized, member, format!("its volume is to have {bytes} bytes"))
+            (Reason::VolumeResized, member, format!("its volume is being expanded to {bytes} bytes"))
         }
         Action::RetireClaim { member, until, .. } => {
             (Reason::VolumeRetained, member, format!("its volume is kept until {until}"))
         }
         Action::DeleteClaim { member, .. } => (Reason::VolumeDeleted, member, "its volume is deleted".into()),
         Action::ApplyStatefulSet { member, .. } => {
-            (Reason::ObjectApplied, member, "its StatefulSet is made as it should be".into())
+            (Reason::ObjectApplied, member, "its StatefulSet is applied".into())
         }
         Action::DeleteStatefulSet { member, .. } => {
             let text = match row == Row::Recreate {
@@ -76,7 +76,7 @@ fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)>
             (Reason::ObjectDeleted, member, text.into())
         }
         Action::EvictPod { member, .. } | Action::DeletePod { member, .. } => {
-            let text = "its pod does not run and is not as the spec says: it is made anew";
+            let text = "its pod is outdated and not running: recreating it";
             (Reason::RestartStarted, member, text.into())
         }
         Action::SetMsgr1 { member, enabled, .. } => {
@@ -87,7 +87,7 @@ fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)>
             Verb::RemoveLearner { name } => (
                 Reason::ObjectDeleted,
                 name,
-                "it follows the quorum and is nobody's newcomer: it goes".into(),
+                "it is a learner that belongs to no operation: removing it".into(),
             ),
             // Only operations have these.
             Verb::AddLearner { .. }

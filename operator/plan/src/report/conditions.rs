@@ -14,7 +14,7 @@ use crate::planner::Blocked;
 use crate::report::{is_ours, pending::pending, refusal, storage};
 use crate::view::View;
 
-/// A condition without its times.
+/// A condition without its transition time and generation.
 struct Now {
     kind: &'static str,
     status: ConditionStatus,
@@ -22,7 +22,7 @@ struct Now {
     message: String,
 }
 
-/// All conditions, each with the time of its last transition.
+/// Returns all conditions, each with the time of its last transition.
 pub(crate) fn conditions(
     view: &View<'_>,
     status: &MonClusterStatus,
@@ -59,7 +59,7 @@ fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>
     ]
 }
 
-/// The other conditions say nothing about monitors that are stopped.
+/// Returns the conditions of a hibernated cluster. The others do not apply to stopped monitors.
 fn hibernated(view: &View<'_>) -> Vec<Now> {
     let left = view.seen.stateful_sets.keys().chain(view.seen.pods.keys()).next();
     let (reason, message) = match left {
@@ -74,7 +74,7 @@ fn hibernated(view: &View<'_>) -> Vec<Now> {
     ]
 }
 
-/// With two leaders it is unknown which quorum has the clients' data.
+/// Sets quorum conditions to Unknown during a split brain: it is unknown which quorum has the clients' data.
 fn doubted(now: Now, blocked: Option<&Blocked>) -> Now {
     let doubt = blocked.filter(|blocked| blocked.reason == Reason::SplitBrainSuspected);
     match (doubt, now.kind) {
@@ -205,7 +205,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
             ConditionStatus::False,
             "Updating",
             format!(
-                "{} of {} monitors are as the spec says{waits}",
+                "{} of {} monitors are up to date{waits}",
                 status.updated_replicas, status.replicas
             ),
         ),
@@ -300,7 +300,7 @@ fn healing(view: &View<'_>, blocked: Option<&Blocked>) -> Now {
             condition(kind, ConditionStatus::False, &format!("{:?}", blocked.reason), blocked.message.clone())
         }
         None if view.seen.status.bootstrapped && !view.state.holds() => {
-            condition(kind, ConditionStatus::False, "NoQuorum", "members are changed by a quorum only")
+            condition(kind, ConditionStatus::False, "NoQuorum", "membership changes require a quorum")
         }
         None => condition(kind, ConditionStatus::True, "Allowed", ""),
     }
@@ -316,7 +316,7 @@ fn up_to_date(view: &View<'_>, status: &MonClusterStatus) -> Now {
         return condition(kind, ConditionStatus::False, reason, text);
     }
     let (updated, size) = (status.updated_replicas, status.replicas);
-    let message = format!("{updated} of {size} pods are as the spec says");
+    let message = format!("{updated} of {size} pods are up to date");
     let reason = match view.cluster.update().strategy {
         _ if size == 0 => return condition(kind, ConditionStatus::Unknown, "NoMembers", ""),
         _ if updated == size => "Updated",
@@ -356,7 +356,7 @@ fn storage(view: &View<'_>, status: &MonClusterStatus) -> Now {
     condition(storage::CONDITION, ConditionStatus::True, reason, message)
 }
 
-/// The reason and message for a spec that is not being rolled out.
+/// Returns the reason and message for a rollout that is on hold.
 fn held(status: &MonClusterStatus) -> Option<(&'static str, String)> {
     let hold = status.rollout.hold.as_ref()?;
     Some(match hold.reason {
@@ -376,5 +376,5 @@ fn objects(view: &View<'_>) -> Now {
     }
 }
 
-/// A quorum may return within this time.
+/// Time without a leader before Available becomes False. A quorum may still return within it.
 const LOST_FOR_SURE_AFTER: Duration = Duration::from_secs(120);

@@ -6,7 +6,8 @@ use crate::cause::cause;
 use crate::observation::{Answer, MonState};
 use crate::view::{View, endpoint};
 
-/// Updates an entry. Address and claim are written once: if the objects differ later, they are wrong, not the entry.
+/// Updates a member's entry. The address and the PVC are recorded once: if the objects differ later, the objects
+/// are wrong.
 pub(super) fn update(view: &View<'_>, member: &mut MemberStatus) {
     let name = member.name.clone();
     let seen = view.seen;
@@ -85,8 +86,8 @@ fn said(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
     }
 }
 
-/// Whether the member is in quorum, and since when. Without a quorum, members that were out stay out, and no others are
-/// added.
+/// Updates the member's quorum state and timestamps. Without a quorum, members that were out stay out, and no
+/// others are marked as out.
 fn standing(view: &View<'_>, member: &mut MemberStatus) {
     let now = view.seen.now;
     member.in_quorum = view.in_quorum.contains(&member.name);

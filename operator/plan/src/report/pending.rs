@@ -1,4 +1,4 @@
-//! Changes of release, protocols and keys that the spec asks for and the cluster does not have yet.
+//! Pending changes of the release, protocols and keys.
 
 use moncluster_api::MonClusterStatus;
 
@@ -6,14 +6,14 @@ use crate::action::SupportKind;
 use crate::observation::SupportState;
 use crate::view::View;
 
-/// The reason and message for `Ready=False`.
+/// Returns the reason and message for `Ready=False`, if a change is pending.
 pub(super) fn pending(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
     let (spec, seen) = (view.cluster.spec(), view.seen);
     if let Some(why) = &status.release.refused {
-        return Some(("ReleaseRefused", format!("spec.release is refused: {why}")));
+        return Some(("ReleaseRefused", format!("spec.release is rejected: {why}")));
     }
     if let Some(wanted) = spec.release.filter(|wanted| status.release.current != Some(*wanted)) {
-        let text = format!("the cluster goes to {wanted} once all monitors, external ones too, run with it");
+        let text = format!("the cluster is upgraded to {wanted} once all monitors, external ones too, run with it");
         return Some(("Upgrading", text));
     }
     // This observation compared the pods with the previous target.

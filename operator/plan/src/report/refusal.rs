@@ -1,17 +1,17 @@
-//! Reports what the API server refuses because of a quota, a policy or a webhook. Nobody reads the operator's log for
-//! that.
+//! Reports in the status what the API server rejects because of a quota, a policy or a webhook. The operator's log
+//! is rarely read.
 
 use crate::decision::Reason;
 use crate::planner::Planner;
 use crate::view::View;
 
-/// Separates what an operation waits for from the refusal.
+/// Separates the operation's message from the rejection.
 const REFUSED: &str = "; refused: ";
 
 /// The condition `ObjectsApplied`.
 pub(crate) const CONDITION: &str = "ObjectsApplied";
 
-/// A reason in one word, and a sentence; none if nothing is refused.
+/// Returns the reason and message for the rejections, or `None` if there are none.
 pub(crate) fn summary(view: &View<'_>) -> Option<(&'static str, String)> {
     let refusals = &view.seen.refusals;
     let texts: Vec<_> = refusals.iter().map(|refusal| refusal.message.as_str()).collect();
@@ -19,7 +19,7 @@ pub(crate) fn summary(view: &View<'_>) -> Option<(&'static str, String)> {
     (!texts.is_empty()).then(|| (reason, texts.join("; ")))
 }
 
-/// Adds it to the text about the operation, and publishes an event if it is new.
+/// Appends the rejections to the operation's message, and publishes an event if they are new.
 pub(crate) fn tell(p: &mut Planner<'_>) {
     let refused = summary(&p.view);
     if let Some(operation) = &mut p.status.operation {

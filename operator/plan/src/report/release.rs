@@ -54,7 +54,7 @@ fn refusal(view: &View<'_>, current: CephRelease, wanted: CephRelease) -> Option
     })
 }
 
-/// Events for what has changed.
+/// Returns the events for changes of the release status.
 pub(super) fn events(before: &ReleaseStatus, after: &ReleaseStatus) -> Vec<Event> {
     let event = |reason, message| Event { reason, member: None, message };
     let refused = after.refused.clone().filter(|_| after.refused != before.refused);

@@ -1,4 +1,5 @@
-//! Keeps `status.rollout` current: ends holds of an older spec, and records settings once all members run with them.
+//! Updates `status.rollout`: clears holds of an older spec, and records `lastGood` once all members run with the
+//! spec.
 
 use std::time::Duration;
 
@@ -37,7 +38,7 @@ fn members<'v>(view: &'v View<'_>) -> impl Iterator<Item = &'v MemberName> {
     view.voters.iter().filter(|name| is_ours(view, name))
 }
 
-/// Whether every member has stayed in quorum with a pod, a Service and a class of volume as the spec says.
+/// Returns whether every member has stayed in quorum with a pod, Service and storage class that match the spec.
 fn is_proven(view: &View<'_>, status: &MonClusterStatus) -> bool {
     // The first record is not delayed: the spec may be changed as soon as a new cluster is Ready.
     let steady =
@@ -56,7 +57,8 @@ fn is_proven(view: &View<'_>, status: &MonClusterStatus) -> bool {
         && members(view).all(follows_spec)
 }
 
-/// A size that no volume has yet may be unavailable, or too small for the store. The smallest one in use is neither.
+/// Sets the size to the smallest one in use. A size that no volume has yet may be unavailable or too small for the
+/// store.
 fn with_actual_size(view: &View<'_>, mut settings: MemberSpec) -> MemberSpec {
     let claims = members(view).filter_map(|name| view.store(name));
     let smallest = claims.map(|claim| claim.bytes.min(claim.capacity.unwrap_or(u64::MAX))).min();

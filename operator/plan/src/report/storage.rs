@@ -1,4 +1,4 @@
-//! What is wrong with the members' volumes: the condition `StorageHealthy`.
+//! The `StorageHealthy` condition: problems with the members' volumes.
 
 use moncluster_api::{CauseOfOutage, MemberName, MonClusterStatus};
 
@@ -13,7 +13,7 @@ pub(crate) const CONDITION: &str = "StorageHealthy";
 const DISK_FULL: &str = "DiskFull";
 const NOT_EXPANDABLE: &str = "NotExpandable";
 
-/// The worst problem, as a reason and a message.
+/// Returns the worst problem, as a reason and a message.
 pub(crate) fn problem(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
     lost(status)
         .or_else(|| full(view, status))
@@ -22,7 +22,7 @@ pub(crate) fn problem(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'s
         .or_else(|| expanding(view))
 }
 
-/// A difference from the spec that the operator leaves as it is.
+/// Returns a difference from the spec that the operator does not correct.
 pub(crate) fn remark(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
     let wanted = view.cluster.requested().storage_bytes();
     let other = claims(view).find(|(_, claim)| claim.outdated && !status.rollout.moving_volumes);
@@ -38,7 +38,7 @@ pub(crate) fn remark(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'st
     ))
 }
 
-/// Publishes an event when a disk has run full, or a size cannot be applied.
+/// Publishes an event when a disk is full or a size cannot be applied.
 pub(crate) fn tell(p: &mut Planner<'_>) {
     let before = p.view.seen.status.condition(CONDITION).map(|condition| &condition.reason);
     let now = p.status.condition(CONDITION).filter(|now| Some(&now.reason) != before);
@@ -47,7 +47,7 @@ pub(crate) fn tell(p: &mut Planner<'_>) {
     }
 }
 
-/// A volume that is smaller than the spec says and cannot grow.
+/// Reports a volume that is smaller than the spec and cannot be expanded.
 pub(crate) fn not_expandable(view: &View<'_>) -> Option<(&'static str, String)> {
     let wanted = view.cluster.requested().storage_bytes();
     let size = |claim: &ClaimFact| claim.bytes.max(claim.capacity.unwrap_or(0));
@@ -65,7 +65,7 @@ pub(crate) fn not_expandable(view: &View<'_>) -> Option<(&'static str, String)> 
 fn expanding(view: &View<'_>) -> Option<(&'static str, String)> {
     let (name, claim) = claims(view).find(|(_, claim)| claim.expanding)?;
     let message = format!(
-        "{} is being expanded to {}: if that lasts, see the events of the PVC; kubectl moncluster replace {name} creates \
+        "{} is being expanded to {}: if this persists, see the events of the PVC; kubectl moncluster replace {name} creates \
          a new one",
         volume(view, name),
         quantity(claim.bytes)
@@ -109,7 +109,7 @@ fn volume(view: &View<'_>, name: &MemberName) -> String {
     format!("PVC {} of mon.{name}{node}", view.cluster.names().claim(name))
 }
 
-/// Bytes as a Kubernetes quantity, in the largest unit that is exact.
+/// Formats bytes as a Kubernetes quantity, in the largest exact unit.
 pub(super) fn quantity(bytes: u64) -> String {
     let units = [(1 << 40, "Ti"), (1 << 30, "Gi"), (1_000_000_000, "G"), (1 << 20, "Mi")];
     let exact = units.into_iter().find(|(scale, _)| bytes.is_multiple_of(*scale));

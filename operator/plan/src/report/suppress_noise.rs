@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use moncluster_api::MonClusterStatus;
 
-/// Returns the observed status if it is recent and the new one says nothing else.
+/// Returns the old status if it is recent and the new one differs only in volatile fields.
 pub(crate) fn suppress_noise(old: &MonClusterStatus, new: MonClusterStatus) -> MonClusterStatus {
     let young = match (old.quorum.observed_time, new.quorum.observed_time) {
         (Some(old), Some(new)) => new.since(old) < REFRESH_AFTER && old <= new,
@@ -13,7 +13,7 @@ pub(crate) fn suppress_noise(old: &MonClusterStatus, new: MonClusterStatus) -> M
     if young && still(old.clone()) == still(new.clone()) { old.clone() } else { new }
 }
 
-/// The status without values that change all the time.
+/// Returns the status without its volatile fields.
 fn still(mut status: MonClusterStatus) -> MonClusterStatus {
     status.quorum.observed_time = None;
     status.quorum.last_quorum_time = None;

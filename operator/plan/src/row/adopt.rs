@@ -1,5 +1,6 @@
-//! `Row::Adopt`: this MonCluster has made nothing, but there are volumes of a cluster of its name. So the MonCluster
-//! was lost, and these are its members. No store is made; `Row::QuorumUnknown` and `Row::QuorumLost` start the members.
+//! `Row::Adopt`: this MonCluster has created nothing, but volumes of a cluster with its name exist. So the
+//! MonCluster was lost, and these are its members. No store is created; `Row::QuorumUnknown` and `Row::QuorumLost`
+//! start the members.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +41,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.status.next_member_index = p.status.next_member_index.max(next.unwrap_or(0));
     p.status.fsid = Some(fsid.clone());
     p.status.bootstrapped = true;
-    let message = format!("took over mon.{} of cluster {fsid}", names.join(", mon."));
+    let message = format!("adopted mon.{} of cluster {fsid}", names.join(", mon."));
     p.tell(Reason::Adopted, None, message.clone());
     p.status.history.insert(
         0,

@@ -1,4 +1,4 @@
-//! The breaker: so many replacements within an hour, and longer pauses after each failure in a row.
+//! The circuit breaker: an hourly limit on replacements, and exponential backoff after consecutive failures.
 
 use std::time::Duration;
 
@@ -7,12 +7,13 @@ use moncluster_api::OperationKind;
 use crate::operation::is_voluntary;
 use crate::planner::{HOUR, Planner};
 
-/// Why no replacement may start now.
+/// Returns why no replacement may start now.
 pub(crate) fn why_not(p: &Planner<'_>) -> Option<String> {
     over_limit(p).or_else(|| waits(p))
 }
 
-/// Why a lost member may not be replaced now. The backoff after a failed spec change does not delay healing.
+/// Returns why a lost member may not be replaced now. The backoff after a failed spec change does not delay
+/// healing.
 pub(crate) fn why_not_heal(p: &Planner<'_>) -> Option<String> {
     let last =
         p.status.history.iter().find(|it| matches!(it.kind, OperationKind::Add | OperationKind::Replace));
@@ -29,7 +30,7 @@ fn over_limit(p: &Planner<'_>) -> Option<String> {
         .then(|| format!("{recent} of {most} replacements of this hour are used up"))
 }
 
-/// Why no newcomer may be created now.
+/// Returns a message if the backoff forbids creating a member now.
 pub(crate) fn waits(p: &Planner<'_>) -> Option<String> {
     let until = p.status.healing.backoff_until.filter(|until| p.now() < *until)?;
     Some(format!("the last attempt failed: the next one is not before {until}"))

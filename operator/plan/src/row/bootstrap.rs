@@ -1,5 +1,5 @@
-//! `Row::Bootstrap`: nothing was ever made and there is no volume, so this is a new cluster. The fsid is written to the
-//! status first.
+//! `Row::Bootstrap`: nothing was ever created and there is no volume, so this is a new cluster. The fsid is written
+//! to the status first.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
     p.status.fsid.get_or_insert(fsid);
     let name = p.newcomer();
-    p.tell(Reason::BootstrapStarted, Some(&name), format!("making mon.{name}, the first monitor"));
+    p.tell(Reason::BootstrapStarted, Some(&name), format!("creating mon.{name}, the first monitor"));
     let start = Start {
         kind: OperationKind::Bootstrap,
         target: name,
@@ -30,5 +30,5 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.begin(Row::Bootstrap, start))
 }
 
-/// After this time it is reported as late. It is never given up.
+/// After this time the bootstrap is reported as late. It is never aborted.
 const BOOTSTRAP_MAX: Duration = Duration::from_secs(600);

@@ -1,6 +1,6 @@
-//! `Row::Deletion`: the MonCluster is being deleted. With `Retain` its claims, members' Services and the key of `mon.`
-//! stay, and a MonCluster of the same name adopts them. With `Delete` the operator deletes them before it removes the
-//! finalizer.
+//! `Row::Deletion`: the MonCluster is being deleted. With `Retain`, its PVCs, the members' Services and the key of
+//! `mon.` are kept, and a MonCluster of the same name adopts them. With `Delete`, the operator deletes them before
+//! it removes the finalizer.
 
 use crate::action::{Action, SupportKind};
 use crate::decision::Row;
@@ -40,10 +40,10 @@ fn next_of_the_data(p: &Planner<'_>) -> Option<Action> {
         return Some(Action::DeleteClaim { member: member.clone(), target });
     }
     let keyring = seen.support.iter().find(|fact| fact.kind.is_identity())?;
-    let ours =
+    let exists =
         matches!(keyring.state, SupportState::Current | SupportState::Differs | SupportState::Prunable);
     let given = p.view.cluster.spec().auth.keyring_secret_ref.is_some();
-    (ours && !given).then_some(Action::DeleteSupport { kind: SupportKind::MonKeyring })
+    (exists && !given).then_some(Action::DeleteSupport { kind: SupportKind::MonKeyring })
 }
 
 fn everything_is_gone(p: &Planner<'_>) -> bool {

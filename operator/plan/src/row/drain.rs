@@ -22,7 +22,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
     p.count_replacement(&name, DRAIN);
     let newcomer = p.newcomer();
-    let text = format!("mon.{newcomer} is to replace mon.{name}, whose node is cordoned");
+    let text = format!("replacing mon.{name} with mon.{newcomer}: its node is cordoned");
     p.tell(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,

@@ -1,5 +1,5 @@
-//! `Row::Expose`: `network.expose` was set or removed after a member had got its address. As the address is the member's
-//! identity, a newcomer with another takes its place. Clients learn of each from the monmap, so they follow.
+//! `Row::Expose`: `network.expose` was set or removed after a member got its address. The address is the member's
+//! identity, so the member is replaced. Clients learn each new address from the monmap.
 
 use moncluster_api::{MemberName, OperationKind, QuorumState};
 
@@ -16,18 +16,18 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let name = next(p)?;
-    // People asked for these replacements, so they do not use up those for healing.
+    // The administrator requested these replacements, so they do not count against the hourly limit.
     if backoff::waits(p).is_some() || !p.can_begin() {
         return None;
     }
     if !placement::has_spare(&p.view) {
         let advice = placement::advice(&p.view);
-        let text = format!("mon.{name} is to be replaced, as network.expose has changed: {advice}");
+        let text = format!("mon.{name} must be replaced, as network.expose has changed: {advice}");
         p.block(Reason::NoSpareNode, Some(&name), text);
         return None;
     }
     let newcomer = p.newcomer();
-    let text = format!("mon.{newcomer} is to replace mon.{name}, as network.expose has changed");
+    let text = format!("replacing mon.{name} with mon.{newcomer}: network.expose has changed");
     p.tell(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,
@@ -40,7 +40,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.begin(Row::Expose, start))
 }
 
-/// The next member that has the wrong kind of address, the leader last.
+/// Returns the next member with the wrong type of address, the leader last.
 fn next(p: &Planner<'_>) -> Option<MemberName> {
     let view = &p.view;
     let wrong = view.voters.iter().filter(|name| !view.is_exposed_as_wanted(name));

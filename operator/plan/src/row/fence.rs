@@ -1,6 +1,6 @@
-//! `Row::Fence`: a monitor of another cluster answers under a member's name. The member's Service leads nowhere until
-//! the right monitor answers again; nothing of the other cluster is deleted. Members that a recovery has given up are
-//! fenced in the same way.
+//! `Row::Fence`: a monitor of another cluster answers under a member's name. The member's Service has no endpoints
+//! until the right monitor answers again; nothing of the other cluster is deleted. Members that a recovery declares
+//! lost are fenced in the same way.
 
 use moncluster_api::MemberName;
 
@@ -14,7 +14,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let names: Vec<MemberName> = p.status.members.iter().map(|member| member.name.clone()).collect();
     for name in &names {
         let foreign = p.view.answers_foreign(name);
-        // Without an answer nothing changes, and members that were given up stay fenced.
+        // Without a response nothing changes, and members declared lost stay fenced.
         if !foreign && p.view.answer(name).is_none() || gives_up(p.status.operation.as_ref(), name) {
             continue;
         }
@@ -23,7 +23,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             member.fenced = foreign;
         }
         if foreign && !was {
-            let text = format!("mon.{name} says that it belongs to another cluster: look at its volume");
+            let text = format!("mon.{name} reports that it belongs to another cluster: check its volume");
             p.tell(Reason::StaleMemberFenced, Some(name), text);
         }
     }

@@ -1,5 +1,5 @@
-//! Part of `Row::Recreate`: a member's pod cannot be scheduled, because a newcomer has taken the only node that the
-//! member's volume is on. That happens when the member's pod was away for a moment. The newcomer has no vote, so it is
+//! Part of `Row::Recreate`: a member's pod cannot be scheduled, because a new member has taken the only node with
+//! the member's volume. That happens if the member's pod was briefly absent. The new member has no vote, so it is
 //! removed.
 
 use moncluster_api::MemberName;
@@ -27,7 +27,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.act(Row::Recreate, action))
 }
 
-/// The newcomer whose pod is in the failure domain that this member's volume is tied to.
+/// Returns the new member whose pod is in the failure domain that this member's volume is bound to.
 fn blocks(p: &Planner<'_>, name: &MemberName) -> Option<MemberName> {
     let seen = p.view.seen;
     seen.pods.get(name).filter(|pod| pod.unschedulable)?;

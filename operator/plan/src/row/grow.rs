@@ -27,7 +27,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.rest(Row::Grow));
     }
     let name = p.newcomer();
-    let text = format!("mon.{name} is to vote, too: {} members, {wanted} wanted", p.view.replicas());
+    let text = format!("adding mon.{name}: {} members, {wanted} wanted", p.view.replicas());
     p.tell(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Add,

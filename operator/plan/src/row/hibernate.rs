@@ -19,8 +19,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
 }
 
-/// An operation ends first, so that the status names the voters that must be started again. Without a quorum only a
-/// recovery can end.
+/// Starts hibernation once the current operation has finished, so that the status lists the voters to restart.
+/// Without a quorum, only a recovery can finish.
 fn begin(p: &mut Planner<'_>) -> Option<Choice> {
     let operation = p.status.operation.as_ref();
     if operation.is_some_and(|it| p.view.state != QuorumState::Lost || it.kind == OperationKind::Recover) {
@@ -43,7 +43,8 @@ fn stop(p: &mut Planner<'_>) -> Choice {
     }
 }
 
-/// All members start at once, so they must not be the first to try a spec that was changed meanwhile.
+/// Ends hibernation. All members start at once, so they must not be the first to try a spec that was changed
+/// meanwhile.
 fn wake(p: &mut Planner<'_>) -> Choice {
     p.status.hibernated_since = None;
     p.tell(Reason::HibernationEnded, None, "starting the monitors: spec.hibernate is no longer set".into());

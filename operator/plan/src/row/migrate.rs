@@ -1,5 +1,5 @@
-//! `Row::Migrate`: a member cannot follow the spec by a restart. Either its volume is on a node that the spec excludes,
-//! or the storage class has changed. It keeps running until a newcomer has taken its place.
+//! `Row::Migrate`: a restart cannot bring a member in line with the spec. Either its volume is on a node that the
+//! spec excludes, or the storage class has changed. It keeps running until it is replaced.
 
 use moncluster_api::{MemberName, OperationKind, QuorumState, UpdateStrategy};
 
@@ -29,7 +29,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let newcomer = p.newcomer();
-    p.tell(Reason::ReplaceStarted, Some(&name), format!("mon.{newcomer} is to replace mon.{name}: {why}"));
+    p.tell(Reason::ReplaceStarted, Some(&name), format!("replacing mon.{name} with mon.{newcomer}: {why}"));
     let start = Start {
         kind: OperationKind::Replace,
         target: name,
@@ -41,8 +41,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.begin(Row::Migrate, start))
 }
 
-/// Why a member must be replaced to follow the spec. A pod that matches the spec stays, even if its node's labels or
-/// taints have changed under it.
+/// Returns why a member must be replaced to match the spec. A pod that matches the spec is kept, even if its node's
+/// labels or taints have changed.
 pub(crate) fn reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
     let view = &p.view;
     if view.cluster.is_fallback() || view.cluster.update().strategy == UpdateStrategy::OnDelete {

@@ -1,7 +1,8 @@
 //! `Row::Msgr1`: `network.msgr1` has changed. One member at a time gets or loses its v1 address in the monmap.
 //!
-//! A monitor reads its addresses at its start, so they are part of its pod's revision and `Row::Restart` does the rest.
-//! The port is opened before the monmap names it, and clients are told to leave before it is removed.
+//! A monitor reads its addresses at startup, so they are part of its pod's revision and `Row::Restart` does the
+//! rest. The port is opened before it is in the monmap, and is dropped from the client config before it leaves the
+//! monmap.
 
 use moncluster_api::{MemberStatus, QuorumState, UpdateStrategy};
 

@@ -1,4 +1,4 @@
-//! `Row::Paused`: people asked the operator to change nothing. It reports what it would do.
+//! `Row::Paused`: the spec forbids the operator to change anything. It reports what it would do.
 
 use moncluster_api::HealingMode;
 
@@ -6,7 +6,7 @@ use super::recover;
 use crate::decision::{Reason, Row};
 use crate::planner::{Blocked, Choice, Planner};
 
-/// Turns a decision into the announcement of it. The status keeps what was observed and takes no plan.
+/// Turns a decision into a report of it. The status keeps the observations, and no operation is recorded.
 pub(crate) fn hands_off<'a>(p: Planner<'a>, would: &Planner<'a>, choice: &Choice) -> (Planner<'a>, Choice) {
     let mut p = p;
     let cluster = p.view.cluster;

@@ -1,6 +1,6 @@
-//! `Row::Prepare`: the finalizer, and the objects of the cluster as a whole. The first monitor waits for all of them.
-//! Later they are corrected when nothing else is to be done, so that an object that the API server refuses never keeps
-//! a member from being healed.
+//! `Row::Prepare`: the finalizer and the cluster-wide support objects. The first monitor waits for all of them.
+//! Later they are corrected only when the planner is idle, so that an object that the API server rejects never
+//! blocks healing.
 
 use moncluster_api::QuorumState;
 
@@ -15,8 +15,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.act(Row::Prepare, Action::AddFinalizer));
     }
     if p.status.bootstrapped {
-        // While a member is out, the budget is what keeps a drain from taking another. Its next pod reads the options,
-        // which may have been corrected or rolled back.
+        // While a member is out, the PDB keeps a drain from evicting another. The member's next pod reads the
+        // options, which may have been corrected or rolled back.
         let is_urgent = matches!(p.view.state, QuorumState::Degraded | QuorumState::AtRisk);
         let differs = |kind: &SupportKind| {
             due(p).any(|fact| fact.kind == *kind && fact.state == SupportState::Differs && !fact.refused)
@@ -48,7 +48,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     })
 }
 
-/// Corrects the objects around the members when nothing else is to be done. Data goes first.
+/// Returns the next correction of a PVC, Service or support object, for when the planner is idle. PVCs go first.
 pub(crate) fn around(p: &Planner<'_>) -> Option<Action> {
     let seen = p.view.seen;
     let prunable = seen.claims.iter().find(|(_, claim)| claim.prunable && !claim.deleting);
@@ -56,7 +56,7 @@ pub(crate) fn around(p: &Planner<'_>) -> Option<Action> {
         let target = target(&claim.uid, &claim.resource_version);
         return Some(Action::ProtectClaim { member: member.clone(), target });
     }
-    // Without its MonCluster, a member is found by its claim.
+    // If the MonCluster is lost, a member's address is recovered from its PVC.
     let moved = p.status.members.iter().filter(|_| p.view.map.is_some()).find_map(|member| {
         let claim = seen.claims.get(&member.name).filter(|claim| !claim.deleting)?;
         let address = member
@@ -71,7 +71,8 @@ pub(crate) fn around(p: &Planner<'_>) -> Option<Action> {
     }
     let mut outdated = seen.services.iter().filter(|(_, service)| service.outdated && !service.deleting);
     let service = outdated.find_map(|(member, service)| {
-        // A load balancer may have given another IP than its member's. Asking for that one as well would make it right.
+        // A load balancer may have assigned an IP other than the member's. Requesting that IP would make it
+        // permanent.
         let recorded = p.address(member).as_deref().and_then(ip_of).filter(|_| service.expose.is_some());
         let ip = Some(recorded.or_else(|| service.ip.clone())?);
         let (member, expose, fenced) = (member.clone(), service.expose, service.fenced);
@@ -80,8 +81,8 @@ pub(crate) fn around(p: &Planner<'_>) -> Option<Action> {
     service.or_else(|| support(p))
 }
 
-/// The next object of the cluster as a whole that must be corrected. One that was refused a moment ago does not delay
-/// the others, or an operation.
+/// Returns the action for the next support object to correct. One that was recently rejected does not delay the
+/// others or an operation.
 fn support(p: &Planner<'_>) -> Option<Action> {
     let fact = due(p).find(|fact| !fact.refused)?;
     let unwanted = fact.state == SupportState::Unwanted;
@@ -89,9 +90,9 @@ fn support(p: &Planner<'_>) -> Option<Action> {
     Some(if unwanted { Action::DeleteSupport { kind } } else { Action::ApplySupport { kind } })
 }
 
-/// Objects that must be corrected, and can be.
+/// Returns the support objects that must and can be corrected.
 fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
-    // When there is data, a new key would lock everybody out of it.
+    // Once there is data, a new key would lock all clients out of it.
     let has_data =
         p.status.fsid.is_some() || p.view.seen.claims.values().any(|claim| claim.retired_until.is_none());
     p.view.seen.support.iter().filter(move |fact| match &fact.state {
@@ -102,5 +103,5 @@ fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
     })
 }
 
-const KEY_LOST: &str = "the Secret with the key of mon. is gone while the cluster's volumes are there: restore it, see \
+const KEY_LOST: &str = "the Secret with the key of mon. is gone while the cluster's volumes exist: restore it, see \
                         docs/guides/runbook.md, \"Key lost\"";

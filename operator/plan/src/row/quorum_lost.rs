@@ -1,7 +1,7 @@
-//! `Row::QuorumUnknown` and `Row::QuorumLost`: no quorum is seen. Members get missing objects back, at their addresses
-//! in the monmap. If it is certain that there is no quorum, pods that do not run and differ from the spec are
-//! restarted, as a bad image or bad limits may be the cause. No member is added, removed or replaced, no claim is
-//! touched and no monmap is made: `status.recovery` lists the stores, and people decide.
+//! `Row::QuorumUnknown` and `Row::QuorumLost`: no quorum is observed. Members' missing objects are recreated, at
+//! their addresses in the monmap. If the quorum is certainly lost, outdated pods that do not run are restarted,
+//! because a bad image or bad limits may be the cause. No member is added, removed or replaced, and no PVC or
+//! monmap is changed: `status.recovery` lists the stores, and the administrator decides.
 
 use moncluster_api::QuorumState;
 

@@ -1,5 +1,5 @@
-//! `Row::Readdress`: a Service has another address than the monmap has for its member. A member that cannot get its
-//! address back is replaced.
+//! `Row::Readdress`: a Service's address differs from its member's in the monmap. A member whose address cannot be
+//! restored is replaced.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::view::ip_of;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
-    // It stays in quorum by calling the others, but no client reaches it.
+    // Such a member stays in quorum through its outgoing connections, but no client reaches it.
     let is_lost =
         |name: &&MemberName| p.view.seen.addresses_refused.contains(name) && !p.has_its_address(name);
     if p.view.state == QuorumState::Full
@@ -36,7 +36,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 }
 
 impl Planner<'_> {
-    /// Whether a member's Service has the address by which the member is known.
+    /// Returns whether a member's Service has the member's recorded address.
     pub(crate) fn has_its_address(&self, name: &MemberName) -> bool {
         let recorded = self.address(name).as_deref().and_then(ip_of);
         self.view

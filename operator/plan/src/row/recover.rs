@@ -1,5 +1,5 @@
-//! `Row::Recover`: a MonRecovery confirms that members are lost for good, or that their addresses are, and the others go on.
-//! The recovery does not begin if it could make a second quorum or lose more than was confirmed.
+//! `Row::Recover`: a MonRecovery confirms that members, or their addresses, are permanently lost. The recovery does
+//! not start if it could create a second quorum or lose more than was confirmed.
 
 use std::time::Duration;
 
@@ -17,30 +17,30 @@ use crate::report::candidates;
 use crate::view::LEADERLESS_MAX;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    let asked = newest(p).cloned();
+    let request = newest(p).cloned();
     let operation = p.status.operation.clone();
     let under_way = operation.as_ref().filter(|operation| operation.kind == OperationKind::Recover);
-    let is_new = |asked: &&RecoveryFact| under_way.is_none_or(|operation| operation.id != asked.uid);
-    if let Some(asked) = asked.as_ref().filter(is_new) {
-        if let Some(ended) = p.status.history.iter().find(|ended| ended.id == asked.uid) {
-            // The operator ended before it wrote the result.
+    let is_new = |request: &&RecoveryFact| under_way.is_none_or(|operation| operation.id != request.uid);
+    if let Some(request) = request.as_ref().filter(is_new) {
+        if let Some(ended) = p.status.history.iter().find(|ended| ended.id == request.uid) {
+            // The operator exited before it wrote the result.
             let phase = match ended.result {
                 OperationResult::Succeeded => RecoveryPhase::Succeeded,
                 OperationResult::Aborted => RecoveryPhase::Failed,
             };
             let message = ended.message.clone();
-            say(p, asked, phase, message);
+            say(p, request, phase, message);
         } else {
-            match survivors(p, asked) {
+            match survivors(p, request) {
                 Ok(_) if operation.is_some() => {
-                    let text = "it is given up, as members are lost for good".to_owned();
+                    let text = "aborted for a recovery, because members are permanently lost".to_owned();
                     return Some(p.finish(OperationResult::Aborted, Reason::RecoveryStarted, text));
                 }
-                Ok(survivors) => return Some(begin(p, asked, survivors)),
-                Err(Not::Yet(why)) => say(p, asked, RecoveryPhase::Waiting, why),
+                Ok(survivors) => return Some(begin(p, request, survivors)),
+                Err(Not::Yet(why)) => say(p, request, RecoveryPhase::Waiting, why),
                 Err(Not::Ever(why)) => {
-                    p.tell(Reason::RecoveryAborted, None, format!("MonRecovery {}: {why}", asked.name));
-                    say(p, asked, RecoveryPhase::Failed, why);
+                    p.tell(Reason::RecoveryAborted, None, format!("MonRecovery {}: {why}", request.name));
+                    say(p, request, RecoveryPhase::Failed, why);
                 }
             }
         }
@@ -65,15 +65,15 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     choice
 }
 
-/// The newest MonRecovery. A later one names members that were found to be lost meanwhile.
+/// Returns the newest unfinished MonRecovery. A later one names members that were found to be lost meanwhile.
 fn newest<'a>(p: &Planner<'a>) -> Option<&'a RecoveryFact> {
     p.view.seen.recoveries.iter().rev().find(|it| !it.status.phase.has_ended())
 }
 
-/// Writes the status of a MonRecovery for which nothing is done now.
+/// Sets the newest MonRecovery to Waiting, with this reason.
 pub(super) fn hold(p: &mut Planner<'_>, why: &str) {
-    if let Some(asked) = newest(p) {
-        say(p, asked, RecoveryPhase::Waiting, why.to_owned());
+    if let Some(request) = newest(p) {
+        say(p, request, RecoveryPhase::Waiting, why.to_owned());
     }
 }
 
@@ -91,15 +91,15 @@ fn say(p: &mut Planner<'_>, about: &RecoveryFact, phase: RecoveryPhase, message:
     }
 }
 
-/// Why the recovery does not begin.
+/// The reason why a recovery does not start.
 enum Not {
-    /// It may begin later.
+    /// The recovery may start later.
     Yet(String),
     Ever(String),
 }
 
-/// The members that would continue.
-fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, Not> {
+/// Validates a MonRecovery and returns the surviving members.
+fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>, Not> {
     let view = &p.view;
     let list =
         |names: &[MemberName]| names.iter().map(|name| format!("mon.{name}")).collect::<Vec<_>>().join(", ");
@@ -107,20 +107,20 @@ fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, N
         return Err(Not::Ever("the cluster has never had a quorum: nothing can be lost".into()));
     }
     if view.speaker.is_some() {
-        return Err(Not::Ever("there is a quorum: the operator replaces who is lost by itself".into()));
+        return Err(Not::Ever("there is a quorum: the operator replaces lost members automatically".into()));
     }
-    if !asked.new_addresses && !asked.lost.iter().any(|name| view.is_voter(name)) {
-        let text = format!("nobody of {} is a member: members are {}", list(&asked.lost), list(&view.voters));
+    if !request.new_addresses && !request.lost.iter().any(|name| view.is_voter(name)) {
+        let text = format!("none of {} is a member: members are {}", list(&request.lost), list(&view.voters));
         return Err(Not::Ever(text));
     }
     let (lost, left): (Vec<_>, Vec<_>) =
-        view.voters.iter().cloned().partition(|name| asked.lost.contains(name));
+        view.voters.iter().cloned().partition(|name| request.lost.contains(name));
     if left.is_empty() {
         return Err(Not::Ever(
-            "nobody would be left: a cluster without any store cannot be recovered".into(),
+            "no member would be left: a cluster without any store cannot be recovered".into(),
         ));
     }
-    if asked.new_addresses {
+    if request.new_addresses {
         let refused = &view.seen.addresses_refused;
         let has_its_own = |name: &MemberName| p.has_its_address(name);
         if left.iter().all(has_its_own) {
@@ -128,25 +128,25 @@ fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, N
         }
         if !left.iter().any(|name| refused.contains(name)) {
             return Err(Not::Yet(
-                "waiting to see whether Kubernetes gives members their own addresses".into(),
+                "waiting to see whether Kubernetes restores the members' addresses".into(),
             ));
         }
     } else if left.len() as u32 >= majority(view.voters.len() as u32) {
         let text = format!(
-            "{} are enough for a quorum: bring them back, or name who of them is lost, too, in another MonRecovery",
+            "{} are enough for a quorum: bring them back, or name the lost ones, too, in another MonRecovery",
             list(&left)
         );
         return Err(Not::Ever(text));
     }
     if let Some(name) = lost.iter().find(|name| view.answer(name).is_some()) {
         return Err(Not::Yet(format!(
-            "mon.{name} answers, so it is not lost: stop it for good, or leave it out"
+            "mon.{name} answers, so it is not lost: stop it permanently, or leave it out"
         )));
     }
     for name in &left {
         if let Some(why) = unfit(p, name) {
             return Err(Not::Yet(format!(
-                "mon.{name} cannot go on, as {why}: mend that, or name it as lost, too, in another MonRecovery"
+                "mon.{name} cannot continue, as {why}: fix that, or name it as lost, too, in another MonRecovery"
             )));
         }
     }
@@ -157,7 +157,7 @@ fn survivors(p: &Planner<'_>, asked: &RecoveryFact) -> Result<Vec<MemberName>, N
     }
 }
 
-/// What a member lacks to continue.
+/// Returns why a member cannot be a survivor.
 fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
     if p.view.is_external(name) {
         return Some("it is external and the operator cannot change its store");
@@ -166,8 +166,8 @@ fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
         CauseOfOutage::VolumeLost => Some("its volume is lost"),
         CauseOfOutage::StoreCorrupt => Some("its store is damaged"),
         CauseOfOutage::NodeDeleted | CauseOfOutage::OutOfService => Some("its node is gone"),
-        CauseOfOutage::NodeUnreachable => Some("nothing is heard from its node"),
-        CauseOfOutage::Drained => Some("its node is cordoned and takes no new pod"),
+        CauseOfOutage::NodeUnreachable => Some("its node is unreachable"),
+        CauseOfOutage::Drained => Some("its node is cordoned and accepts no new pod"),
         CauseOfOutage::Foreign => Some("its volume belongs to another cluster"),
         CauseOfOutage::AddressLost
         | CauseOfOutage::PodFailing
@@ -178,22 +178,22 @@ fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
     }
 }
 
-/// Members with the newest data first.
+/// Returns these members, the one with the newest data first.
 fn ranked(p: &Planner<'_>, names: &[MemberName]) -> Vec<Candidate> {
     candidates(&p.view, &p.status).into_iter().filter(|candidate| names.contains(&candidate.name)).collect()
 }
 
-fn begin(p: &mut Planner<'_>, asked: &RecoveryFact, survivors: Vec<MemberName>) -> Choice {
+fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>) -> Choice {
     // Ranking omits no suitable member, so there is at least one.
     let Some(best) = survivors.first().cloned() else { return p.rest(Row::Recover) };
     let names: Vec<_> = survivors.iter().map(|name| format!("mon.{name}")).collect();
     let has = p.status.member(&best).and_then(|member| member.paxos).map_or(0, |paxos| paxos.last_committed);
     let lacks = match p.status.quorum.last_committed.saturating_sub(has) {
         0 => String::new(),
-        lacks => format!("; of what was seen of the quorum, the last {lacks} values are lost"),
+        lacks => format!("; the last {lacks} Paxos versions that the quorum was seen to commit are lost"),
     };
-    let how = if asked.new_addresses { "at new addresses" } else { "alone" };
-    let text = format!("{} go on {how}, by MonRecovery {}{lacks}", names.join(", "), asked.name);
+    let how = if request.new_addresses { "at new addresses" } else { "alone" };
+    let text = format!("{} continue {how}, by MonRecovery {}{lacks}", names.join(", "), request.name);
     p.tell(Reason::RecoveryStarted, Some(&best), text);
     for member in p.status.members.iter_mut().filter(|member| !survivors.contains(&member.name)) {
         member.fenced = true;
@@ -202,19 +202,19 @@ fn begin(p: &mut Planner<'_>, asked: &RecoveryFact, survivors: Vec<MemberName>) 
         kind: OperationKind::Recover,
         target: best,
         replacement: None,
-        reason: if asked.new_addresses { recover::ADDRESSES_LOST } else { "MajorityLost" },
+        reason: if request.new_addresses { recover::ADDRESSES_LOST } else { "MajorityLost" },
         within: RECOVER_MAX,
         pod_uid: None,
     };
     let choice = p.begin(Row::Recover, start);
     if let Some(operation) = &mut p.status.operation {
-        // So the recovery happens once, whatever its status says later.
-        operation.id.clone_from(&asked.uid);
+        // Using the UID as operation ID makes the recovery run once, whatever its status says later.
+        operation.id.clone_from(&request.uid);
         operation.survivors = survivors;
     }
-    say(p, asked, RecoveryPhase::Running, "written down".into());
+    say(p, request, RecoveryPhase::Running, "planned".into());
     choice
 }
 
-/// After this time it is reported as late. It is never given up.
+/// After this time the recovery is reported as late. It is never aborted for being late.
 const RECOVER_MAX: Duration = Duration::from_secs(600);

@@ -1,6 +1,6 @@
 //! `Row::Recreate`: a member has its store, but its Service, StatefulSet or ConfigMap is missing, or the StatefulSet
-//! was scaled. The objects are made again under the same identity. That changes no membership, so it needs no quorum:
-//! `Row::QuorumUnknown` and `Row::QuorumLost` do it, too.
+//! was scaled. The objects are recreated under the same identity. That changes no membership, so it needs no
+//! quorum: `Row::QuorumUnknown` and `Row::QuorumLost` do it, too.
 
 use moncluster_api::MemberName;
 
@@ -14,9 +14,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     missing(p).map(|action| p.act(Row::Recreate, action))
 }
 
-/// A voter's Service whose address is not its member's, without a quorum to begin an operation with. Restoring a backup
-/// creates Services with new addresses. All of them are deleted before any is created, as one may have the address of
-/// another.
+/// Deletes a voter's Service that has the wrong address, when there is no quorum for a Readdress operation.
+/// Restoring a backup creates Services with new addresses. All are deleted before any is created, because one may
+/// hold another's address.
 pub(super) fn misplaced(p: &Planner<'_>) -> Option<Action> {
     let seen = p.view.seen;
     let mut voters = p.status.members.iter().filter(|member| stays(p, &member.name));
@@ -31,13 +31,13 @@ pub(super) fn misplaced(p: &Planner<'_>) -> Option<Action> {
     })
 }
 
-/// The next missing object of a voter.
+/// Returns the action that recreates a voter's next missing object.
 pub(super) fn missing(p: &Planner<'_>) -> Option<Action> {
     let members = p.status.members.iter().map(|member| &member.name);
     members.filter(|name| stays(p, name)).find_map(|name| of_member(p, name))
 }
 
-/// Whether a member votes, and no recovery has given it up.
+/// Returns whether a member votes and no recovery has declared it lost.
 pub(super) fn stays(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.is_voter(name) && !gives_up(p.status.operation.as_ref(), name)
 }
@@ -45,7 +45,7 @@ pub(super) fn stays(p: &Planner<'_>, name: &MemberName) -> bool {
 fn of_member(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     let seen = p.view.seen;
     let member = p.status.member(name)?;
-    // Without its store it would start with an empty one, under an identity that has voted.
+    // Without its store the member would start with an empty one, under an identity that has voted.
     p.view.store(name)?;
     if !seen.services.contains_key(name) && !seen.addresses_refused.contains(name) {
         let ip = Some(member.address.as_deref().and_then(ip_of)?);
@@ -54,7 +54,7 @@ fn of_member(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     }
     match seen.stateful_sets.get(name) {
         None => p.stateful_set(name, Role::Voter),
-        // Its StatefulSet is still that of a newcomer though it votes, or its next pod would not start.
+        // The StatefulSet still has a new member's role although the member votes, or its next pod would not start.
         Some(set) if (set.role != Role::Voter || !set.is_whole()) && !set.deleting => {
             p.stateful_set(name, Role::Voter)
         }

@@ -1,5 +1,5 @@
-//! `Row::Replace` and `Row::NoSpareNode`: a member has been out for longer than its cause allows. Members are replaced
-//! one at a time, the most certain death first.
+//! `Row::Replace` and `Row::NoSpareNode`: a member has been out for longer than the timeout for its cause. Members
+//! are replaced one at a time, the most certain failure first.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     begin(p, name, cause)
 }
 
-/// Begins a replacement, or reports what keeps it from beginning.
+/// Starts a replacement, or reports what blocks it.
 pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage) -> Option<Choice> {
     if let Some(why) = backoff::why_not_heal(p) {
         let text = format!("mon.{name} is due for replacement ({cause}), and {why}");
@@ -40,7 +40,7 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage)
     let reason = cause.to_string();
     p.count_replacement(&name, &reason);
     let newcomer = p.newcomer();
-    let text = format!("mon.{newcomer} is to replace mon.{name}: {cause}");
+    let text = format!("replacing mon.{name} with mon.{newcomer}: {cause}");
     p.tell(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,
@@ -53,20 +53,20 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage)
     Some(p.begin(Row::Replace, start))
 }
 
-/// Whether a node could take the replacement: a spare one, or the member's own if only its volume is lost.
+/// Returns whether a node could host the replacement: a spare one, or the member's own if only its volume is lost.
 pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: CauseOfOutage) -> bool {
     placement::has_spare(view) || is_local(cause) && placement::home_is_usable(view, name)
 }
 
-/// The member whose time is up. If there are several: the most certain death, then the longest outage.
+/// Returns the member whose timeout has expired. Among several: the most certain failure, then the longest outage.
 pub(crate) fn most_dead(p: &Planner<'_>) -> Option<(MemberName, CauseOfOutage)> {
     let due = p.status.members.iter().filter_map(|member| {
         let (since, cause) = (member.out_since?, member.out_cause?);
-        let patience = patience(&p.view, &member.name, cause)?;
-        (p.now().since(since) >= patience).then_some((cause, since, member.name.clone()))
+        let timeout = patience(&p.view, &member.name, cause)?;
+        (p.now().since(since) >= timeout).then_some((cause, since, member.name.clone()))
     });
     due.min().map(|(cause, _, name)| (name, cause))
 }
 
-/// Time limit of a newcomer, without a sync that makes progress.
+/// Timeout for a new member to catch up. It is extended while the store sync makes progress.
 pub(super) const REPLACE_MAX: Duration = Duration::from_secs(900);

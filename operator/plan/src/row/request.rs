@@ -1,6 +1,6 @@
-//! `Row::Request`: people asked for something by annotation. What is impossible now is refused with the reason and not
-//! kept for later, as somebody waits for the answer. Only if the operator does not know enough to decide does it look
-//! again for a while.
+//! `Row::Request`: the request annotation holds a new request. A request that is impossible now is rejected with
+//! the reason instead of being queued, because the administrator waits for the result. It is retried for a while
+//! only if the operator lacks the facts to decide.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     };
     let asked = request.asked;
     if p.now().since(asked) > Request::AGE_MAX || asked.since(p.now()) > Request::AGE_MAX {
-        return Some(refuse(p, asked, text, "it is not from now: ask again".into()));
+        return Some(refuse(p, asked, text, "its timestamp is too old or in the future: send it again".into()));
     }
     let start = match &request.verb {
         Verb::Replace(name) => replace(p, name),
@@ -44,14 +44,14 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
                 asked,
                 request: text,
                 result: RequestResult::Accepted,
-                message: "under way".into(),
+                message: "in progress".into(),
             });
             p.begin(Row::Request, start)
         }
     })
 }
 
-/// Why a request does not begin.
+/// The reason why a request does not start.
 enum Refusal {
     /// A necessary fact is unknown.
     NotKnown(&'static str),
@@ -67,7 +67,7 @@ impl From<String> for Refusal {
 fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Refusal> {
     let view = &p.view;
     if view.map.is_none() || !p.can_begin() {
-        return Err(Refusal::NotKnown("the committed monmap is not known now: ask again"));
+        return Err(Refusal::NotKnown("the committed monmap is not known now: try again"));
     }
     if !view.is_voter(name) || p.status.member(name).is_none() {
         let all: Vec<_> = view.voters.iter().map(ToString::to_string).collect();
@@ -77,14 +77,14 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
         return Err(Refusal::NotPossible("another member is out of quorum: it is healed first".into()));
     }
     if !placement::has_spare(view) {
-        return Err(format!("there is no spare node for a newcomer: {}", placement::advice(view)).into());
+        return Err(format!("there is no spare node for a new member: {}", placement::advice(view)).into());
     }
     p.count_replacement(name, REQUESTED);
     let newcomer = p.newcomer();
     p.tell(
         Reason::ReplaceStarted,
         Some(name),
-        format!("replacing mon.{name} by mon.{newcomer}, as requested"),
+        format!("replacing mon.{name} with mon.{newcomer}, as requested"),
     );
     Ok(Start {
         kind: OperationKind::Replace,
@@ -98,11 +98,11 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
 
 fn step_down(p: &mut Planner<'_>) -> Result<Start<'static>, Refusal> {
     let leader = p.view.leader().filter(|_| p.view.map.is_some() && p.can_begin());
-    let leader = leader.ok_or(Refusal::NotKnown("the leader is not known now: ask again"))?;
+    let leader = leader.ok_or(Refusal::NotKnown("the leader is not known now: try again"))?;
     if p.view.in_quorum.len() < 2 {
-        return Err(Refusal::NotPossible("there is nobody to hand over to".into()));
+        return Err(Refusal::NotPossible("no other member is in quorum to take over".into()));
     }
-    p.tell(Reason::StepDown, Some(leader), format!("mon.{leader} is to hand over, as requested"));
+    p.tell(Reason::StepDown, Some(leader), format!("asking mon.{leader} to step down, as requested"));
     Ok(Start {
         kind: OperationKind::StepDown,
         target: leader.clone(),
@@ -131,6 +131,6 @@ fn refuse(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String, w
     Choice { row: Row::Request, action: None, requeue: Requeue::Now }
 }
 
-/// A single late answer of a monitor must not make a request fail.
+/// Time for which a request is retried while facts are missing. One late response of a monitor must not fail it.
 const NOT_KNOWN_MAX: Duration = Duration::from_secs(60);
 const STEP_DOWN_MAX: Duration = Duration::from_secs(30);

@@ -31,7 +31,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let pod_uid = p.view.seen.pods.get(&name).map(|pod| pod.uid.clone());
-    p.tell(Reason::RestartStarted, Some(&name), format!("mon.{name} is made anew, as the spec says"));
+    p.tell(Reason::RestartStarted, Some(&name), format!("restarting mon.{name} to apply the spec"));
     let start = Start {
         kind: OperationKind::Restart,
         target: name,
@@ -43,8 +43,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.begin(Row::Restart, start))
 }
 
-/// Updates a StatefulSet whose pod the operator does not restart: with `OnDelete`, or after a change was taken back
-/// before it had reached the pod.
+/// Updates a StatefulSet whose pod the operator does not restart: with `OnDelete`, or after a change was reverted
+/// before it reached the pod.
 fn update_template(p: &Planner<'_>) -> Option<Action> {
     let view = &p.view;
     let on_delete = view.cluster.update().strategy == UpdateStrategy::OnDelete && !view.cluster.is_fallback();
@@ -72,7 +72,7 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
     if let Some(broken) = broken {
         return Some((*broken).clone());
     }
-    // A rollback leaves members alone that work.
+    // A rollback does not restart working members.
     if view.state != QuorumState::Full || view.cluster.is_fallback() {
         return None;
     }

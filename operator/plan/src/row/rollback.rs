@@ -1,8 +1,9 @@
 //! `Row::Rollback`: the spec differs from the settings with which all members last ran, so it may contain a mistake.
 //!
-//! A member that does not start with the spec ends the rollout, and gets the last good settings back. A member that is
-//! lost meanwhile is replaced with those settings, too; with the spec only if that does not work. This row only writes
-//! `status.rollout.hold`. From the next observation on, all other rows see the settings that the hold selects.
+//! If a member fails to start with the spec, the rollout stops and the member gets the last good settings back. A
+//! member that is lost meanwhile is also replaced with those settings, and with the spec only if that fails. This
+//! row only writes `status.rollout.hold`. From the next observation on, all other rows see the settings that the
+//! hold selects.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ const FAILURE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a replacement for a lost member may wait for its address, volume or node.
 const PROVISION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A member that does not start, and what follows if that lasts.
+/// A member that does not start, and the hold to set if that persists.
 struct Failure {
     member: MemberName,
     evidence: String,
@@ -100,7 +101,7 @@ fn choose_for_healing(
         .then(|| set_hold(p, then, &name, &format!("mon.{name} must be replaced, and {why}")))
 }
 
-/// A voter whose pod was built from the spec, and fails on a node that is in order.
+/// Returns a voter whose pod was built from the spec and fails on a healthy node.
 fn failing_voter(p: &Planner<'_>) -> Option<Failure> {
     let view = &p.view;
     let last_good = p.status.rollout.last_good.as_ref()?;

@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let (via, _) = p.view.speaker?;
     let key = seen.ceph.admin_key.as_ref()?;
     let secret = seen.support.iter().find(|fact| fact.kind == SupportKind::ClientKeyring);
-    // Nobody could log in with a key that cannot be published.
+    // A key that cannot be published would lock out the clients.
     if secret.is_none_or(|fact| fact.state != SupportState::Current) {
         return None;
     }

@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.view.replicas() <= p.view.cluster.replicas() || size <= 1 || !p.can_begin() {
         return None;
     }
-    // `Row::UnknownMember` removes monitors that are not ours first, as soon as that is safe.
+    // `Row::UnknownMember` removes unmanaged monitors first, as soon as that is safe.
     if p.view.voters.iter().any(|name| !is_ours(&p.view, name) && !p.view.is_external(name)) {
         return None;
     }
@@ -28,7 +28,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let text =
-        format!("mon.{name} is to go: {} members, {} wanted", p.view.replicas(), p.view.cluster.replicas());
+        format!("removing mon.{name}: {} members, {} wanted", p.view.replicas(), p.view.cluster.replicas());
     p.tell(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Remove,

@@ -24,7 +24,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
     p.count_replacement(&name, SPREAD);
     let newcomer = p.newcomer();
-    let text = format!("mon.{newcomer} is to replace mon.{name}, which shares a failure domain");
+    let text = format!("replacing mon.{name} with mon.{newcomer}: it shares a failure domain");
     p.tell(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,

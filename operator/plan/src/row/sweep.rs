@@ -1,7 +1,7 @@
-//! `Row::Sweep`: objects that belong to no member. With all members in quorum and the committed monmap at hand, the
-//! operator removes learners of no operation, then StatefulSets and Services without a member, then claims. Claims are
-//! marked first and deleted when their retention ends, or earlier if one holds the only volume that the next newcomer
-//! could have.
+//! `Row::Sweep`: garbage-collects objects that belong to no member. It needs a full quorum and the committed
+//! monmap. It removes learners that belong to no operation, then orphaned StatefulSets and Services, then PVCs. A
+//! PVC is first marked as retired and deleted when its retention expires, or earlier if it holds the only volume
+//! available to a new member.
 
 use moncluster_api::{MemberName, Moment, QuorumState};
 
@@ -59,17 +59,17 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
     let keep = p.view.cluster.retention().failed_member.0;
     let mut orphans = seen.claims.iter().filter(|(name, claim)| !claim.deleting && !p.view.is_voter(name));
     let due = |until: Option<Moment>| until.is_none_or(|until| until <= p.now());
-    // All members have all data. Keeping the volume of a former member matters less than replacing the next one that
-    // fails.
-    let in_the_way = in_the_way(&p.view);
+    // All members have all data, so a former member's volume matters less than being able to replace the next
+    // failed member.
+    let blocking = in_the_way(&p.view);
     let (member, claim) =
-        orphans.find(|(name, claim)| due(claim.retired_until) || in_the_way.as_ref() == Some(*name))?;
+        orphans.find(|(name, claim)| due(claim.retired_until) || blocking.as_ref() == Some(*name))?;
     let (member, target) = (member.clone(), target(&claim.uid, &claim.resource_version));
     let action = match claim.retired_until {
         None => Action::RetireClaim { member, target, until: p.now().after(keep) },
         Some(_) => {
-            let early = if due(claim.retired_until) { "" } else { ": no other node has one for a newcomer" };
-            let text = format!("deleting the volume of mon.{member}, which is gone{early}");
+            let early = if due(claim.retired_until) { "" } else { ": no other node has one for a new member" };
+            let text = format!("deleting the volume of former member mon.{member}{early}");
             p.tell(Reason::VolumeDeleted, Some(&member), text);
             Action::DeleteClaim { member, target }
         }
@@ -77,8 +77,8 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.act(Row::Sweep, action))
 }
 
-/// The retained claim that holds the only volume for a newcomer. A size or class that no member has yet may be a
-/// mistake, and is no reason to delete anything.
+/// Returns the member whose retained PVC holds the only volume for a new member. A size or class that no member has
+/// yet may be a mistake, and does not justify a deletion.
 fn in_the_way(view: &View<'_>) -> Option<MemberName> {
     let find = |view: &View<'_>| placement::in_the_way(view).filter(|_| !placement::has_spare(view)).cloned();
     let template = &view.cluster.spec().storage.volume_claim_template;

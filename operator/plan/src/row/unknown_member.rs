@@ -1,5 +1,5 @@
-//! `Row::UnknownMember`: a monitor votes that has no objects of this MonCluster. It is removed as soon as the quorum
-//! can do without it, because the operator could not heal it, unless `spec.externalMembers` lists it.
+//! `Row::UnknownMember`: a voter has no objects of this MonCluster. Unless `spec.externalMembers` lists it, it is
+//! removed as soon as the quorum can do without it, because the operator could not heal it.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let live = p.view.in_quorum.iter().filter(|voter| **voter != name).count();
     if size <= 1 || slack(live, size - 1) < 1 || !p.can_begin() {
         let text = format!(
-            "mon.{name} votes and nothing of it is ours; it can be removed once all other members are in quorum"
+            "mon.{name} votes but does not belong to this MonCluster; it can be removed once all other members are in quorum"
         );
         p.block(Reason::UnknownMember, Some(&name), text);
         return None;
@@ -34,7 +34,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.tell(
         Reason::UnknownMember,
         Some(&name),
-        format!("mon.{name} votes and nothing of it is ours: removing it"),
+        format!("mon.{name} votes but does not belong to this MonCluster: removing it"),
     );
     let start = Start {
         kind: OperationKind::Remove,
@@ -47,7 +47,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     Some(p.begin(Row::UnknownMember, start))
 }
 
-/// The reason of such a removal.
+/// The reason of operations that remove an unknown member.
 pub(crate) const UNKNOWN: &str = "UnknownMember";
 
 const REMOVE_MAX: Duration = Duration::from_secs(120);

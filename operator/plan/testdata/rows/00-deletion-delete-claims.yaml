@@ -1,4 +1,4 @@
-about: 'Deleted with Delete: without StatefulSets and Services the claims go.'
+about: 'Deleted with Delete: the PVCs are deleted after the StatefulSets and Services.'
 base: three
 spec:
   deletionPolicy: Delete

@@ -1,4 +1,4 @@
-about: 'Deleted with Retain: it is let go, claims stay.'
+about: 'Deleted with Retain: the finalizer is removed and the PVCs are kept.'
 base: three
 observation:
   cluster:

@@ -1,4 +1,4 @@
-about: What answers as mon.b has another fsid.
+about: The monitor that answers as mon.b has another fsid.
 base: three
 out:
 - b

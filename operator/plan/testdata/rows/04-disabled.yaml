@@ -1,4 +1,4 @@
-about: 'Disabled: nothing is said either.'
+about: 'Disabled: no planned action is reported.'
 base: three
 spec:
   healing:

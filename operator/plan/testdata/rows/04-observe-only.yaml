@@ -1,4 +1,4 @@
-about: 'ObserveOnly: what would be done is said.'
+about: 'ObserveOnly: the planned action is reported.'
 base: three
 spec:
   healing:

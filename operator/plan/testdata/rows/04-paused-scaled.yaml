@@ -1,4 +1,4 @@
-about: The same while paused is what people want.
+about: 'Paused: a scaled StatefulSet is left as it is.'
 base: three
 spec:
   paused: true

@@ -1,4 +1,4 @@
-about: A member's volume is lost and the budget is not as it should be. That is put right before the replacement begins.
+about: A member's volume is lost and the PDB is outdated. The PDB is updated before the replacement starts.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'The key is gone: nothing makes a new one.'
+about: 'The key is lost in a running cluster: no new key is generated.'
 base: three
 observation:
   support:

@@ -1,4 +1,4 @@
-about: 'The key is gone while volumes are there: no new one is made.'
+about: 'The key is lost while volumes exist: no new key is generated.'
 base: empty
 observation:
   support:

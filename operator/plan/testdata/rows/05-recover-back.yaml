@@ -1,4 +1,4 @@
-about: One of the lost answers before any store is changed.
+about: A member declared lost answers before any store is changed.
 base: three
 out:
 - a

@@ -1,4 +1,4 @@
-about: 'People confirm that two of three are lost: the third is to go on.'
+about: 'The administrator confirms that two of three members are lost: the recovery starts with the third.'
 base: three
 out:
 - b
@@ -30,5 +30,5 @@ expect:
   events:
   - QuorumLost
   - RecoveryStarted
-  recovery: 'Running: written down'
+  recovery: 'Running: planned'
   requeue: now

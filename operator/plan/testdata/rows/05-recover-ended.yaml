@@ -1,4 +1,4 @@
-about: The operator died before it told the MonRecovery.
+about: The operator crashed before it wrote the MonRecovery's status.
 base: three
 observation:
   status:

@@ -1,4 +1,4 @@
-about: An operation that waited for the quorum is given up for it.
+about: An operation that waits for the quorum is aborted for the recovery.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: Who is left is enough for a quorum.
+about: The remaining members are enough for a quorum.
 base: five
 out:
 - a
@@ -25,5 +25,5 @@ expect:
     Ready: Unknown QuorumUnknown
   events:
   - RecoveryAborted
-  recovery: 'Failed: mon.a, mon.d, mon.e are enough for a quorum: bring them back, or name who of them is lost, too, in another MonRecovery'
+  recovery: 'Failed: mon.a, mon.d, mon.e are enough for a quorum: bring them back, or name the lost ones, too, in another MonRecovery'
   requeue: 5s

@@ -1,4 +1,4 @@
-about: Services of the lost lead nowhere.
+about: The Services of the lost members are fenced.
 base: three
 out:
 - b

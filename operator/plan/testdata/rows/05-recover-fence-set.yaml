@@ -1,4 +1,4 @@
-about: Their StatefulSets go.
+about: The StatefulSets of the lost members are deleted.
 base: three
 out:
 - b
@@ -56,5 +56,5 @@ expect:
     Ready: False QuorumLost
   events:
   - QuorumLost
-  recovery: 'Running: mon.b is not to start again'
+  recovery: 'Running: fencing mon.b'
   requeue: 1s

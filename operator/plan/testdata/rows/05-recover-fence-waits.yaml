@@ -1,4 +1,4 @@
-about: A pod of theirs on a node that lives must end first.
+about: A lost member's pod on a healthy node must stop first.
 base: three
 out:
 - b
@@ -49,5 +49,5 @@ expect:
     Progressing: True Recover
     Ready: Unknown QuorumUnknown
     UpToDate: False Updating
-  recovery: 'Running: waiting for mon.b to end'
+  recovery: 'Running: waiting for mon.b to stop'
   requeue: 1s

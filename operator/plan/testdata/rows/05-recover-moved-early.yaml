@@ -1,4 +1,4 @@
-about: The same, before anybody has tried to get the addresses back.
+about: New addresses are requested before the operator has tried to restore the old ones.
 base: three
 out:
 - a
@@ -33,5 +33,5 @@ expect:
     Ready: Unknown QuorumUnknown
   events:
   - ObjectApplied
-  recovery: 'Waiting: waiting to see whether Kubernetes gives members their own addresses'
+  recovery: 'Waiting: waiting to see whether Kubernetes restores the members'' addresses'
   requeue: 1s

@@ -1,4 +1,4 @@
-about: All have new addresses, and all stores are to learn of all of them.
+about: All members have new addresses, which are written to every store.
 base: three
 out:
 - a
@@ -58,5 +58,5 @@ expect:
     Healing: False NoQuorum
     Progressing: True Recover
     Ready: Unknown QuorumUnknown
-  recovery: 'Running: mon.a is to learn the new addresses'
+  recovery: 'Running: writing the new addresses to the monmap of mon.a'
   requeue: 1s

@@ -1,4 +1,4 @@
-about: Volumes came to another Kubernetes cluster, and people confirm that the addresses are lost.
+about: Volumes were moved to another Kubernetes cluster, and the administrator confirms that the addresses are lost.
 base: three
 out:
 - a
@@ -34,5 +34,5 @@ expect:
     Ready: Unknown QuorumUnknown
   events:
   - RecoveryStarted
-  recovery: 'Running: written down'
+  recovery: 'Running: planned'
   requeue: now

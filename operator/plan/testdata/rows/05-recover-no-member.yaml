@@ -28,5 +28,5 @@ expect:
   events:
   - QuorumLost
   - RecoveryAborted
-  recovery: 'Failed: nobody of mon.x, mon.y is a member: members are mon.a, mon.b, mon.c'
+  recovery: 'Failed: none of mon.x, mon.y is a member: members are mon.a, mon.b, mon.c'
   requeue: 5s

@@ -1,4 +1,4 @@
-about: Who is called lost answers.
+about: A member that is named as lost answers.
 base: three
 out:
 - a
@@ -22,5 +22,5 @@ expect:
     FaultTolerant: Unknown QuorumUnknown
     Healing: False NoQuorum
     Ready: Unknown QuorumUnknown
-  recovery: 'Waiting: mon.b answers, so it is not lost: stop it for good, or leave it out'
+  recovery: 'Waiting: mon.b answers, so it is not lost: stop it permanently, or leave it out'
   requeue: 5s

@@ -1,4 +1,4 @@
-about: It waits while the MonCluster is paused.
+about: The recovery waits while the MonCluster is paused.
 base: three
 spec:
   paused: true

@@ -1,4 +1,4 @@
-about: 'There is a quorum: nothing is to be recovered.'
+about: 'There is a quorum: nothing to recover.'
 base: three
 observation:
   recoveries:
@@ -11,5 +11,5 @@ expect:
   row: Idle
   events:
   - RecoveryAborted
-  recovery: 'Failed: there is a quorum: the operator replaces who is lost by itself'
+  recovery: 'Failed: there is a quorum: the operator replaces lost members automatically'
   requeue: 5s

@@ -1,4 +1,4 @@
-about: 'The store is damaged: people are asked.'
+about: 'The store is corrupt: the recovery waits for the administrator.'
 base: three
 out:
 - b
@@ -63,5 +63,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: the map of mon.a cannot be changed: that ended with 22, see the log of its pod; if it is lost, too, name it in another MonRecovery'
+  recovery: 'Running: cannot edit the monmap of mon.a: exit code 22, see the log of its pod; if it is lost, too, name it in another MonRecovery'
   requeue: 1s

@@ -1,4 +1,4 @@
-about: The monitor makes room for it.
+about: The survivor's pod is deleted, so that shrink-monmap can run.
 base: three
 out:
 - b
@@ -66,5 +66,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: the monitors that are left make room for that'
+  recovery: 'Running: stopping the surviving monitors to edit their monmaps'
   requeue: 1s

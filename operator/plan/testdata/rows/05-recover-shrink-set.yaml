@@ -1,4 +1,4 @@
-about: The next pod of the survivor is to change the map.
+about: The survivor's StatefulSet is switched to shrink-monmap.
 base: three
 out:
 - b
@@ -62,5 +62,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: mon.a is to leave the others behind'
+  recovery: 'Running: removing the lost members from the monmap of mon.a'
   requeue: 1s

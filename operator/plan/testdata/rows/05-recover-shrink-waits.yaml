@@ -1,4 +1,4 @@
-about: It has not ended yet.
+about: shrink-monmap has not exited yet.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: All maps are changed.
+about: All monmaps are updated.
 base: three
 out:
 - b
@@ -63,5 +63,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: all maps are changed'
+  recovery: 'Running: all monmaps are updated'
   requeue: now

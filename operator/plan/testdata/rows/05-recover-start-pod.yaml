@@ -1,4 +1,4 @@
-about: Its pod makes room for a monitor.
+about: The shrink-monmap pod is deleted, so that the monitor can start.
 base: three
 out:
 - b
@@ -69,5 +69,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: starting the monitors that are left'
+  recovery: 'Running: starting the surviving monitors'
   requeue: 1s

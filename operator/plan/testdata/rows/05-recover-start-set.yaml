@@ -1,4 +1,4 @@
-about: The survivor is to be a monitor again, whatever became of the MonRecovery.
+about: The survivor's StatefulSet is restored, regardless of the MonRecovery.
 base: three
 out:
 - b

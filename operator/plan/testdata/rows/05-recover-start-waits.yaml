@@ -1,4 +1,4 @@
-about: It has started, and leads soon; what rows 8 and 9 would do is done meanwhile.
+about: The survivor has started and does not lead yet; rows 8 and 9 apply meanwhile.
 base: three
 out:
 - b
@@ -60,5 +60,5 @@ expect:
     UpToDate: False Updating
   events:
   - QuorumLost
-  recovery: 'Running: waiting for a quorum of those that are left'
+  recovery: 'Running: waiting for a quorum of the surviving monitors'
   requeue: 5s

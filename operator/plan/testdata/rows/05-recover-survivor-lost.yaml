@@ -1,4 +1,4 @@
-about: The volume of the last one is lost, too.
+about: The volume of the last member is lost, too.
 base: three
 out:
 - b
@@ -29,5 +29,5 @@ expect:
     Ready: False QuorumLost
   events:
   - QuorumLost
-  recovery: 'Waiting: mon.a cannot go on, as its volume is lost: mend that, or name it as lost, too, in another MonRecovery'
+  recovery: 'Waiting: mon.a cannot continue, as its volume is lost: fix that, or name it as lost, too, in another MonRecovery'
   requeue: 5s

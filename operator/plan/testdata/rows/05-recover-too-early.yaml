@@ -1,4 +1,4 @@
-about: It is confirmed before it is certain that there is no quorum.
+about: The MonRecovery is created before the loss of quorum is certain.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: With members, an object is put right when nothing else is to be done.
+about: In a running cluster, a support object is updated when the planner is idle.
 base: three
 observation:
   support:

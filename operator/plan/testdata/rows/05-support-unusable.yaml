@@ -1,4 +1,4 @@
-about: The keyring that people keep is not there.
+about: The keyring Secret that the administrator provides is missing.
 base: empty
 observation:
   support:

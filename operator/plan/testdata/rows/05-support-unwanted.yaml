@@ -1,4 +1,4 @@
-about: A disruption budget that the spec wants no more is deleted when nothing else is to be done.
+about: A PDB that the spec has disabled is deleted when the planner is idle.
 base: three
 observation:
   support:

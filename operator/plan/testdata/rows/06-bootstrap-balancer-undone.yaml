@@ -1,4 +1,4 @@
-about: No load balancer will, and the spec wants none any more.
+about: No load balancer assigns an address, and network.expose is removed.
 base: empty
 observation:
   status:

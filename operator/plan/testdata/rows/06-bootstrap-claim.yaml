@@ -1,4 +1,4 @@
-about: Then the claim, with fsid and address.
+about: Then the PVC, with fsid and address.
 base: empty
 observation:
   status:

@@ -1,4 +1,4 @@
-about: Then the pod that could not start goes.
+about: Then the pod that could not start is deleted.
 base: empty
 observation:
   status:

@@ -1,4 +1,4 @@
-about: One that runs and does not lead yet is left alone.
+about: A pod that runs and does not lead yet is left alone.
 base: empty
 observation:
   status:

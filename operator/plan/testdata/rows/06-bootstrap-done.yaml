@@ -1,4 +1,4 @@
-about: It leads.
+about: The first monitor leads.
 base: empty
 observation:
   status:

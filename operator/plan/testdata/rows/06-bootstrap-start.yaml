@@ -1,4 +1,4 @@
-about: Then the StatefulSet, in the role that makes a store.
+about: Then the StatefulSet, in the role that creates a store.
 base: empty
 observation:
   status:

@@ -1,4 +1,4 @@
-about: 'Nothing was ever made: write the fsid and the operation down.'
+about: 'A new cluster: the fsid and the operation are recorded.'
 base: empty
 expect:
   row: Bootstrap

@@ -1,4 +1,4 @@
-about: 'Volumes of two clusters: people choose.'
+about: 'Volumes of two clusters: the administrator must choose.'
 base: empty
 observation:
   claims:

@@ -1,4 +1,4 @@
-about: It has failed for 30 s.
+about: A pod with the new image has failed for 30 s.
 base: three
 spec:
   image:

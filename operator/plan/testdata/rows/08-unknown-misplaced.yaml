@@ -1,4 +1,4 @@
-about: 'Services came back with other addresses, so nobody finds anybody: the wrong ones go first.'
+about: 'Services were restored with other addresses, so the monitors cannot reach each other: they are deleted first.'
 base: three
 out:
 - a

@@ -1,4 +1,4 @@
-about: 'The same, and a StatefulSet is missing: it comes back.'
+about: 'No monitor answers, and a StatefulSet is missing: it is recreated.'
 base: three
 out:
 - a

@@ -1,4 +1,4 @@
-about: 'Nobody answers and their nodes are not known to be dead: nothing is done.'
+about: 'No monitor answers, and their nodes are not known to be dead: nothing is done.'
 base: three
 out:
 - a

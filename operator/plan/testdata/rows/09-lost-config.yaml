@@ -1,4 +1,4 @@
-about: 'Pods wait for ConfigMaps that are gone: they come back without a quorum.'
+about: 'Pods wait for deleted ConfigMaps: these are recreated without a quorum.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: The template first.
+about: 'Pods of an old revision crash: the template is updated first.'
 base: three
 out:
 - b

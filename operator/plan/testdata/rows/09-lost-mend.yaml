@@ -1,4 +1,4 @@
-about: 'Pods of an old revision crash: they are made anew.'
+about: 'Pods of an old revision crash: they are recreated.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Add: a member is to be replaced: that goes first.'
+about: 'Add: aborted, because a member must be replaced first.'
 base: three
 spec:
   replicas: 5

@@ -1,4 +1,4 @@
-about: 'Add: the newcomer is on the only spare node, which the replacement needs.'
+about: 'Add: the new member is on the only spare node, which a replacement needs.'
 base: three
 spec:
   replicas: 5

@@ -1,4 +1,4 @@
-about: 'Add: the node of the newcomer is gone: it is taken back at once.'
+about: 'Add: the new member''s node is deleted: the operation is aborted immediately.'
 base: three
 spec:
   replicas: 5

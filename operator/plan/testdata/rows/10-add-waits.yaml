@@ -1,4 +1,4 @@
-about: 'Add: a member is to be replaced, and the breaker does not let it: nothing is given up.'
+about: 'Add: a replacement is due, but the circuit breaker blocks it: the operation continues.'
 base: three
 spec:
   replicas: 5

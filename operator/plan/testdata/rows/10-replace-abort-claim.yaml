@@ -1,4 +1,4 @@
-about: 'Replace: taken back, its claim is marked.'
+about: 'Replace: aborting, the PVC is retired.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: taken back, over.'
+about: 'Replace: the abort is complete.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: taken back, the learner is out: its StatefulSet goes.'
+about: 'Replace: aborting, the learner is removed: its StatefulSet is deleted.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: it is announced as a learner.'
+about: 'Replace: the new member is registered as a learner.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: the old member is back: the newcomer is taken back.'
+about: 'Replace: the old member is back: the operation is aborted.'
 base: three
 observation:
   status:

@@ -1,4 +1,4 @@
-about: 'Replace: its claim.'
+about: 'Replace: the new member''s PVC is created.'
 base: three
 out:
 - b

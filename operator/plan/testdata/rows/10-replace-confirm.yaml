@@ -1,4 +1,4 @@
-about: 'Replace: the map has changed; the newcomer has just joined.'
+about: 'Replace: the monmap has changed; the new member has just joined.'
 base: three
 out:
 - b

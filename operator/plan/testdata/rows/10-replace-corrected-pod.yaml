@@ -1,4 +1,4 @@
-about: 'Replace: then the newcomer''s pod goes that was made from the old spec.'
+about: 'Replace: then the new member''s pod from the old spec is deleted.'
 base: three
 out:
 - b

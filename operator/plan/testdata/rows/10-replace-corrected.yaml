@@ -1,4 +1,4 @@
-about: 'Replace: the spec was corrected while the newcomer could not start.'
+about: 'Replace: the spec was corrected while the new member could not start.'
 base: three
 out:
 - b

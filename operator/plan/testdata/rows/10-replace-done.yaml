@@ -1,4 +1,4 @@
-about: 'Replace: over.'
+about: 'Replace: the operation is complete.'
 base: three
 out:
 - b

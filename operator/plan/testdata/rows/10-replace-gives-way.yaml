@@ -1,4 +1,4 @@
-about: 'Replace as requested: another member is to be replaced: that goes first.'
+about: 'Replace as requested: aborted, because another member must be replaced first.'
 base: three
 out:
 - b

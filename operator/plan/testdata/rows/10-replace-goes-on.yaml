@@ -1,4 +1,4 @@
-about: 'Replace as requested: the very member has lost its node.'
+about: 'Replace as requested: the member being replaced has lost its node.'
 base: three
 out:
 - b

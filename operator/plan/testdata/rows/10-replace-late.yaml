@@ -1,4 +1,4 @@
-about: 'Replace: its time is up: taken back.'
+about: 'Replace: aborted after its timeout.'
 base: three
 out:
 - b

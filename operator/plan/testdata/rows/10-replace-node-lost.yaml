@@ -1,4 +1,4 @@
-about: 'Replace: the node of the newcomer is gone: it is taken back at once.'
+about: 'Replace: the new member''s node is deleted: the operation is aborted immediately.'
 base: three
 out:
 - b

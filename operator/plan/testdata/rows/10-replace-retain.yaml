@@ -1,4 +1,4 @@
-about: 'Replace: its claim is kept for a day.'
+about: 'Replace: the old member''s PVC is retained for a day.'
 base: three
 out:
 - b

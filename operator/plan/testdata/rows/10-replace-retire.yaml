@@ -1,4 +1,4 @@
-about: 'Replace: the old one''s StatefulSet goes after the map.'
+about: 'Replace: the old member''s StatefulSet is deleted after the monmap change.'
 base: three
 out:
 - b

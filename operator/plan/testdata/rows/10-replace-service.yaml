@@ -1,4 +1,4 @@
-about: 'Replace: the newcomer''s Service.'
+about: 'Replace: the new member''s Service is created.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: the newcomer is steady: it is a voter from now on.'
+about: 'Replace: the new member is stable: its StatefulSet gets the voter role.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Replace: it is started.'
+about: 'Replace: the new member is started.'
 base: three
 out:
 - b

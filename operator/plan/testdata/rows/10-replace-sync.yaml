@@ -1,4 +1,4 @@
-about: 'Replace: it lacks too much.'
+about: 'Replace: the new member lags too far behind.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'A newcomer has taken the node of a member''s volume: it goes.'
+about: 'A new member has taken the node of a voter''s volume: it is removed.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'A member''s StatefulSet and its claim are missing: not made again, replaced.'
+about: 'A member''s StatefulSet and PVC are missing: it is replaced, not recreated.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: Somebody scaled a member to nothing.
+about: A member's StatefulSet was scaled to zero.
 base: three
 observation:
   statefulSets:

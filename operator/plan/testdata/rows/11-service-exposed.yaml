@@ -1,4 +1,4 @@
-about: 'The Service of a member with a load balancer is missing: it asks for the address that it had.'
+about: 'The Service of a member with a load balancer is missing: it requests its previous address.'
 base: three
 spec:
   network:

@@ -1,4 +1,4 @@
-about: 'A member''s StatefulSet is missing: made again in the role that makes no store.'
+about: 'A member''s StatefulSet is missing: it is recreated in the role that creates no store.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: What cannot be read is refused once.
+about: An invalid request is rejected once.
 base: three
 observation:
   cluster:

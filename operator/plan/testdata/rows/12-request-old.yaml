@@ -1,4 +1,4 @@
-about: 'An old request, perhaps from a backup: refused.'
+about: An old request, perhaps from a backup, is rejected.
 base: three
 observation:
   cluster:

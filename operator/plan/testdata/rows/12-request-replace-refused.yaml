@@ -1,4 +1,4 @@
-about: They ask while another member is out.
+about: A replacement is requested while another member is out.
 base: three
 out:
 - c

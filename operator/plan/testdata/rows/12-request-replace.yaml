@@ -1,4 +1,4 @@
-about: People ask for a replacement.
+about: The administrator requests a replacement.
 base: three
 observation:
   cluster:

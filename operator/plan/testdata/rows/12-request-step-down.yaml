@@ -1,4 +1,4 @@
-about: They ask the leader to hand over.
+about: The administrator requests that the leader steps down.
 base: three
 observation:
   cluster:

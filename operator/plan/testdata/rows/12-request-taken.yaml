@@ -1,4 +1,4 @@
-about: A request that was taken up is not taken up again.
+about: A request that was handled is not handled again.
 base: three
 observation:
   cluster:

@@ -1,4 +1,4 @@
-about: They asked a while ago, and the committed map is still not known.
+about: A request has waited for a while, and the committed monmap is still unknown.
 base: three
 observation:
   committed: null

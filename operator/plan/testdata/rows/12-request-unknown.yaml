@@ -1,4 +1,4 @@
-about: They ask while the committed map is not known for a moment; it is looked at again.
+about: A request arrives while the committed monmap is briefly unknown; it is retried.
 base: three
 observation:
   committed: null

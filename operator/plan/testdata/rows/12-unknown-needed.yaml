@@ -1,4 +1,4 @@
-about: 'The same, and it is needed: it stays.'
+about: 'An unknown monitor votes, and the quorum needs it: it is kept.'
 base: three
 observation:
   probes:

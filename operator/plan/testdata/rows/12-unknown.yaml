@@ -1,4 +1,4 @@
-about: 'Somebody votes whom we did not make: it leaves.'
+about: 'An unknown monitor votes: it is removed.'
 base: three
 observation:
   probes:

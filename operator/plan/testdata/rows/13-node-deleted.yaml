@@ -1,4 +1,4 @@
-about: 'The node object is gone: at once.'
+about: 'The node is deleted: the member is replaced immediately.'
 base: three
 out:
 - b

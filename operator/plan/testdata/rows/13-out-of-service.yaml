@@ -1,4 +1,4 @@
-about: 'The node is out of service: at once.'
+about: 'The node is out of service: the member is replaced immediately.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: It runs and both peers miss it for 6 minutes.
+about: The monitor runs, and both peers have reported it out of quorum for 6 minutes.
 base: three
 out:
 - b

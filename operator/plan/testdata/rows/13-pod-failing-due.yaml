@@ -1,4 +1,4 @@
-about: It crashes for 11 minutes.
+about: The pod has been crashing for 11 minutes.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: It crashes for 6 minutes.
+about: The pod has been crashing for 6 minutes.
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Cordoned and not ready: somebody works on it.'
+about: 'The node is cordoned and not ready: it is under maintenance.'
 base: three
 out:
 - b

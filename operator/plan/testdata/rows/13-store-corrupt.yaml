@@ -1,4 +1,4 @@
-about: The monitor says that its store cannot be trusted.
+about: The monitor reports a corrupt store.
 base: three
 out:
 - b

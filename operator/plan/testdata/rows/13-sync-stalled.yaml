@@ -1,4 +1,4 @@
-about: It copies a store, and has got no further for 6 minutes.
+about: The store sync has made no progress for 6 minutes.
 base: three
 out:
 - b

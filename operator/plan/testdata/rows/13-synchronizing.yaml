@@ -1,4 +1,4 @@
-about: 'It copies a store, and gets further: never.'
+about: 'The store sync makes progress: the member is never replaced.'
 base: three
 out:
 - b

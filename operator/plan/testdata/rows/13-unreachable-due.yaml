@@ -1,4 +1,4 @@
-about: 'For 6 minutes: replace.'
+about: 'The node has not been ready for 6 minutes: replace.'
 base: three
 out:
 - b

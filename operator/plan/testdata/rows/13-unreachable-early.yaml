@@ -1,4 +1,4 @@
-about: 'Its node is not ready for 4 minutes: wait.'
+about: 'The node has not been ready for 4 minutes: wait.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'The deadline is 0s: never.'
+about: 'The timeout is 0s: the member is never replaced.'
 base: three
 spec:
   healing:

@@ -1,4 +1,4 @@
-about: 'The claim is gone: at once.'
+about: 'The PVC is deleted: the member is replaced immediately.'
 base: three
 out:
 - b

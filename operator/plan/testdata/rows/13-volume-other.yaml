@@ -1,4 +1,4 @@
-about: A claim of the same name is not the member's store.
+about: Another PVC of the same name is not the member's store.
 base: three
 out:
 - b

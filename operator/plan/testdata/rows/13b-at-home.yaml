@@ -1,4 +1,4 @@
-about: No node is left but its own, and only the volume is lost.
+about: Only the member's own node is available, and only its volume is lost.
 base: three
 out:
 - b

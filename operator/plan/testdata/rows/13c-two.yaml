@@ -1,4 +1,4 @@
-about: 'Two of five are out: the surest death first.'
+about: 'Two of five are out: the most certain failure is handled first.'
 base: five
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Grow: the newcomer has a vote, and does not answer.'
+about: 'Grow: the new member is a voter, and does not answer.'
 base: three
 spec:
   replicas: 5

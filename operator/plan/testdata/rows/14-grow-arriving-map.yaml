@@ -1,4 +1,4 @@
-about: 'Grow: the newcomer has a vote and is in the election that takes it in by a map that it has not committed yet; nobody is paged.'
+about: 'Grow: the new voter is in its first election, under a monmap that it has not committed yet; no alert fires.'
 base: three
 spec:
   replicas: 5

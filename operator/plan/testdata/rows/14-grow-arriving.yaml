@@ -1,4 +1,4 @@
-about: 'Grow: the newcomer has a vote and is in the election that takes it in; nobody is paged.'
+about: 'Grow: the new voter is in its first election; no alert fires.'
 base: three
 spec:
   replicas: 5

@@ -1,4 +1,4 @@
-about: The leader hands over before it goes.
+about: The leader steps down before it is removed.
 base: five
 spec:
   replicas: 3

@@ -1,4 +1,4 @@
-about: 'Somebody is out: that one goes.'
+about: 'A member is out of quorum: that one is removed.'
 base: five
 spec:
   replicas: 3

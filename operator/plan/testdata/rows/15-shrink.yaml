@@ -1,4 +1,4 @@
-about: 'Five vote, three are wanted: the youngest goes.'
+about: 'Five vote, three are wanted: the youngest is removed.'
 base: five
 spec:
   replicas: 3

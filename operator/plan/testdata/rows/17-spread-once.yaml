@@ -1,4 +1,4 @@
-about: The same, and one was moved half an hour ago.
+about: Two members share a node, and one was moved half an hour ago.
 base: three
 observation:
   pods:

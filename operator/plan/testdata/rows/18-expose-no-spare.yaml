@@ -1,4 +1,4 @@
-about: The same, and there is no node for a newcomer.
+about: network.expose is set, and there is no spare node.
 base: three
 spec:
   network:

@@ -1,4 +1,4 @@
-about: One member has been replaced for that, and people think better of it.
+about: network.expose is reverted after one member was replaced.
 base: three
 members:
   b:

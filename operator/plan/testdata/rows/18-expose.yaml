@@ -1,4 +1,4 @@
-about: A running cluster is to be reached from outside. The leader comes last.
+about: A running cluster is exposed externally. The leader is replaced last.
 base: three
 spec:
   network:

@@ -1,4 +1,4 @@
-about: 'The outdated one is the one that is out: it goes first.'
+about: 'The outdated member is out of quorum: it is restarted first.'
 base: three
 out:
 - c

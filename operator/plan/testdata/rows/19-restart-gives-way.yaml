@@ -1,4 +1,4 @@
-about: 'Restart: another member is to be replaced: that goes first.'
+about: 'Restart: aborted, because another member must be replaced first.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Restart: given up, no other pod is touched.'
+about: 'Restart: aborted after its timeout, and no other pod is touched.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: 'Everybody is outdated: a peon first.'
+about: 'All members are outdated: a peon is restarted first.'
 base: three
 observation:
   statefulSets:

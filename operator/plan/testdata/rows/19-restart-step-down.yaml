@@ -1,4 +1,4 @@
-about: 'Restart: the leader hands over.'
+about: 'Restart: the leader steps down.'
 base: three
 observation:
   statefulSets:

@@ -1,4 +1,4 @@
-about: A claim of nobody is marked first.
+about: An orphaned PVC is retired first.
 base: three
 observation:
   claims:

@@ -1,4 +1,4 @@
-about: A learner of ours that no operation is making.
+about: A learner belongs to no operation.
 base: three
 observation:
   committed:

@@ -1,4 +1,4 @@
-about: 'Its time is over, and a member is out: nothing is deleted.'
+about: 'A PVC''s retention has expired, and a member is out: nothing is deleted.'
 base: three
 out:
 - b

@@ -1,4 +1,4 @@
-about: Its time is over.
+about: A PVC's retention has expired.
 base: three
 observation:
   claims:

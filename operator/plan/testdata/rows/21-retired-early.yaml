@@ -1,4 +1,4 @@
-about: A retired claim is kept.
+about: A retired PVC is kept.
 base: three
 observation:
   claims:

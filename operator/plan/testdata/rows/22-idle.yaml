@@ -1,4 +1,4 @@
-about: All is well.
+about: The cluster is healthy.
 base: three
 expect:
   row: Idle

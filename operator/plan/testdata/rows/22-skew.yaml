@@ -1,4 +1,4 @@
-about: 'Clocks differ: said, and nothing is done.'
+about: Clock skew is reported, and nothing is done.
 base: three
 observation:
   probes:

@@ -1,4 +1,4 @@
-//! A healthy cluster as an observation, for tests to damage.
+//! Observations of a healthy cluster, which tests then modify.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) fn cluster(spec: MonClusterSpec) -> ValidatedCluster {
     ValidatedCluster::try_from(&cluster).unwrap()
 }
 
-/// Nothing but nodes, and the objects around the members.
+/// Returns an observation with only nodes and support objects.
 pub(crate) fn empty() -> Observation {
     Observation {
         now: "2026-01-01T12:00:00Z".parse().unwrap(),
@@ -61,7 +61,8 @@ pub(crate) fn name(index: usize) -> MemberName {
     MemberName::of_index(u32::try_from(index).unwrap())
 }
 
-/// So many members in quorum for an hour, mon.a leading, mon.a on n1 and so on.
+/// Returns `size` members that have been in quorum for an hour. mon.a leads and is on n1, mon.b is on n2, and so
+/// on.
 pub(crate) fn steady(size: usize) -> Observation {
     let mut seen = empty();
     let names: Vec<MemberName> = (0..size).map(name).collect();
@@ -174,7 +175,7 @@ fn map(names: &[MemberName]) -> Vec<MapMember> {
     names.iter().enumerate().map(member).collect()
 }
 
-/// These members stop answering, and the others go on without them, if they are enough.
+/// Makes these members unreachable. The others keep the quorum if they are a majority.
 pub(crate) fn take_out(seen: &mut Observation, out: &[MemberName]) {
     let all: Vec<MemberName> = seen.probes.keys().cloned().collect();
     let left: Vec<MemberName> = all.iter().filter(|name| !out.contains(name)).cloned().collect();

@@ -1,4 +1,4 @@
-//! Changes of the spec, and what the world makes of pods and PVCs that were built from them.
+//! Spec edits, and their effect on the pods and PVCs built from them.
 
 use moncluster_api::{ImageSpec, MonClusterSpec, PullPolicy};
 
@@ -9,17 +9,17 @@ pub(crate) enum Edit {
     None,
     /// A pod that is scheduled and never starts. Stands for image, config and security context.
     BadImage,
-    /// A pod that no node takes, which only the scheduler knows. Stands for resources and pod affinity.
+    /// A pod that fits no node, which only the scheduler knows. Stands for resources and pod affinity.
     HugeRequests,
     /// A node selector, affinity or toleration that no node matches.
     NoNode,
-    /// One that excludes node n2.
+    /// A node selector that excludes node n2.
     WithoutN2,
     /// A size that the provisioner rejects, in a class that cannot grow.
     HugeVolume,
     /// A storage class whose provisioner does not work.
     BadClass,
-    /// One that works.
+    /// Another storage class that works.
     OtherClass,
 }
 
@@ -62,7 +62,7 @@ impl Edit {
         signs.into_iter().find(|(holds, _)| *holds).map_or(Self::None, |(_, edit)| edit)
     }
 
-    /// The part that reaches a pod.
+    /// Returns the part of the edit that affects a pod.
     pub(crate) const fn of_pod(self) -> Self {
         match self {
             Self::BadImage | Self::HugeRequests | Self::NoNode | Self::WithoutN2 => self,
@@ -70,17 +70,17 @@ impl Edit {
         }
     }
 
-    /// The part that is a PVC's class.
+    /// Returns the part of the edit that affects a PVC's class.
     pub(crate) fn of_class(self) -> Self {
         if matches!(self, Self::BadClass | Self::OtherClass) { self } else { Self::None }
     }
 
-    /// Whether the placement allows a node.
+    /// Returns whether the placement allows a node.
     pub(crate) fn allows(self, node: &str) -> bool {
         self != Self::NoNode && (self != Self::WithoutN2 || node != "n2")
     }
 
-    /// Whether such a PVC gets a volume.
+    /// Returns whether a PVC with this edit gets a volume.
     pub(crate) const fn binds(self) -> bool {
         !matches!(self, Self::HugeVolume | Self::BadClass)
     }

@@ -1,4 +1,4 @@
-//! Through everything that can happen, each state once.
+//! Exhaustive exploration of the state space, visiting each state once.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -18,7 +18,7 @@ pub(crate) struct Explored {
     pub(crate) full: usize,
 }
 
-/// Sees every state that can be reached with so many faults.
+/// Visits every state that is reachable with up to `faults_max` faults.
 pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_max: usize) -> Explored {
     let mut seen = BTreeSet::from([key(&start, 0)]);
     let mut queue = vec![(start, 0)];
@@ -36,7 +36,7 @@ pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_
             next.push((settled, struck));
         }
         if next.is_empty() {
-            // Nothing moves until time passes: nobody may be kept waiting who is to be replaced at once.
+            // Nothing changes until time passes, so no member may be waiting for an immediate replacement.
             assert_eq!(rules::neglected(&world), None, "kept waiting: {world:#?}");
             assert_eq!(rules::stranded(&world), None, "left down by the spec: {world:#?}");
             match later(&world) {
@@ -61,7 +61,7 @@ pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_
     explored
 }
 
-/// Without faults, to the fixed point.
+/// Runs without faults to the fixed point.
 pub(crate) fn settle_down(mut world: World) -> World {
     for _ in 0..2000 {
         while world.settle() {}
@@ -74,10 +74,10 @@ pub(crate) fn settle_down(mut world: World) -> World {
             },
         }
     }
-    panic!("no rest: {world:#?}");
+    panic!("no fixed point: {world:#?}");
 }
 
-/// What can come of a decision: the operator dies after the status is written, or does everything.
+/// Returns the outcomes of a decision: the operator crashes after writing the status, or completes the action.
 fn operator(world: &World, decision: &Decision) -> Vec<World> {
     let mut worlds = Vec::new();
     let mut written = world.clone();
@@ -95,7 +95,7 @@ fn operator(world: &World, decision: &Decision) -> Vec<World> {
     worlds
 }
 
-/// The earliest later moment at which there is something to do.
+/// Advances time to the next moment at which the planner has work.
 fn later(world: &World) -> Option<World> {
     [1, 11, 16, 31, 61, 121, 301, 601, 901, 1201, 3601, 86_401].iter().find_map(|seconds| {
         let mut after = world.clone();
@@ -105,14 +105,14 @@ fn later(world: &World) -> Option<World> {
             || what_matters(&decision.status) != what_matters(&after.status)
             || decision.status.quorum.state != after.status.quorum.state;
         busy.then(|| {
-            // What only time has changed is written, so that it does not come up again.
+            // Writes the changes caused by time alone, so that they are not found again.
             after.status = decision.status;
             after
         })
     })
 }
 
-/// Whether everything is as it was asked for; where the world does not allow that, the plan must at least rest.
+/// Checks a fixed point, and returns whether the cluster is full. It must be, wherever the world allows it.
 fn at_rest(world: &World) -> bool {
     if world.hibernate {
         assert!(world.pods.is_empty() && world.sets.is_empty(), "not hibernated: {world:#?}");
@@ -124,13 +124,13 @@ fn at_rest(world: &World) -> bool {
         assert!(world.status.operation.is_none(), "at rest in an operation: {world:#?}");
         let learners = world.map.as_ref().map_or(0, |map| map.learners.len());
         assert_eq!(learners, 0, "at rest with a learner: {world:#?}");
-        assert_eq!(world.claims.len() as u32, world.replicas, "claims are left: {world:#?}");
+        assert_eq!(world.claims.len() as u32, world.replicas, "PVCs are left: {world:#?}");
         rules::check_rollout(world);
     }
     world.is_full()
 }
 
-/// A status without what is only for people.
+/// Returns the status without its purely informational fields.
 fn what_matters(status: &MonClusterStatus) -> MonClusterStatus {
     let mut status = status.clone();
     status.quorum = Default::default();
@@ -165,18 +165,18 @@ fn what_matters(status: &MonClusterStatus) -> MonClusterStatus {
     status
 }
 
-/// Two worlds with the same key have the same future: absolute time, UIDs and the past do not matter.
+/// Returns a state's hash. Equal hashes mean equal futures: absolute time, UIDs and history are ignored.
 fn key(world: &World, struck: usize) -> u128 {
     let mut world = world.clone();
     let now = world.now;
     let leaderless = world.status.quorum.leaderless_since.map(|since| age(now, since, 20));
     world.status = what_matters(&world.status);
-    // Whether a failed restart was the last thing that ended.
+    // Whether the last finished operation was aborted, such as a failed restart.
     let stalled = world.status.history.first().is_some_and(|last| last.result == OperationResult::Aborted);
     world.status.history.clear();
     world.counter = 0;
     world.used.clear();
-    // How many pods there were says nothing about what comes.
+    // The number of past pods does not affect the future.
     world.pods_made.clear();
     world.now = Moment::from_unix_seconds(0);
     let relative = |at: Moment, most: u64| Moment::from_unix_seconds(age(now, at, most) as i64);
@@ -207,7 +207,7 @@ fn key(world: &World, struck: usize) -> u128 {
     digest.0
 }
 
-/// FNV-1a with 128 bits: a key takes 16 bytes, and two that collide are not to be feared.
+/// 128-bit FNV-1a: a key takes 16 bytes, and collisions are negligible.
 struct Digest(u128);
 
 impl Write for Digest {

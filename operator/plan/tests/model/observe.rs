@@ -1,4 +1,4 @@
-//! What the operator would see of the world.
+//! Builds the operator's observation of the model.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub(crate) fn cluster(world: &World) -> ValidatedCluster {
     ValidatedCluster::try_from(&cluster).unwrap()
 }
 
-/// What the controller builds objects from.
+/// Returns the edit that the controller builds objects from.
 pub(crate) fn edit_in_effect(world: &World) -> Edit {
     Edit::of(cluster(world).effective(&world.status).spec())
 }

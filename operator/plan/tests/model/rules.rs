@@ -1,4 +1,4 @@
-//! What must hold of every step; the numbers are those of docs/reference/operator.md, "Invariants".
+//! Invariants of every step, numbered as in docs/reference/operator.md, "Invariants".
 
 use std::time::Duration;
 
@@ -9,64 +9,65 @@ use crate::edit::Edit;
 use crate::observe::{cluster, edit_in_effect, observe};
 use crate::world::World;
 
-/// Checks one decision that is about to be executed, and what it did.
+/// Checks one decision and its effect.
 pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
     let Some(action) = &decision.action else { return };
-    let said = || format!("row {:?}: {action:?}\nbefore: {before:#?}", decision.row);
+    let context = || format!("row {:?}: {action:?}\nbefore: {before:#?}", decision.row);
     let voters = |world: &World| world.map.as_ref().map_or(0, |map| map.voters.len());
     let votes = |name: &_| before.map.as_ref().is_some_and(|map| map.voters.contains_key(name));
     let operation = decision.status.operation.as_ref();
 
     if decision.status.hibernated_since.is_some() {
-        assert!(before.hibernate && matches!(action, Action::DeleteStatefulSet { .. }), "{}", said());
+        assert!(before.hibernate && matches!(action, Action::DeleteStatefulSet { .. }), "{}", context());
         return;
     }
-    // I4, and the promise: never below majority by our own act. One or two monitors have no slack to spend: a change
-    // of their pods that was asked for is an outage.
-    let asked = operation.is_some_and(|o| o.kind == OperationKind::Restart) && voters(before) <= 2;
-    if before.has_quorum() && !asked {
-        assert!(after.has_quorum(), "the quorum is lost by our own act: {}", said());
+    // I4: the operator never takes the quorum below a majority. One or two monitors have no slack, so a requested
+    // restart is an outage.
+    let is_requested_outage = operation.is_some_and(|o| o.kind == OperationKind::Restart) && voters(before) <= 2;
+    if before.has_quorum() && !is_requested_outage {
+        assert!(after.has_quorum(), "the operator caused a loss of quorum: {}", context());
     }
     if let Action::Monitor(call) = action {
         // I1, I3.
-        assert!(before.has_quorum(), "{}", said());
-        assert_eq!(Some(call.expected_epoch), before.map.as_ref().map(|map| map.epoch), "{}", said());
-        assert!(!call.operation_id.is_empty(), "{}", said());
+        assert!(before.has_quorum(), "{}", context());
+        assert_eq!(Some(call.expected_epoch), before.map.as_ref().map(|map| map.epoch), "{}", context());
+        assert!(!call.operation_id.is_empty(), "{}", context());
         // I2: one epoch at most.
         let epochs = |world: &World| world.map.as_ref().map_or(0, |map| map.epoch);
-        assert!(epochs(after) - epochs(before) <= 1, "{}", said());
-        // I4: room for a failure is given up only where people asked for fewer than three.
+        assert!(epochs(after) - epochs(before) <= 1, "{}", context());
+        // I4: fault tolerance is reduced only if the spec requests fewer than three monitors.
         let slack = |world: &World| world.live().len() as i64 - (voters(world) as i64 / 2 + 1);
         let shrinks = matches!(call.verb, Verb::Remove { .. }) && after.replicas < 3;
         let grows_from_few = matches!(call.verb, Verb::Add { .. }) && voters(before) < 3;
         if call.verb.changes_monmap() && !shrinks && !grows_from_few {
-            assert!(slack(after) >= slack(before).min(1), "slack is given up: {}", said());
+            assert!(slack(after) >= slack(before).min(1), "slack is given up: {}", context());
         }
-        // I5: who gets a vote has a store that follows.
+        // I5: a member that gets a vote has a synchronized store.
         if let Verb::Add { name, .. } | Verb::Replace { learner: name, .. } = &call.verb {
-            assert!(before.runs(name), "{}", said());
+            assert!(before.runs(name), "{}", context());
         }
     }
     match action {
         // I8.
         Action::DeleteClaim { member, .. } => {
             let due = before.claims[member].retired_until.is_some_and(|until| until <= before.now);
-            assert!(!votes(member) && due && before.all_in_quorum(), "{}", said());
+            assert!(!votes(member) && due && before.all_in_quorum(), "{}", context());
         }
-        Action::RetireClaim { member, .. } => assert!(!votes(member), "{}", said()),
-        // I7, but for a member whose store is lost and whose node is the last.
+        Action::RetireClaim { member, .. } => assert!(!votes(member), "{}", context()),
+        // I7, except for a member whose store is lost and whose node is the only one available.
         Action::DeleteStatefulSet { member, .. } => {
-            assert!(!votes(member) || !before.runs(member), "{}", said());
+            assert!(!votes(member) || !before.runs(member), "{}", context());
         }
         Action::DeletePod { member, .. } | Action::EvictPod { member, .. } => {
-            assert!(operation.is_some() || !before.runs(member), "{}", said());
+            assert!(operation.is_some() || !before.runs(member), "{}", context());
             // I13: a monitor that runs is stopped only if the placement lets it return.
             let home = before.claims.get(member).and_then(|claim| claim.node.as_ref());
             let returns = home.is_none_or(|home| before.sets[member].revision.1.allows(home));
-            assert!(returns || !before.runs(member), "{}", said());
+            assert!(returns || !before.runs(member), "{}", context());
         }
-        // I6: the world itself refuses a second claim of one name. I9: a store is made where there is no cluster.
-        Action::CreateClaim { member, .. } => assert!(!votes(member), "{}", said()),
+        // I6: the model itself rejects a second PVC of the same name. I9: a store is created only if there is no
+        // cluster.
+        Action::CreateClaim { member, .. } => assert!(!votes(member), "{}", context()),
         Action::ApplyService { .. }
         | Action::DeleteService { .. }
         | Action::ApplyStatefulSet { .. }
@@ -84,7 +85,8 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
     }
 }
 
-/// A voter whose node or volume is gone, though a quorum, a spare node and the breaker would let it be replaced now.
+/// Returns a voter whose node or volume is lost, although the quorum, a spare node and the breaker allow its
+/// replacement.
 pub(crate) fn neglected(world: &World) -> Option<MemberName> {
     let map = world.map.as_ref().filter(|_| world.has_quorum())?;
     let healing = &world.status.healing;
@@ -105,7 +107,7 @@ pub(crate) fn neglected(world: &World) -> Option<MemberName> {
     map.voters.keys().find(is_lost).cloned()
 }
 
-/// I13: a voter that is down because of an edit which is no longer in effect, or which nobody is timing.
+/// I13: returns a voter that is down because of an edit that is no longer in effect, or for which no timeout runs.
 pub(crate) fn stranded(world: &World) -> Option<MemberName> {
     let map = world.map.as_ref().filter(|_| world.has_quorum())?;
     let is_timed = world.status.rollout.failing_since.is_some();
@@ -118,7 +120,7 @@ pub(crate) fn stranded(world: &World) -> Option<MemberName> {
     map.voters.keys().find(is_stranded).cloned()
 }
 
-/// At rest, an edit that works has reached every member, and one that does not work is reported.
+/// Checks that at a fixed point a working edit has reached every member, and a failing one is reported.
 pub(crate) fn check_rollout(world: &World) {
     let works = matches!(world.edit, Edit::None | Edit::WithoutN2 | Edit::OtherClass);
     let ready = plan(&cluster(world), &observe(world)).status.condition("Ready").unwrap().status;

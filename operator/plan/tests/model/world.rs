@@ -1,4 +1,4 @@
-//! Kubernetes and monitors, as far as the plan can tell: who has which objects, whose process runs, who votes.
+//! A model of Kubernetes and the monitors, as far as the planner observes them: objects, processes and voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,11 +26,11 @@ pub(crate) struct World {
     pub(crate) pods: BTreeMap<MemberName, Pod>,
     pub(crate) map: Option<Map>,
     pub(crate) favourite: Option<MemberName>,
-    /// Names that ever had a claim.
+    /// Names that ever had a PVC.
     pub(crate) used: BTreeSet<MemberName>,
     /// How many pods each member has had, for their UIDs.
     pub(crate) pods_made: BTreeMap<MemberName, u32>,
-    /// For ids of operations.
+    /// Counter for operation IDs.
     pub(crate) counter: u32,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct Claim {
     pub(crate) address: String,
     pub(crate) retired_until: Option<Moment>,
     pub(crate) lost: bool,
-    /// Whether a store was ever made or synced on it.
+    /// Whether a store was ever created or synced on the volume.
     pub(crate) has_store: bool,
     pub(crate) edit: Edit,
 }
@@ -67,7 +67,7 @@ pub(crate) struct Pod {
     pub(crate) revision: (u32, Edit),
     pub(crate) started: bool,
     pub(crate) deleting: bool,
-    /// The store was missing where there had to be one.
+    /// Whether the pod failed because a required store was missing.
     pub(crate) failed: bool,
 }
 
@@ -87,7 +87,7 @@ pub(crate) enum Fault {
     DeletePod,
     DeleteStatefulSet,
     DeleteService,
-    /// The edit of the spec is taken back.
+    /// The spec edit is reverted.
     Revert,
     /// `spec.hibernate` is set, or unset.
     ToggleHibernation,
@@ -127,7 +127,7 @@ impl World {
         self.generation += 1;
     }
 
-    /// Whether a monitor's process runs.
+    /// Returns whether a monitor's process runs.
     pub(crate) fn runs(&self, name: &MemberName) -> bool {
         let Some(pod) = self.pods.get(name) else { return false };
         let alive = pod.node.as_ref().and_then(|node| self.nodes.get(node)).is_some_and(|node| node.alive);
@@ -135,7 +135,7 @@ impl World {
         pod.started && alive && store && !pod.failed && self.services.contains_key(name)
     }
 
-    /// Voters whose processes run.
+    /// Returns the voters whose processes run.
     pub(crate) fn live(&self) -> BTreeSet<MemberName> {
         let voters = self.map.iter().flat_map(|map| map.voters.keys());
         voters.filter(|name| self.runs(name)).cloned().collect()
@@ -150,22 +150,22 @@ impl World {
         self.favourite.as_ref().filter(|name| live.contains(*name)).or(live.first()).cloned()
     }
 
-    /// Whether as many as were asked for vote and are in quorum.
+    /// Returns whether the desired number of monitors vote and are in quorum.
     pub(crate) fn is_full(&self) -> bool {
         self.map.as_ref().is_some_and(|map| {
             map.voters.len() as u32 == self.replicas && self.live().len() as u32 == self.replicas
         })
     }
 
-    /// Whether everybody who votes is in quorum.
+    /// Returns whether all voters are in quorum.
     pub(crate) fn all_in_quorum(&self) -> bool {
         self.map.as_ref().is_some_and(|map| map.voters.len() == self.live().len())
     }
 
-    /// Whether a quorum can still be had from what is left.
+    /// Returns whether the remaining members can still form a quorum.
     pub(crate) fn can_recover(&self) -> bool {
         let Some(map) = &self.map else {
-            // A first monitor whose volume is lost before it led is left to people.
+            // A first monitor whose volume is lost before it led needs an administrator.
             return self.claims.values().all(|claim| {
                 let node = claim.node.as_ref();
                 !claim.lost && node.is_none_or(|node| self.nodes.get(node).is_some_and(|n| n.alive))
@@ -180,7 +180,7 @@ impl World {
         map.voters.keys().filter(could).count() > map.voters.len() / 2
     }
 
-    /// One thing that Kubernetes or a monitor does by itself.
+    /// Performs one step of Kubernetes or a monitor. Returns whether anything changed.
     pub(crate) fn settle(&mut self) -> bool {
         self.collect_garbage() || self.make_pods() || self.schedule() || self.start() || self.sync()
     }
@@ -192,7 +192,7 @@ impl World {
             .filter(|(name, pod)| {
                 let orphan = !self.sets.contains_key(*name);
                 let node = pod.node.as_ref().map(|node| self.nodes.get(node));
-                // Without its node a pod is removed at once; on a dead one it hangs.
+                // A pod without its node is removed immediately; on a dead node it is stuck.
                 node == Some(None)
                     || ((orphan || pod.deleting) && node.is_none_or(|node| node.is_some_and(|n| n.alive)))
             })
@@ -275,12 +275,12 @@ impl World {
                 return true;
             }
             (Role::Bootstrap, false) => {
-                assert!(self.map.is_none(), "mon.{name} makes a second cluster");
+                assert!(self.map.is_none(), "mon.{name} creates a second cluster");
                 claim.has_store = true;
                 let voters = BTreeMap::from([(name.clone(), claim.address.clone())]);
                 self.map = Some(Map { epoch: 1, voters, learners: BTreeMap::new() });
             }
-            // It has one only after the sync.
+            // A learner has a store only after the sync.
             (Role::Learner, false) => assert!(!votes, "voter mon.{name} starts with an empty store"),
         }
         self.pods.get_mut(&name).unwrap().started = true;
@@ -301,7 +301,7 @@ impl World {
         true
     }
 
-    /// Every way in which this fault can strike.
+    /// Returns every state that this fault can lead to.
     pub(crate) fn strike(&self, fault: Fault) -> Vec<Self> {
         let mut worlds = Vec::new();
         let mut each = |strike: &dyn Fn(&mut Self)| {
@@ -311,7 +311,7 @@ impl World {
         };
         match fault {
             Fault::KillNode | Fault::DeleteNode => {
-                // Empty nodes are all alike.
+                // Empty nodes are interchangeable.
                 let used: BTreeSet<_> = self.pods.values().filter_map(|pod| pod.node.clone()).collect();
                 for name in used.iter().filter(|name| self.nodes.get(*name).is_some_and(|n| n.alive)) {
                     each(&|world| {
@@ -367,7 +367,7 @@ impl World {
         worlds
     }
 
-    /// What the API server or the monitors make of an action. Wrong preconditions do nothing.
+    /// Executes an action as the API server or the monitors would. With a failed precondition it has no effect.
     pub(crate) fn execute(&mut self, action: &Action) {
         match action {
             Action::AddFinalizer => self.finalizer = true,
