@@ -1,6 +1,6 @@
 apiVersion: v2
 name: moncluster
-description: Operator of Ceph monitors that heal themselves
+description: Kubernetes operator for self-healing Ceph monitors
 type: application
 version: 0.1.0
 appVersion: 0.1.0

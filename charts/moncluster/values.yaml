@@ -1,18 +1,18 @@
-# Replicas of the operator. One works; the others wait to take over its lease.
+# Number of operator replicas. One is active; the others stand by to take over its lease.
 replicaCount: 2
 
 image:
-  # Registry and name of the image that `cargo xtask image` makes. It holds the operator and the monitor.
+  # Registry and name of the image that `cargo xtask image` builds. It contains the operator and the monitor.
   repository: localhost/moncluster
-  # Tag; the chart's appVersion when empty.
+  # Image tag; the chart's appVersion when empty.
   tag: ""
-  # Digest, instead of a tag.
+  # Image digest, instead of a tag.
   digest: ""
-  # When nodes pull it.
+  # Image pull policy.
   pullPolicy: IfNotPresent
-  # Architecture of the nodes that can run it (amd64, arm64), where there are others; `cargo xtask image` makes it for one.
+  # Node architecture of the image (amd64, arm64), for clusters with mixed nodes; `cargo xtask image` builds for one.
   architecture: ""
-# Secrets for the registry. Monitors pull the same image, so each namespace with a MonCluster needs them, too.
+# Image pull Secrets. Monitors pull the same image, so each namespace with a MonCluster needs them, too.
 imagePullSecrets: []
 
 # Replaces the chart's name in names of objects.
@@ -20,19 +20,19 @@ nameOverride: ""
 # Replaces the whole prefix of names of objects.
 fullnameOverride: ""
 
-# Namespaces with MonClusters. Empty: all, with a ClusterRole; otherwise a Role in each.
+# Namespaces to watch, with a Role in each. Empty means all namespaces, with a ClusterRole.
 watchNamespaces: []
 
 crds:
-  # Install and upgrade the CustomResourceDefinition. It stays when the chart is uninstalled, and the clusters with it.
+  # Install and upgrade the CustomResourceDefinition. Uninstalling the chart keeps it and all MonClusters.
   install: true
 
 serviceAccount:
   # Create a service account.
   create: true
-  # Its name; derived from the release's when empty.
+  # Name of the service account; derived from the release name when empty.
   name: ""
-  # Its annotations.
+  # Annotations of the service account.
   annotations: {}
 
 rbac:
@@ -42,9 +42,9 @@ rbac:
   aggregateRoles: true
 
 priorityClass:
-  # Create the class RELEASE-monitors, for placement.priorityClassName of MonClusters. It stays when the chart is uninstalled.
+  # Create the PriorityClass RELEASE-monitors, for placement.priorityClassName of MonClusters. Uninstalling the chart keeps it.
   create: true
-  # Its priority; Kubernetes' own classes begin at 2000000000.
+  # Value of the PriorityClass; Kubernetes' system classes start at 2000000000.
   value: 100000000
 
 # CPU and memory of the operator.
@@ -56,19 +56,19 @@ resources:
     memory: 128Mi
 
 log:
-  # error, warn, info, debug, trace, or a filter of tracing-subscriber.
+  # Log level (error, warn, info, debug, trace) or a tracing-subscriber filter.
   level: info
-  # text or json.
+  # Log format: text or json.
   format: json
 
 networkPolicy:
-  # Let only Prometheus and the kubelet in.
+  # Create a NetworkPolicy that allows ingress to the operator only from Prometheus and the kubelet.
   enabled: true
   # Namespaces from which metrics may be read; all when empty.
   metricsFrom: []
 
 podDisruptionBudget:
-  # Keep one replica during drains, where there is more than one.
+  # Create a PodDisruptionBudget that keeps one operator replica during drains, if there are several.
   enabled: true
 
 metrics:
@@ -77,44 +77,44 @@ metrics:
   podMonitor:
     # PodMonitors for the operator and for monitors (needs the Prometheus operator).
     enabled: false
-    # How often to scrape.
+    # Scrape interval.
     interval: 30s
-    # Labels by which Prometheus finds it.
+    # Labels by which Prometheus selects the PodMonitors.
     labels: {}
 
 prometheusRule:
   # Alert rules (needs the Prometheus operator).
   enabled: false
-  # Labels by which Prometheus finds them.
+  # Labels by which Prometheus selects the PrometheusRule.
   labels: {}
 
 dashboards:
   # A ConfigMap with a Grafana dashboard, for Grafana's sidecar.
   enabled: false
-  # Labels by which the sidecar finds it.
+  # Labels by which the sidecar selects the ConfigMap.
   labels:
     grafana_dashboard: "1"
 
-# More environment variables of the operator.
+# Additional environment variables of the operator.
 extraEnv: []
-# More arguments of the operator.
+# Additional arguments of the operator.
 extraArgs: []
 
 # Labels of the operator's pods.
 podLabels: {}
 # Annotations of the operator's pods.
 podAnnotations: {}
-# User, groups and the like of the operator's pods, instead of the chart's choice: Ceph's user, or the namespace's on OpenShift.
+# Security context of the operator's pods. The default is Ceph's user, or the namespace's user on OpenShift.
 podSecurityContext: {}
 # Priority class of the operator's pods.
 priorityClassName: ""
 # Labels that the operator's nodes must have.
 nodeSelector: {}
-# Taints that the operator's pods tolerate, beside the short ones below.
+# Tolerations of the operator's pods, in addition to those from unreachableSeconds.
 tolerations: []
-# Seconds on a dead node before the operator's pod is made anew elsewhere.
+# Seconds on a dead node before the operator's pod is recreated elsewhere.
 unreachableSeconds: 30
-# Affinity, instead of the preference for different nodes.
+# Affinity of the operator's pods, instead of the default preference for different nodes.
 affinity: {}
-# Further spread of the operator's pods.
+# Topology spread constraints of the operator's pods.
 topologySpreadConstraints: []

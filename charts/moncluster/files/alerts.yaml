@@ -1,5 +1,5 @@
-# Tested by testdata/alerts_test.yaml. Metrics of the operator tell of clusters, those of monitors of themselves: what
-# says that a quorum is lost comes from both, so that it is said as long as either lives.
+# Tested by testdata/alerts_test.yaml. The operator's metrics describe clusters, and a monitor's describe itself.
+# MonQuorumLost uses both, so that it fires as long as either is running.
 groups:
   - name: moncluster
     rules:
@@ -18,15 +18,15 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum with one more monitor"
-          action: "see why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum if one more monitor failed"
+          action: "check why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonMemberDown
         expr: moncluster_cluster_member_in_quorum == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "mon.{{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.cluster }} is out of quorum and was not replaced"
-          action: "see the condition Healing: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          action: "check the Healing condition: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonHealingStuck
         expr: moncluster_cluster_healing_blocked == 1
         for: 10m
@@ -46,26 +46,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the volume of {{ $labels.namespace }}/{{ $labels.pod }} is nearly full; the monitor stops at 5 % free"
-          action: "give spec.storage.volumeClaimTemplate more room"
+          action: "increase the size in spec.storage.volumeClaimTemplate"
       - alert: MonClockSkew
         expr: moncluster_cluster_condition{condition="ClockSynchronized", status="False"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the clocks of the monitors of {{ $labels.namespace }}/{{ $labels.cluster }} differ by more than they may"
-          action: "see whose, and let those nodes synchronise theirs: kubectl describe moncluster {{ $labels.cluster }} -n {{ $labels.namespace }}"
+          summary: "the clocks of the monitors of {{ $labels.namespace }}/{{ $labels.cluster }} differ by more than the allowed skew"
+          action: "find the skewed monitors, and synchronise their nodes' clocks: kubectl describe moncluster {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonCertExpiring
-        # The operator renews certificates when a third of their year is left.
+        # The operator renews certificates when a third of their one-year validity is left.
         expr: moncluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} ends in less than 30 days: the operator could not look at this monitor any more"
-          action: "see why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
+          summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 30 days: the operator will then be unable to probe this monitor"
+          action: "check why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
       - alert: MonOperatorDown
         expr: absent(moncluster_operator_leader == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "no operator is at work: monitors go on, but nothing heals or scales"
+          summary: "no operator is active: monitors keep running, but nothing heals or scales"
           action: "kubectl get pods -A -l app.kubernetes.io/component=operator"

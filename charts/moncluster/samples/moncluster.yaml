@@ -1,5 +1,5 @@
-# Three monitors, each on a node of its own, on the default storage class. With fewer than three nodes that take pods it never
-# gets Ready: see one-node.yaml.
+# Three monitors, each on its own node, on the default storage class. With fewer than three schedulable nodes it never
+# becomes Ready: see one-node.yaml.
 apiVersion: moncluster.io/v1alpha1
 kind: MonCluster
 metadata:

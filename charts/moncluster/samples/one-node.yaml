@@ -1,4 +1,4 @@
-# Three monitors that may share a node, to try things on a small cluster. They survive the loss of a pod or a volume, and no
+# Three monitors that may share a node, to try things on a small cluster. They survive the loss of a pod or a volume, but not the
 # loss of that node.
 apiVersion: moncluster.io/v1alpha1
 kind: MonCluster

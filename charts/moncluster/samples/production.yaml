@@ -20,7 +20,7 @@ spec:
         labelSelector:
           matchLabels:
             moncluster.io/cluster: ceph
-    # Of the chart's release moncluster.
+    # Created by the chart, for the release name moncluster.
     priorityClassName: moncluster-monitors
   resources:
     requests:

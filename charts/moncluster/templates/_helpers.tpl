@@ -45,7 +45,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{/* Nodes that can run the image. What people give goes before it. */}}
+{{/* Selects the nodes that can run the image. Labels from the values take precedence. */}}
 {{- define "moncluster.nodeSelector" -}}
 {{- $ours := dict "kubernetes.io/os" "linux" }}
 {{- with .Values.image.architecture }}
@@ -61,7 +61,7 @@ capabilities:
   drop: [ALL]
 {{- end }}
 
-{{/* OpenShift gives each namespace users of its own, and refuses pods that choose theirs. */}}
+{{/* OpenShift assigns each namespace a range of users, and rejects pods that set their own. */}}
 {{- define "moncluster.anyUser" -}}
 {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}true{{ end }}
 {{- end }}
@@ -80,7 +80,7 @@ seccompProfile:
 {{- end }}
 {{- end }}
 
-{{/* What the operator does in namespaces that hold MonClusters: no verb that it never uses, which its tests see to. */}}
+{{/* The operator's permissions in namespaces with MonClusters. Its tests check that every verb is used. */}}
 {{- define "moncluster.rules" -}}
 - apiGroups: [moncluster.io]
   resources: [monclusters]
@@ -94,7 +94,7 @@ seccompProfile:
 - apiGroups: [moncluster.io]
   resources: [monrecoveries/status]
   verbs: [patch]
-# Asked of whoever makes objects that the deletion of their MonCluster waits for.
+# Required to create objects with blockOwnerDeletion on their MonCluster.
 - apiGroups: [moncluster.io]
   resources: [monclusters/finalizers]
   verbs: [update]
@@ -107,8 +107,8 @@ seccompProfile:
 - apiGroups: [""]
   resources: [services, configmaps, persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
-# Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so that
-# those of each MonCluster cannot be told here.
+# Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so
+# the Secrets of each MonCluster cannot be listed here.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

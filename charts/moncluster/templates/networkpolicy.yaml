@@ -10,7 +10,7 @@ spec:
   podSelector:
     matchLabels:
       {{- include "moncluster.selector" . | nindent 6 }}
-  # What goes out, to the API server and the monitors of any namespace, is not limited: the address of an API
+  # Egress, to the API server and the monitors of any namespace, is not restricted: the address of an API
   # server is not known to a chart.
   policyTypes: [Ingress]
   ingress:

@@ -16,7 +16,7 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: {{ .Values.metrics.podMonitor.interval }}
-      # The label namespace tells where a MonCluster is, not where the operator runs.
+      # The namespace label is that of the MonCluster, not that of the operator.
       honorLabels: true
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -45,7 +45,7 @@ spec:
     - port: http
       scheme: https
       interval: {{ .Values.metrics.podMonitor.interval }}
-      # The authority of each cluster is its own; metrics hold nothing secret.
+      # Each cluster has its own CA; metrics contain no secrets.
       tlsConfig:
         insecureSkipVerify: true
 {{- end }}

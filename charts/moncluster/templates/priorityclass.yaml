@@ -1,5 +1,5 @@
 {{- if .Values.priorityClass.create }}
-# For monitors: Kubernetes' own critical classes are refused outside of kube-system where a quota guards them, as on GKE.
+# For monitors: Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "moncluster.labels" . | nindent 4 }}
   annotations:
-    # Pods of a class that is gone are refused, and monitors outlive the chart.
+    # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
 # Helm keeps numbers as floats, and would write a large one as 1e+08.
 value: {{ int64 .Values.priorityClass.value }}

@@ -1,6 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $root := . }}
-# Read-only, for where members may run and what became of their nodes and volumes.
+# Read-only access, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -61,7 +61,7 @@ subjects:
     namespace: {{ $root.Release.Namespace }}
 {{- end }}
 ---
-# The lease by which replicas agree on who works.
+# The Lease for leader election among the replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

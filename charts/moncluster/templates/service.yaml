@@ -1,4 +1,4 @@
-# Metrics and probes, for people, helm test and scrapers that know no PodMonitor.
+# Metrics and probes, for administrators, helm test and scrapers that do not support PodMonitors.
 apiVersion: v1
 kind: Service
 metadata:

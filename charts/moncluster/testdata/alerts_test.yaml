@@ -57,7 +57,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: "no operator is at work: monitors go on, but nothing heals or scales"
+              summary: "no operator is active: monitors keep running, but nothing heals or scales"
               action: "kubectl get pods -A -l app.kubernetes.io/component=operator"
   - name: one of three is out
     interval: 15s
@@ -75,8 +75,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph}
             exp_annotations:
-              summary: "a/ceph would lose its quorum with one more monitor"
-              action: "see why members are out: kubectl moncluster status -c ceph -n a"
+              summary: "a/ceph would lose its quorum if one more monitor failed"
+              action: "check why members are out: kubectl moncluster status -c ceph -n a"
       - {eval_time: 14m, alertname: MonMemberDown, exp_alerts: []}
       - eval_time: 16m
         alertname: MonMemberDown
@@ -84,7 +84,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, cluster: ceph, member: c}
             exp_annotations:
               summary: "mon.c of a/ceph is out of quorum and was not replaced"
-              action: "see the condition Healing: kubectl moncluster doctor -c ceph -n a"
+              action: "check the Healing condition: kubectl moncluster doctor -c ceph -n a"
       - eval_time: 11m
         alertname: MonHealingStuck
         exp_alerts:
@@ -114,7 +114,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, pod: ceph-mon-a-0}
             exp_annotations:
               summary: "the volume of a/ceph-mon-a-0 is nearly full; the monitor stops at 5 % free"
-              action: "give spec.storage.volumeClaimTemplate more room"
+              action: "increase the size in spec.storage.volumeClaimTemplate"
   - name: clocks differ, and a certificate is not renewed
     interval: 1m
     input_series:
@@ -127,13 +127,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: a, cluster: ceph, condition: ClockSynchronized, status: "False"}
             exp_annotations:
-              summary: "the clocks of the monitors of a/ceph differ by more than they may"
-              action: "see whose, and let those nodes synchronise theirs: kubectl describe moncluster ceph -n a"
+              summary: "the clocks of the monitors of a/ceph differ by more than the allowed skew"
+              action: "find the skewed monitors, and synchronise their nodes' clocks: kubectl describe moncluster ceph -n a"
       - {eval_time: 1h, alertname: MonCertExpiring, exp_alerts: []}
       - eval_time: 70m
         alertname: MonCertExpiring
         exp_alerts:
           - exp_labels: {severity: warning, namespace: a, pod: ceph-mon-a-0}
             exp_annotations:
-              summary: "the certificate of a/ceph-mon-a-0 ends in less than 30 days: the operator could not look at this monitor any more"
-              action: "see why the operator does not renew it: its log, and whether it may change Secrets in a"
+              summary: "the certificate of a/ceph-mon-a-0 expires in less than 30 days: the operator will then be unable to probe this monitor"
+              action: "check why the operator does not renew it: its log, and whether it may change Secrets in a"

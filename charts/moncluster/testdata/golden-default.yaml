@@ -1,6 +1,6 @@
 ---
 # Source: moncluster/templates/priorityclass.yaml
-# For monitors: Kubernetes' own critical classes are refused outside of kube-system where a quota guards them, as on GKE.
+# For monitors: Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -13,7 +13,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: moncluster-0.1.0
   annotations:
-    # Pods of a class that is gone are refused, and monitors outlive the chart.
+    # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
 # Helm keeps numbers as floats, and would write a large one as 1e+08.
 value: 100000000
@@ -38,7 +38,7 @@ spec:
       app.kubernetes.io/name: moncluster
       app.kubernetes.io/instance: release
       app.kubernetes.io/component: operator
-  # What goes out, to the API server and the monitors of any namespace, is not limited: the address of an API
+  # Egress, to the API server and the monitors of any namespace, is not restricted: the address of an API
   # server is not known to a chart.
   policyTypes: [Ingress]
   ingress:
@@ -82,7 +82,7 @@ metadata:
     helm.sh/chart: moncluster-0.1.0
 ---
 # Source: moncluster/templates/rbac.yaml
-# Read-only, for where members may run and what became of their nodes and volumes.
+# Read-only access, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -113,7 +113,7 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
-  # Asked of whoever makes objects that the deletion of their MonCluster waits for.
+  # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
@@ -126,8 +126,8 @@ rules:
   - apiGroups: [""]
     resources: [services, configmaps, persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
-  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so that
-  # those of each MonCluster cannot be told here.
+  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so
+  # the Secrets of each MonCluster cannot be listed here.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch, delete]
@@ -209,7 +209,7 @@ subjects:
     namespace: mons
 ---
 # Source: moncluster/templates/rbac.yaml
-# The lease by which replicas agree on who works.
+# The Lease for leader election among the replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -254,7 +254,7 @@ subjects:
     namespace: mons
 ---
 # Source: moncluster/templates/service.yaml
-# Metrics and probes, for people, helm test and scrapers that know no PodMonitor.
+# Metrics and probes, for administrators, helm test and scrapers that do not support PodMonitors.
 apiVersion: v1
 kind: Service
 metadata:
@@ -418,7 +418,7 @@ spec:
     - name: test
       image: localhost/moncluster:0.1.0
       imagePullPolicy: IfNotPresent
-      # Names of Services need no DNS here: the kubelet gives their addresses as variables.
+      # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$(RELEASE_MONCLUSTER_OPERATOR_SERVICE_HOST):8080/readyz"]
       securityContext:
         allowPrivilegeEscalation: false

@@ -1,6 +1,6 @@
 ---
 # Source: moncluster/templates/priorityclass.yaml
-# For monitors: Kubernetes' own critical classes are refused outside of kube-system where a quota guards them, as on GKE.
+# For monitors: Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -13,7 +13,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: moncluster-0.1.0
   annotations:
-    # Pods of a class that is gone are refused, and monitors outlive the chart.
+    # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
 # Helm keeps numbers as floats, and would write a large one as 1e+08.
 value: 100000000
@@ -38,7 +38,7 @@ spec:
       app.kubernetes.io/name: moncluster
       app.kubernetes.io/instance: release
       app.kubernetes.io/component: operator
-  # What goes out, to the API server and the monitors of any namespace, is not limited: the address of an API
+  # Egress, to the API server and the monitors of any namespace, is not restricted: the address of an API
   # server is not known to a chart.
   policyTypes: [Ingress]
   ingress:
@@ -152,7 +152,7 @@ data:
         },
         {
           "id": 2,
-          "title": "Further failures that are survived",
+          "title": "Fault tolerance",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -193,7 +193,7 @@ data:
         },
         {
           "id": 3,
-          "title": "Operations at work",
+          "title": "Operations in progress",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -221,7 +221,7 @@ data:
         },
         {
           "id": 4,
-          "title": "Members out of quorum for",
+          "title": "Time out of quorum",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -277,7 +277,7 @@ data:
         },
         {
           "id": 6,
-          "title": "Time from a command to its answer, 99th percentile",
+          "title": "Command latency, 99th percentile",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -305,7 +305,7 @@ data:
         },
         {
           "id": 7,
-          "title": "Time until a write is durable, 99th percentile",
+          "title": "Durable write latency, 99th percentile",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -333,7 +333,7 @@ data:
         },
         {
           "id": 8,
-          "title": "Store",
+          "title": "Store size",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -361,7 +361,7 @@ data:
         },
         {
           "id": 9,
-          "title": "Free for the store",
+          "title": "Free space for the store",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -419,7 +419,7 @@ data:
     }
 ---
 # Source: moncluster/templates/rbac.yaml
-# Read-only, for where members may run and what became of their nodes and volumes.
+# Read-only access, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -486,7 +486,7 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
-  # Asked of whoever makes objects that the deletion of their MonCluster waits for.
+  # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
@@ -499,8 +499,8 @@ rules:
   - apiGroups: [""]
     resources: [services, configmaps, persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
-  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so that
-  # those of each MonCluster cannot be told here.
+  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so
+  # the Secrets of each MonCluster cannot be listed here.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch, delete]
@@ -543,7 +543,7 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
-  # Asked of whoever makes objects that the deletion of their MonCluster waits for.
+  # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
@@ -556,8 +556,8 @@ rules:
   - apiGroups: [""]
     resources: [services, configmaps, persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
-  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so that
-  # those of each MonCluster cannot be told here.
+  # Without list and watch: only a Secret whose name is known can be read. Names in rules cannot be patterns, so
+  # the Secrets of each MonCluster cannot be listed here.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch, delete]
@@ -575,7 +575,7 @@ rules:
     verbs: [list, create]
 ---
 # Source: moncluster/templates/rbac.yaml
-# The lease by which replicas agree on who works.
+# The Lease for leader election among the replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -664,7 +664,7 @@ subjects:
     namespace: mons
 ---
 # Source: moncluster/templates/service.yaml
-# Metrics and probes, for people, helm test and scrapers that know no PodMonitor.
+# Metrics and probes, for administrators, helm test and scrapers that do not support PodMonitors.
 apiVersion: v1
 kind: Service
 metadata:
@@ -831,7 +831,7 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: 15s
-      # The label namespace tells where a MonCluster is, not where the operator runs.
+      # The namespace label is that of the MonCluster, not that of the operator.
       honorLabels: true
 ---
 # Source: moncluster/templates/podmonitor.yaml
@@ -861,7 +861,7 @@ spec:
     - port: http
       scheme: https
       interval: 15s
-      # The authority of each cluster is its own; metrics hold nothing secret.
+      # Each cluster has its own CA; metrics contain no secrets.
       tlsConfig:
         insecureSkipVerify: true
 ---
@@ -880,8 +880,8 @@ metadata:
     helm.sh/chart: moncluster-0.1.0
     release: prometheus
 spec:
-  # Tested by testdata/alerts_test.yaml. Metrics of the operator tell of clusters, those of monitors of themselves: what
-  # says that a quorum is lost comes from both, so that it is said as long as either lives.
+  # Tested by testdata/alerts_test.yaml. The operator's metrics describe clusters, and a monitor's describe itself.
+  # MonQuorumLost uses both, so that it fires as long as either is running.
   groups:
     - name: moncluster
       rules:
@@ -900,15 +900,15 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum with one more monitor"
-            action: "see why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+            summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum if one more monitor failed"
+            action: "check why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: MonMemberDown
           expr: moncluster_cluster_member_in_quorum == 0
           for: 15m
           labels: {severity: warning}
           annotations:
             summary: "mon.{{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.cluster }} is out of quorum and was not replaced"
-            action: "see the condition Healing: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+            action: "check the Healing condition: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: MonHealingStuck
           expr: moncluster_cluster_healing_blocked == 1
           for: 10m
@@ -928,28 +928,28 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "the volume of {{ $labels.namespace }}/{{ $labels.pod }} is nearly full; the monitor stops at 5 % free"
-            action: "give spec.storage.volumeClaimTemplate more room"
+            action: "increase the size in spec.storage.volumeClaimTemplate"
         - alert: MonClockSkew
           expr: moncluster_cluster_condition{condition="ClockSynchronized", status="False"} == 1
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "the clocks of the monitors of {{ $labels.namespace }}/{{ $labels.cluster }} differ by more than they may"
-            action: "see whose, and let those nodes synchronise theirs: kubectl describe moncluster {{ $labels.cluster }} -n {{ $labels.namespace }}"
+            summary: "the clocks of the monitors of {{ $labels.namespace }}/{{ $labels.cluster }} differ by more than the allowed skew"
+            action: "find the skewed monitors, and synchronise their nodes' clocks: kubectl describe moncluster {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: MonCertExpiring
-          # The operator renews certificates when a third of their year is left.
+          # The operator renews certificates when a third of their one-year validity is left.
           expr: moncluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
           for: 1h
           labels: {severity: warning}
           annotations:
-            summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} ends in less than 30 days: the operator could not look at this monitor any more"
-            action: "see why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
+            summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 30 days: the operator will then be unable to probe this monitor"
+            action: "check why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
         - alert: MonOperatorDown
           expr: absent(moncluster_operator_leader == 1)
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "no operator is at work: monitors go on, but nothing heals or scales"
+            summary: "no operator is active: monitors keep running, but nothing heals or scales"
             action: "kubectl get pods -A -l app.kubernetes.io/component=operator"
 ---
 # Source: moncluster/templates/tests/ready.yaml
@@ -983,7 +983,7 @@ spec:
     - name: test
       image: registry.example/moncluster@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
       imagePullPolicy: IfNotPresent
-      # Names of Services need no DNS here: the kubelet gives their addresses as variables.
+      # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$(MONS_OPERATOR_SERVICE_HOST):9090/readyz"]
       securityContext:
         allowPrivilegeEscalation: false

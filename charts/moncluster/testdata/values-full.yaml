@@ -1,4 +1,4 @@
-# Everything that is off by default, and the other branch of everything that has two.
+# Enables everything that is off by default, and takes the other branch of every conditional.
 replicaCount: 1
 image: {repository: registry.example/moncluster, digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
 imagePullSecrets: [{name: registry}]

@@ -26,7 +26,7 @@ spec:
     - name: test
       image: {{ include "moncluster.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      # Names of Services need no DNS here: the kubelet gives their addresses as variables.
+      # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$({{ include "moncluster.operator" . | upper | replace "-" "_" }}_SERVICE_HOST):{{ .Values.metrics.port }}/readyz"]
       securityContext:
         {{- include "moncluster.containerSecurity" . | nindent 8 }}
