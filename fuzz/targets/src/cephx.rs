@@ -1,4 +1,4 @@
-//! Both sides of cephx, given words that their peer did not say. Keys are fixed, so that a fuzzer may find what opens.
+//! Fuzz target for both sides of cephx. The keys are fixed, so that the fuzzer can find inputs that decrypt.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use rand_chacha::ChaCha8Rng;
 
 const NOW: UTime = UTime { sec: 1_700_000_000, nsec: 0 };
 
-/// The first byte chooses who hears it and the type of keys, the second cuts the rest in two words.
+/// The first byte selects the receiver and the key type. The second splits the rest into two payloads.
 pub(crate) fn cephx(input: &[u8]) {
     let Some(([choice, cut], rest)) = input.split_first_chunk::<2>() else { return };
     let kind = if choice & 1 == 0 { CryptoKind::Aes } else { CryptoKind::Aes256k };
@@ -50,7 +50,7 @@ fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut
     }
     let mut handshake = ServerHandshake::new();
     if let Step::Done(_) = handshake.request(&mut context, 2, first) {
-        panic!("nobody is let in before a challenge");
+        panic!("a client is authenticated without a challenge");
     }
     let step = handshake.more(&mut context, second);
     if let Step::NeedGlobalId = step {
@@ -67,7 +67,7 @@ fn client(kind: CryptoKind, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
 
 fn monitor(kind: CryptoKind, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let ttl = TicketTtl::default().auth;
-    let authorizer = Authorizer::for_monitor(&key(kind, 3), ttl, NOW, rng).expect("the key is a good one");
+    let authorizer = Authorizer::for_monitor(&key(kind, 3), ttl, NOW, rng).expect("the key is valid");
     let _ = authorizer.answer(first, rng);
     let _ = authorizer.verify(second);
 }

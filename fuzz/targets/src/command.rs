@@ -1,4 +1,4 @@
-//! Commands as clients send them, and the descriptions that they are checked against.
+//! Fuzz targets for client commands and command descriptions.
 
 use std::sync::LazyLock;
 
@@ -8,12 +8,12 @@ use mon_types::release::Release;
 
 static TABLE: LazyLock<&Table> = LazyLock::new(|| Table::for_release(Release::Tentacle));
 
-/// The JSON text of a command.
+/// Fuzzes the JSON text of a command.
 pub(crate) fn command(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     if let Ok((desc, arguments)) = TABLE.validate(text) {
         assert!(!desc.signature.prefix().is_empty());
-        // Reading any argument in any way gives something or nothing.
+        // No accessor may panic, whatever the argument's type.
         for param in ["prefix", "name", "key", "val", "ids", "entity", "caps", "weight"] {
             let _ = (arguments.text(param), arguments.texts(param), arguments.int(param));
             let _ = (arguments.float(param), arguments.switch(param));
@@ -21,7 +21,7 @@ pub(crate) fn command(input: &[u8]) {
     }
 }
 
-/// A peer's table of commands, or one signature.
+/// Fuzzes a peer's command table, and a single signature.
 pub(crate) fn signature(input: &[u8]) {
     let _ = Table::from_sharing(input);
     let Ok(text) = std::str::from_utf8(input) else { return };

@@ -27,7 +27,7 @@ pub(crate) fn yaml(input: &[u8]) {
     read_all(&options);
 }
 
-/// One argument per line.
+/// Fuzzes the command line. The input has one argument per line.
 pub(crate) fn command_line(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     let Ok(line) = CommandLine::parse("", text.lines().map(String::from)) else { return };

@@ -1,8 +1,7 @@
-//! What is fuzzed: bytes of a peer, a client, a file or a person, each as a function that must not panic whatever it is
-//! given. `fuzz/fuzz_targets` hands them what libFuzzer thinks of, `tests/corpus.rs` the corpus and what it makes of
-//! it.
+//! Fuzz targets: functions that take bytes from a peer, a client, a file or an administrator, and must never panic.
+//! `fuzz/fuzz_targets` runs them under libFuzzer. `tests/corpus.rs` runs them on the corpus and on mutations of it.
 //!
-//! Decoders have to give a value or an error, and a value must survive being encoded and decoded again.
+//! A decoder must return a value or an error, and a decoded value must survive a round trip.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a target fails by panicking")]
 
 mod cephx;
@@ -16,14 +15,14 @@ mod text;
 mod value;
 mod wire;
 
-/// Something that takes any bytes.
+/// A fuzz target.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// Its name, and that of its corpus.
+    /// The name of the target and of its corpus folder.
     pub name: &'static str,
-    /// What an input goes through.
+    /// The function under test.
     pub run: fn(&[u8]),
-    /// How much longer than others an input takes: how many fewer are tried.
+    /// The relative run time of one input. The number of inputs is divided by it.
     pub cost: usize,
 }
 
@@ -53,7 +52,7 @@ pub const TARGETS: &[Target] = &[
 /// Runs one target by its name.
 ///
 /// # Panics
-/// When it finds something, or there is no such target.
+/// Panics if the target finds a bug or does not exist.
 pub fn run(name: &str, input: &[u8]) {
     let target = TARGETS.iter().find(|target| target.name == name);
     (target.expect("no such target").run)(input);

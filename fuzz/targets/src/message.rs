@@ -1,9 +1,9 @@
-//! Messages, as the messenger hands them over.
+//! Fuzz target for message decoding.
 
 use bytes::Bytes;
 use mon_types::message::{Envelope, RawMessage};
 
-/// Type, version, compat and length of the data segment as le16, then front and data.
+/// The input is type, version, compat and data length (each a le16), then the front and data segments.
 pub(crate) fn message(input: &[u8]) {
     let Some((header, rest)) = input.split_first_chunk::<8>() else { return };
     let number = |at: usize| u16::from_le_bytes([header[at], header[at + 1]]);
@@ -21,6 +21,6 @@ pub(crate) fn message(input: &[u8]) {
     };
     let Ok(envelope) = Envelope::decode(&raw) else { return };
     let again = envelope.to_raw();
-    let decoded = Envelope::decode(&again).expect("what we encode must decode");
+    let decoded = Envelope::decode(&again).expect("an encoded message must decode");
     assert_eq!(decoded.to_raw(), again, "encoding is not stable: {envelope:?}");
 }

@@ -1,4 +1,4 @@
-//! A msgr1 session and whatever a client sends to it.
+//! Fuzz target for the server side of a msgr1 session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use mon_wire::{Identity, Limits, SessionEvent};
 
 const NOW: Duration = Duration::from_secs(100);
 
-/// The first byte chooses whether a message logs the client in, and the size of the pieces. Every message is echoed.
+/// The first byte selects the chunk size and whether a message authenticates the client. Every message is echoed.
 pub(crate) fn msgr1(input: &[u8]) {
     let Some((first, rest)) = input.split_first() else { return };
     let identity = Identity {

@@ -1,6 +1,7 @@
-//! OSD maps, what makes one of another, and CRUSH maps: from other monitors, and from people (`osd setcrushmap`).
+//! Fuzz targets for OSD maps, incrementals and CRUSH maps, which come from other monitors and from administrators
+//! (`osd setcrushmap`).
 //!
-//! Checksums would refuse nearly every input. They are made right first, so that what is behind them is met.
+//! Checksums would reject nearly every input, so they are corrected first.
 
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::{Incremental, OsdMap};
@@ -11,20 +12,21 @@ use mon_types::release::Release;
 
 use crate::value::decodes;
 
-/// A full map ends with the checksum of all before it.
+/// Fuzzes a full map, which ends with the checksum of all preceding bytes.
 pub(crate) fn osdmap(input: &[u8]) {
     let Some((body, _)) = input.split_last_chunk::<4>() else { return };
     let whole = [body, &(!crc32c::crc32c(body)).to_le_bytes()].concat();
     decodes::<OsdMap>(&whole);
     let Ok(map) = OsdMap::from_bytes(&whole) else { return };
-    // What everybody may ask of it.
+    // Queries that any caller may run on the map.
     let _ = (map.min_compat_client(), map.is_full());
     for release in [Release::Pacific, Release::Tentacle] {
         assert!(OsdMap::from_bytes(&map.to_bytes_for(Features::all(release))).is_ok());
     }
 }
 
-/// An incremental ends with its own checksum, and that of the map that comes out, which the first covers.
+/// Fuzzes an incremental, which ends with its own checksum and that of the resulting map. The first covers the
+/// second.
 pub(crate) fn incremental(input: &[u8]) {
     let Some((rest, outcome)) = input.split_last_chunk::<4>() else { return };
     let Some((body, _)) = rest.split_last_chunk::<4>() else { return };
@@ -34,18 +36,18 @@ pub(crate) fn incremental(input: &[u8]) {
     let Ok(inc) = Incremental::from_bytes(&whole) else { return };
     let _ = inc.to_bytes_for(Features::all(Release::Pacific));
     let before = OsdMap { fsid: inc.fsid, epoch: MapEpoch(inc.epoch.0.wrapping_sub(1)), ..OsdMap::default() };
-    // Numbers for OSDs cost nothing until the map is written, and then a hundred bytes each.
+    // OSD IDs cost nothing until the map is encoded, and then about 100 bytes each.
     if let Ok(map) = before.apply(&inc)
         && map.osds.len() < 1 << 12
     {
-        assert!(OsdMap::from_bytes(&map.to_bytes()).is_ok(), "what comes out must be readable");
+        assert!(OsdMap::from_bytes(&map.to_bytes()).is_ok(), "the resulting map must decode");
     }
 }
 
 pub(crate) fn crush(input: &[u8]) {
     let Ok(map) = CrushMap::from_bytes(input) else { return };
     let bytes = map.to_bytes(Features::all(Release::Tentacle));
-    let again = CrushMap::from_bytes(&bytes).expect("what we encode must decode");
+    let again = CrushMap::from_bytes(&bytes).expect("an encoded map must decode");
     assert_eq!(again.to_bytes(Features::all(Release::Tentacle)), bytes, "encoding is not stable");
     for rule in 0..map.rules.len() as i32 {
         let _ = map.spread(rule, 3);

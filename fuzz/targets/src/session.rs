@@ -1,6 +1,6 @@
-//! Two processes with one session between them, and an adversary on the wire who drops, repeats, reorders, changes, cuts
-//! and injects bytes, in the clear or sealed. Whatever he does, messages arrive once, unchanged and in order, and once
-//! he has gone away all of them arrive.
+//! Fuzz target for a lossless session between two processes. An adversary drops, repeats, reorders, modifies,
+//! truncates and injects bytes, in CRC or secure mode. Messages must arrive at most once, unchanged and in order,
+//! and all must arrive once the adversary stops.
 
 use mon_wire::auth::Mode;
 
@@ -10,11 +10,11 @@ pub(crate) mod pair;
 
 use pair::{Pair, message};
 
-/// More would only make it slow.
+/// A higher limit would only slow the target down.
 const MESSAGES_MAX: u64 = 40;
 const MOVES_MAX: usize = 200;
 
-/// The first byte chooses the mode; then each move is a byte, with arguments.
+/// The first byte selects the mode. Each move is then one byte, followed by its arguments.
 pub(crate) fn session(input: &[u8]) {
     let mut input = Input(input);
     let mode = if input.byte() & 1 == 0 { Mode::Crc } else { Mode::Secure };
@@ -30,14 +30,14 @@ pub(crate) fn session(input: &[u8]) {
             check(&pair, node, sent[1 - node]);
         }
     }
-    // He goes away: what he spoilt breaks, and the sessions find together again.
+    // The adversary stops: the corrupted connections break, and the sessions reconnect.
     for link in pair.links_open() {
         pair.cut(link, [0, 0]);
     }
     pair.finish();
     for node in 0..2 {
         check(&pair, node, sent[1 - node]);
-        assert_eq!(pair.nodes[node].received.len() as u64, sent[1 - node], "a message is lost for good");
+        assert_eq!(pair.nodes[node].received.len() as u64, sent[1 - node], "a message was never delivered");
     }
 }
 
@@ -87,7 +87,7 @@ fn play(pair: &mut Pair, input: &mut Input<'_>, sent: &mut [u64; 2]) {
     }
 }
 
-/// Once, unchanged and in order; that they are unchanged is looked at where they arrive.
+/// Checks that messages arrived once and in order. Their content is checked on receipt.
 fn check(pair: &Pair, node: usize, sent: u64) {
     let received = &pair.nodes[node].received;
     assert!(received.len() as u64 <= sent, "more messages than were sent");

@@ -1,4 +1,4 @@
-//! What people write: keyrings, capabilities, names, addresses.
+//! Fuzz targets for text parsers: keyrings, caps, names and addresses.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -18,17 +18,17 @@ pub(crate) fn keyring(input: &[u8]) {
     let Ok(keyring) = text.parse::<Keyring>() else { return };
     let again = keyring.to_text();
     match again.parse::<Keyring>() {
-        Ok(decoded) => assert!(decoded == keyring, "another keyring than was written"),
-        Err(error) => panic!("what we write must be read: {error}"),
+        Ok(decoded) => assert!(decoded == keyring, "the keyring changed in a round trip"),
+        Err(error) => panic!("a printed keyring must parse: {error}"),
     }
 }
 
-/// A line of questions, then the capabilities that answer them.
+/// The first line of the input is a request, and the rest is the caps to check it against.
 pub(crate) fn caps(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     let (question, text) = text.split_once('\n').unwrap_or(("", text));
     let Ok(cap) = text.parse::<MonCap>() else { return };
-    assert_eq!(cap.text().parse::<MonCap>().as_ref(), Ok(&cap), "its own text means something else");
+    assert_eq!(cap.text().parse::<MonCap>().as_ref(), Ok(&cap), "the caps changed in a round trip");
     let mut words = question.split(' ');
     let (service, command) = (words.next().unwrap_or(""), words.next().unwrap_or(""));
     let args: BTreeMap<String, String> = words
@@ -48,7 +48,7 @@ pub(crate) fn name(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     reads_back::<EntityName>(text);
     reads_back::<Fsid>(text);
-    // A client's address is shown without its kind, as in Ceph, and read as a monitor's.
+    // As in Ceph, a client's address is printed without its type, so it parses back as a monitor's.
     let is_client = |addr: &EntityAddr| addr.kind == AddrType::Any;
     if !text.parse().is_ok_and(|addr: EntityAddr| is_client(&addr)) {
         reads_back::<EntityAddr>(text);
@@ -56,7 +56,7 @@ pub(crate) fn name(input: &[u8]) {
     if !text.parse().is_ok_and(|addrs: AddrVec| addrs.0.iter().any(is_client)) {
         reads_back::<AddrVec>(text);
     }
-    // Neither has a text that is read back; both must only not panic.
+    // These two have no text round trip. They only must not panic.
     let _ = text.parse::<CryptoKey>();
     let _ = text.parse::<Release>();
 }
@@ -64,5 +64,5 @@ pub(crate) fn name(input: &[u8]) {
 fn reads_back<T: FromStr + Display + PartialEq>(text: &str) {
     let Ok(value) = text.parse::<T>() else { return };
     let again = value.to_string();
-    assert!(again.parse::<T>().is_ok_and(|decoded| decoded == value), "'{text}' shows as '{again}', another");
+    assert!(again.parse::<T>().is_ok_and(|decoded| decoded == value), "'{text}' prints as '{again}', which differs");
 }

@@ -1,4 +1,4 @@
-//! Values in the store and in messages, in Ceph's encoding.
+//! Fuzz targets for Ceph-encoded values from the store and from messages.
 
 use mon_cephx::ticket::{AuthTicket, TicketBlob, TicketCaps, TicketInfo};
 use mon_types::addr::{AddrVec, EntityAddr};
@@ -24,11 +24,11 @@ use mon_types::monmap::MonMap;
 use mon_wire::auth::{AuthBadMethod, AuthDone, AuthRequest, Hello};
 use mon_wire::ident::{ClientIdent, Reconnect, ServerIdent};
 
-/// A value, or an error; and the value survives encoding.
+/// Decodes the input and, on success, checks that the value survives a round trip.
 pub(crate) fn decodes<T: Encode + Decode>(input: &[u8]) {
     let Ok(value) = T::from_bytes(input) else { return };
     let again = value.to_bytes();
-    let Ok(decoded) = T::from_bytes(&again) else { panic!("what we encode must decode: {again:?}") };
+    let Ok(decoded) = T::from_bytes(&again) else { panic!("an encoded value must decode: {again:?}") };
     assert_eq!(decoded.to_bytes(), again, "encoding is not stable");
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn transaction(input: &[u8]) {
     decodes::<Transaction>(input);
 }
 
-/// The first byte chooses the type.
+/// Fuzzes store values. The first byte selects the type.
 pub(crate) fn store_value(input: &[u8]) {
     let decoders = [
         decodes::<CompatSet>,
@@ -68,7 +68,7 @@ pub(crate) fn store_value(input: &[u8]) {
     choose(&decoders, input);
 }
 
-/// Keys, tickets and what a handshake says of itself; the first byte chooses the type.
+/// Fuzzes keys, tickets and handshake frames. The first byte selects the type.
 pub(crate) fn auth_value(input: &[u8]) {
     let decoders = [
         decodes::<AuthIncremental>,

@@ -1,4 +1,4 @@
-//! A connection and whatever arrives on it.
+//! Fuzz target for the msgr2 handshake.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::session::pair::keys;
 
 const NOW: Duration = Duration::from_secs(100);
 
-/// The banner, with which every connection begins: marker, length, features supported and required.
+/// The msgr2 banner: magic, length, supported features and required features.
 const BANNER: &[u8] = b"ceph v2\n\x10\0\x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
-/// The first byte chooses side, mode, whether the banner is put in front, and the size of the pieces.
+/// The first byte selects the side, the mode, whether the banner is prepended, and the chunk size.
 pub(crate) fn handshake(input: &[u8]) {
     let Some((first, rest)) = input.split_first() else { return };
     let side = if first & 1 == 0 { Side::Acceptor } else { Side::Connector };

@@ -1,4 +1,5 @@
-//! Every target over its corpus, and over what a few thousand mutations make of it: `make test`'s share of fuzzing.
+//! Runs every target on its corpus and on a few thousand mutations of it. This is the fuzzing that `make test`
+//! does.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::path::{Path, PathBuf};
@@ -7,15 +8,15 @@ use mon_fuzz::{TARGETS, Target};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Inputs per target, divided by what one costs.
+/// The environment variable that sets the number of inputs per target, before division by the target's cost.
 const INPUTS: &str = "MON_FUZZ_INPUTS";
 const INPUTS_DEFAULT: usize = 6_000;
 const LENGTH_MAX: usize = 64 << 10;
-/// How much memory inputs of at most that length may make a target take.
+/// The most that one input of up to `LENGTH_MAX` bytes may raise the peak memory, in KiB.
 const GROWTH_MAX_KIB: u64 = 48 << 10;
 
 #[test]
-fn no_target_panics_or_takes_much_memory() {
+fn no_target_panics_or_exceeds_memory_limit() {
     let inputs = std::env::var(INPUTS).map_or(INPUTS_DEFAULT, |text| text.parse().unwrap());
     for (number, target) in TARGETS.iter().enumerate() {
         let corpus = corpus(target);
@@ -33,7 +34,7 @@ fn no_target_panics_or_takes_much_memory() {
             let before = peak_kib();
             try_input(target, &input, &format!("input {index}"));
             if let (Some(before), Some(after)) = (before, peak_kib()) {
-                // The kernel counts pages in batches: the peak may even seem to go back.
+                // The kernel counts pages in batches, so the peak can even appear to fall.
                 let growth = after.saturating_sub(before);
                 assert!(
                     growth <= GROWTH_MAX_KIB,
@@ -44,7 +45,7 @@ fn no_target_panics_or_takes_much_memory() {
                 );
             }
         }
-        println!("{:<12} {} in the corpus, {count} made of them", target.name, corpus.len());
+        println!("{:<12} {} in the corpus, {count} mutations", target.name, corpus.len());
     }
 }
 
@@ -61,7 +62,7 @@ fn try_input(target: &Target, input: &[u8], what: &str) {
     if done.is_err() {
         let kept = std::env::temp_dir().join(format!("mon-fuzz-{}", target.name));
         std::fs::write(&kept, input).unwrap();
-        panic!("{}: {what} fails; it is in {}", target.name, kept.display());
+        panic!("{}: {what} fails; input saved to {}", target.name, kept.display());
     }
 }
 
@@ -106,7 +107,7 @@ fn mutated(corpus: &[(PathBuf, Vec<u8>)], rng: &mut ChaCha8Rng) -> Vec<u8> {
     input
 }
 
-/// The most memory that this process ever held, where the system tells.
+/// Returns the peak RSS of this process in KiB, if the system reports it.
 fn peak_kib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
@@ -114,6 +115,6 @@ fn peak_kib() -> Option<u64> {
 }
 
 fn reset_peak() {
-    // Without it the peak only rises, and a large input hides smaller ones behind it.
+    // Without a reset the peak only rises, so a large input would hide the smaller ones after it.
     let _ = std::fs::write("/proc/self/clear_refs", "5");
 }
