@@ -8,39 +8,39 @@
 //! mon-data = "/srv/mon a"       # "mon data", mon-data and mon_data are the same
 //! ```
 //!
-//! A file that cannot be understood is refused with the line: a monitor must not start with half of its
-//! settings because a file was cut off.
+//! A file with a syntax error is rejected, and the error names the line. A monitor must not start with half of its
+//! settings because a file was truncated.
 
 use std::path::{Path, PathBuf};
 
 pub use mon_options::conf::{Entry as Setting, Problem, normal_name};
 use mon_options::conf::{Sections, parse_file};
 
-/// A file in sections.
+/// A parsed `ceph.conf`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CephConf {
     sections: Sections,
 }
 
-/// Why a file was refused.
+/// An error from reading a `ceph.conf`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadConf {
-    /// It cannot be read at all.
+    /// The file cannot be read.
     #[error("cannot read {}: {why}", .path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system says, or what kind of text it is, and what to do.
+        /// The OS error or the unsupported encoding, with a remedy.
         why: String,
     },
-    /// A line is not what the format has.
+    /// A line has a syntax error.
     #[error("{}, line {line}: {what}", .path.display())]
     Line {
         /// The file.
         path: PathBuf,
-        /// From 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What is wrong with it.
+        /// The syntax error.
         what: Problem,
     },
 }
@@ -49,13 +49,13 @@ impl CephConf {
     /// Reads a file.
     ///
     /// # Errors
-    /// [`BadConf`] says which line is wrong, and how.
+    /// Returns [`BadConf`] if the file is unreadable or has a syntax error.
     pub fn read(path: &Path) -> Result<Self, BadConf> {
         let bytes = std::fs::read(path)
             .map_err(|error| format!("{error}; name another file, or let this user read it"))
             .and_then(|bytes| match marked_encoding(&bytes) {
                 Some(encoding) => Err(format!(
-                    "it is {encoding}, on which Ceph's own programs end; save it as UTF-8 without a byte-order mark"
+                    "it is {encoding}, which makes Ceph's own programs exit; save it as UTF-8 without a byte-order mark"
                 )),
                 None => Ok(bytes),
             })
@@ -65,25 +65,25 @@ impl CephConf {
         Ok(Self { sections })
     }
 
-    /// The settings of a section, in order; later ones win.
+    /// Returns the settings of a section in file order. Later ones override earlier ones.
     #[must_use]
     pub fn section(&self, name: &str) -> &[Setting] {
         self.sections.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// The names of all sections, in order of the alphabet.
+    /// Returns the section names in alphabetical order.
     pub fn sections(&self) -> impl Iterator<Item = &str> {
         self.sections.keys().map(String::as_str)
     }
 
-    /// All sections with their settings.
+    /// Returns all sections with their settings.
     #[must_use]
     pub fn entries(&self) -> &Sections {
         &self.sections
     }
 }
 
-/// What a byte-order mark says; editors of other systems write it, and hide it.
+/// Returns the encoding that a byte-order mark indicates. Editors on other systems write the mark and hide it.
 fn marked_encoding(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [0xef, 0xbb, 0xbf, ..] => Some("UTF-8 with a byte-order mark (BOM)"),
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_byte_order_mark_is_named() {
+    fn error_names_byte_order_mark() {
         let file = tempfile::NamedTempFile::new().unwrap();
         for (content, name) in [(&b"\xef\xbb\xbf[global]\n"[..], "UTF-8 with"), (b"\xff\xfe[\0", "UTF-16")] {
             std::fs::write(file.path(), content).unwrap();

@@ -1,4 +1,4 @@
-//! The handle that callers have, and the task behind it.
+//! The client handle and its background task.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::hunt::Hunt;
 use crate::link::Link;
 use crate::target::Target;
 
-/// A client of a cluster. Clones share one session; it ends with the last of them.
+/// A monitor client. Clones share one session, which closes when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub struct Client {
     requests: mpsc::UnboundedSender<Request>,
@@ -27,12 +27,12 @@ pub struct Client {
     monmap: watch::Receiver<Option<MonMap>>,
 }
 
-/// What a command returned.
+/// The reply to a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CommandReply {
     /// 0, or a negative errno.
     pub code: i32,
-    /// One line for people.
+    /// The human-readable status line.
     pub message: String,
     /// The output.
     pub output: Bytes,
@@ -40,15 +40,15 @@ pub struct CommandReply {
 
 type Answer = oneshot::Sender<Result<CommandReply, ClientError>>;
 
-/// An order to the task.
+/// A request from a handle to the background task.
 enum Request {
-    /// Sent to the quorum until answered.
+    /// A command for the quorum, resent until it is answered.
     Command { command: String, input: Bytes, answer: Answer },
-    /// Sent to the monitor that we have.
+    /// A command for the connected monitor.
     Tell { command: String, input: Bytes, answer: Answer },
-    /// Sent once.
+    /// A message that is sent once.
     Send(Box<Envelope>),
-    /// Kept up until the receiver is dropped.
+    /// A subscription that lasts until the receiver is dropped.
     Subscribe { what: BTreeMap<String, SubscribeItem>, messages: mpsc::UnboundedSender<Message> },
 }
 
@@ -56,15 +56,15 @@ impl Client {
     /// Hunts for a monitor and opens a session with it.
     ///
     /// # Errors
-    /// When the monitors refuse us, or none is found within [`Target::open_timeout`].
+    /// Fails if the monitors reject the client, or if none is found within [`Target::open_timeout`].
     pub async fn open(target: Target) -> Result<Self, ClientError> {
         Self::open_at(target, None).await
     }
 
-    /// The same for a daemon, which monitors know by the type and number in its name and by its address.
+    /// Opens a session as a daemon. Monitors identify a daemon by its address and by the type and ID in its name.
     ///
     /// # Errors
-    /// As [`Client::open`].
+    /// See [`Client::open`].
     pub async fn open_as_daemon(target: Target, addr: EntityAddr) -> Result<Self, ClientError> {
         Self::open_at(target, Some(addr)).await
     }
@@ -102,11 +102,11 @@ impl Client {
         Ok(Self { requests, monitor, monmap })
     }
 
-    /// Runs a command: JSON text with a `prefix`, as `ceph` sends it, and what `-i FILE` would carry.
-    /// Waits for as long as it takes; put a timeout around it where that matters.
+    /// Runs a command. `command` is JSON with a `prefix`, as `ceph` sends it, and `input` is the data of `-i FILE`.
+    /// There is no timeout: add one where it matters.
     ///
     /// # Errors
-    /// Only when the monitors refuse the client. A command that fails has a negative code in its reply.
+    /// Fails only if the monitors reject the client. A failed command has a negative code in its reply.
     pub async fn command(
         &self,
         command: impl Into<String>,
@@ -116,50 +116,51 @@ impl Client {
         self.ask(|answer| Request::Command { command, input, answer }).await
     }
 
-    /// Runs a command of the very monitor that the client is connected to (`ceph tell`). Like all commands
-    /// it is sent again to the next monitor when the connection is lost.
+    /// Runs a command on the connected monitor (`ceph tell`). Like any command, it is resent to the next monitor if
+    /// the connection is lost.
     ///
     /// # Errors
-    /// As [`Client::command`].
+    /// See [`Client::command`].
     pub async fn tell(&self, command: impl Into<String>, input: Bytes) -> Result<CommandReply, ClientError> {
         let command = command.into();
         self.ask(|answer| Request::Tell { command, input, answer }).await
     }
 
-    /// Subscribes by name (`osdmap`, `log-info`, `kv:prefix` ...), each from the version given on, and
-    /// gives every message from then on that is no answer to a command.
+    /// Subscribes by name (`osdmap`, `log-info`, `kv:prefix` ...), each starting at the given version. The returned
+    /// channel receives every later message that is not a command reply.
     #[must_use]
     pub fn subscribe(&self, names: &[(&str, Version)]) -> mpsc::UnboundedReceiver<Message> {
         let item = |start| SubscribeItem { start, flags: 0 };
         let what = names.iter().map(|(name, start)| ((*name).to_owned(), item(*start))).collect();
         let (messages, receiver) = mpsc::unbounded_channel();
-        // Without a task the receiver ends at once, which says it all.
+        // If the task has exited, the caller sees a closed channel.
         let _ = self.requests.send(Request::Subscribe { what, messages });
         receiver
     }
 
-    /// Sends any message, once: it is lost with the connection. Answers reach [`Client::subscribe`].
+    /// Sends a message once; it is not resent if the connection is lost. Replies arrive through
+    /// [`Client::subscribe`].
     pub fn send(&self, message: impl Into<Message>) {
-        // Without a task it is lost as well.
+        // If the task has exited, the message is dropped.
         let _ = self.requests.send(Request::Send(Box::new(message.into().with_tid(0))));
     }
 
-    /// The monitor that the client is connected to; none while it hunts.
+    /// Returns the address of the connected monitor, or `None` while hunting.
     #[must_use]
     pub fn monitor(&self) -> Option<SocketAddr> {
         *self.monitor.borrow()
     }
 
-    /// Waits until the client is connected to another monitor, or to none, or to one again.
+    /// Waits until the client connects, disconnects or switches monitors, and returns the new address.
     pub async fn monitor_changed(&mut self) -> Option<SocketAddr> {
-        // An error means that the task has ended: connected to none.
+        // An error means that the task has exited, so there is no connection.
         if self.monitor.changed().await.is_err() {
             return None;
         }
         *self.monitor.borrow_and_update()
     }
 
-    /// The newest monmap; waits for the first.
+    /// Returns the latest monmap, waiting for the first one if necessary.
     ///
     /// # Errors
     /// [`ClientError::Closed`].
@@ -176,7 +177,7 @@ impl Client {
     }
 }
 
-/// A request that waits for its answer.
+/// A request that awaits its reply.
 struct Pending {
     message: RawMessage,
     answer: Answer,
@@ -190,17 +191,17 @@ struct Task {
     inbox: mpsc::UnboundedReceiver<Request>,
     monitor: watch::Sender<Option<SocketAddr>>,
     monmap: watch::Sender<Option<MonMap>>,
-    /// In the order of their tids, in which they came and are sent again.
+    /// Ordered by tid, which is the order of submission and of resending.
     pending: VecDeque<Pending>,
     subscribers: Vec<mpsc::UnboundedSender<Message>>,
-    /// What is subscribed to besides the monmap.
+    /// The subscriptions other than the monmap.
     what: BTreeMap<String, SubscribeItem>,
     last_tid: u64,
 }
 
-/// Why a link is no longer served.
+/// The reason that a link stopped being served.
 enum End {
-    /// Nobody holds the client any more.
+    /// The last `Client` handle was dropped.
     Dropped,
     Lost(LinkError),
 }
@@ -231,7 +232,7 @@ impl Task {
         }
     }
 
-    /// One round of the hunt; then subscribes and sends everything that is unanswered.
+    /// Runs one round of hunting, then subscribes and resends all pending requests.
     async fn connect(&mut self) -> Result<Link, LinkError> {
         let known_as = self.hunt.global_id();
         let mut link = self.hunt.round().await?;
@@ -241,7 +242,7 @@ impl Task {
         let mut what = self.what.clone();
         what.insert("monmap".into(), SubscribeItem::default());
         link.send(&MMonSubscribe { what, hostname: String::new() }.into())?;
-        // Commands must name the cluster, which only the monmap tells.
+        // Commands must carry the fsid, which comes from the monmap.
         while self.fsid.is_none() {
             let message = link.next().await?;
             self.handle(&link, message)?;
@@ -326,7 +327,7 @@ impl Task {
         Ok(())
     }
 
-    /// After a reconnect subscriptions go on where they were.
+    /// Advances a subscription's start version, so that it resumes there after a reconnect.
     fn note_progress(&mut self, message: &Message) {
         let (name, version) = match message {
             Message::OsdMap(maps) => ("osdmap".to_owned(), u64::from(maps.newest_map)),

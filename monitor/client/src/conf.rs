@@ -1,4 +1,4 @@
-//! The few lines of a `ceph.conf` that a client needs.
+//! The `ceph.conf` options that a client needs.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,11 +8,11 @@ use mon_types::entity::EntityName;
 
 use crate::ceph_conf::CephConf;
 
-/// Options of the sections that apply to one entity, later sections winning: global, its type, its name.
+/// The options that apply to one entity. Its name's section overrides its type's, which overrides `global`.
 #[derive(Debug, Default)]
 pub(crate) struct Conf {
     options: BTreeMap<String, String>,
-    /// Where the sections of monitors say that they are.
+    /// The `mon_addr` values of the `[mon.*]` sections.
     mon_addrs: Vec<String>,
 }
 
@@ -28,13 +28,13 @@ impl Conf {
         }
     }
 
-    /// The monitors that `mon_host` names, or else the sections of monitors.
+    /// Returns the monitor addresses from `mon_host`, or else from the `[mon.*]` sections.
     pub(crate) fn monitors(&self, entity: &EntityName) -> Vec<SocketAddr> {
         let listed = self.value("mon_host", entity).filter(|listed| !listed.is_empty());
         monitor_addresses(&listed.unwrap_or_else(|| self.mon_addrs.join(",")))
     }
 
-    /// The value of an option, with Ceph's variables replaced.
+    /// Returns the value of an option, with Ceph's metavariables expanded.
     pub(crate) fn value(&self, name: &str, entity: &EntityName) -> Option<String> {
         let value = self.options.get(name)?;
         let named = entity.to_string();
@@ -48,10 +48,10 @@ impl Conf {
     }
 }
 
-/// The msgr2 addresses in a `mon_host` value: `10.0.0.1`, `10.0.0.1:3300`, `v2:10.0.0.1:3300/0`,
-/// `[v2:10.0.0.1:3300,v1:10.0.0.1:6789]`, several of them with commas between. One that has only the legacy port 6789
-/// is looked for at that of msgr2, too. Other legacy addresses are left out, and so is what is no address (host names:
-/// they would need a resolver).
+/// Returns the msgr2 addresses in a `mon_host` value, a comma-separated list of `10.0.0.1`, `10.0.0.1:3300`,
+/// `v2:10.0.0.1:3300/0` or `[v2:10.0.0.1:3300,v1:10.0.0.1:6789]`. A monitor that is listed only with the legacy
+/// port 6789 is tried at the default msgr2 port. Other legacy addresses and invalid entries are skipped, as are
+/// host names, which would need a resolver.
 #[must_use]
 pub fn monitor_addresses(mon_host: &str) -> Vec<SocketAddr> {
     let all = mon_options::hosts::numeric_addrs(mon_host);
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn every_spelling_of_mon_host() {
+    fn parses_all_mon_host_formats() {
         assert_eq!(addresses("10.0.0.1,10.0.0.2:3301"), ["10.0.0.1:3300", "10.0.0.2:3301"]);
         assert_eq!(
             addresses("[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0] [v2:10.0.0.2:3300,v1:10.0.0.2:6789]"),
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn sections_apply_from_the_general_to_the_particular() {
+    fn specific_sections_override_general_ones() {
         let text = "\
             [client.admin]\nkeyring = /tmp/$name.keyring # comment\n\
             [global]\nkeyring = general\nmon host = 10.0.0.1\n; comment\n\

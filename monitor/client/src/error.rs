@@ -1,4 +1,4 @@
-//! What can go wrong, for one connection and for the client as a whole.
+//! Errors of the client and of a single connection.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -6,94 +6,94 @@ use std::time::Duration;
 use mon_types::encode::DecodeError;
 use mon_wire::ConnectionError;
 
-/// Why a call of the client failed.
+/// An error from a client call.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ClientError {
-    /// The monitors do not accept us; trying others would not help.
+    /// The monitors rejected the client. Trying other monitors would not help.
     #[error(transparent)]
     Refused(LinkError),
-    /// No monitor took us in time.
+    /// No monitor accepted the client within the open timeout.
     #[error("no monitor of {monitors:?} answered within {waited:?}; the last one: {last}")]
     Unreachable {
-        /// Those that were tried.
+        /// The monitors that were tried.
         monitors: Vec<SocketAddr>,
-        /// For how long.
+        /// The timeout that expired.
         waited: Duration,
-        /// What the last attempt came to.
+        /// The error of the last attempt.
         last: Box<LinkError>,
     },
-    /// The connection ended before an answer came, and [`crate::Target::resend`] is off, or the monitors gave us another
-    /// global id and would take it for a new request.
-    #[error("the connection was lost before the answer: what was asked for may or may not have happened")]
+    /// The connection was lost before the reply arrived. Either [`crate::Target::resend`] is off, or the monitors
+    /// assigned a new global ID and would treat a resend as a new request.
+    #[error("the connection was lost before the reply: the request may or may not have been executed")]
     Lost,
-    /// The client was closed before an answer came.
+    /// The client was closed before the reply arrived.
     #[error("the client was closed")]
     Closed,
 }
 
-/// Why a connection to one monitor failed or ended.
+/// An error on the connection to one monitor.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum LinkError {
-    /// The socket.
+    /// A socket error.
     #[error("{monitor}: {error}")]
     Socket {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// What the system says.
+        /// The OS error.
         error: std::sync::Arc<std::io::Error>,
     },
-    /// The protocol.
+    /// A protocol error.
     #[error("{monitor}: {error}")]
     Protocol {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// Which rule.
+        /// The cause.
         error: Box<ConnectionError>,
     },
-    /// The monitor refuses to authenticate us.
+    /// The monitor rejected the client's authentication.
     #[error("{monitor} refuses {method:?} with error {code} (it allows {allowed:?}); check name and key")]
     Refused {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// How we wanted to authenticate.
+        /// The auth method that the client requested.
         method: mon_wire::auth::AuthMethod,
         /// A negative errno.
         code: i32,
-        /// How we could.
+        /// The auth methods that the monitor allows.
         allowed: Vec<mon_wire::auth::AuthMethod>,
     },
     /// The monitor failed to authenticate itself.
     #[error("{monitor}: {error}")]
     Cephx {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// What is wrong.
+        /// The cause.
         error: mon_cephx::client::ClientError,
     },
     /// The monitor belongs to another cluster.
-    #[error("{monitor} belongs to cluster {fsid}, not to ours; check mon_host")]
+    #[error("{monitor} belongs to cluster {fsid}, not to the configured one; check mon_host")]
     OtherCluster {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// The cluster.
+        /// The fsid of the monitor's cluster.
         fsid: mon_types::id::Fsid,
     },
-    /// A message that does not decode.
+    /// A message failed to decode.
     #[error("{monitor}: message of type {kind}: {error}")]
     Message {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// Its type number.
+        /// The message type.
         kind: u16,
-        /// What is wrong.
+        /// The cause.
         error: DecodeError,
     },
-    /// It took too long.
+    /// The connect timeout expired.
     #[error("{monitor} did not connect within {waited:?}")]
     Slow {
-        /// Which monitor.
+        /// The monitor's address.
         monitor: SocketAddr,
-        /// How long.
+        /// The timeout that expired.
         waited: Duration,
     },
     /// There is no monitor to try.
@@ -102,7 +102,7 @@ pub enum LinkError {
 }
 
 impl LinkError {
-    /// Whether other monitors would say the same: the name or the key is not good.
+    /// Returns whether other monitors would fail the same way, for example because the name or the key is wrong.
     pub(crate) fn is_final(&self) -> bool {
         match self {
             Self::Refused { code, .. } => !matches!(*code, EBUSY | EAGAIN),
@@ -116,6 +116,6 @@ impl LinkError {
     }
 }
 
-/// What a monitor says before there is a quorum.
+/// The code that a monitor returns before there is a quorum.
 const EBUSY: i32 = -16;
 const EAGAIN: i32 = -11;

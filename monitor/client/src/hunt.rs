@@ -1,4 +1,4 @@
-//! Finding a monitor that takes us.
+//! Hunting for a monitor that accepts the client.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,20 +12,20 @@ use crate::error::LinkError;
 use crate::link::Link;
 use crate::target::Target;
 
-/// What is known for the next attempt.
+/// The hunting state that is kept between connection attempts.
 pub(crate) struct Hunt {
     target: Target,
-    /// Our address, if we are a daemon.
+    /// This client's address, if it is a daemon.
     daemon: Option<EntityAddr>,
-    /// From the latest monmap, or from the target.
+    /// The monitor addresses from the latest monmap, or from the target.
     monitors: Vec<SocketAddr>,
-    /// The monitor that we had last: tried last now.
+    /// The previously connected monitor, which is tried last.
     left: Option<SocketAddr>,
     session: Option<ClientSession>,
     wait: Duration,
 }
 
-/// The wait between two rounds over all monitors, doubling from the first to the second.
+/// The initial backoff between rounds over all monitors. It doubles up to `BACKOFF_MAX`.
 const WAIT_MIN: Duration = Duration::from_millis(20);
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
@@ -35,14 +35,14 @@ impl Hunt {
         Self { target, daemon, monitors, left: None, session: None, wait: WAIT_MIN }
     }
 
-    /// Takes the addresses of a new monmap.
+    /// Replaces the monitor addresses with those of a new monmap.
     pub(crate) fn learn(&mut self, monitors: Vec<SocketAddr>) {
         if !monitors.is_empty() {
             self.monitors = monitors;
         }
     }
 
-    /// Tries every monitor once, in random order, the one that was left last.
+    /// Tries every monitor once, in random order, with the previously connected one last.
     pub(crate) async fn round(&mut self) -> Result<Link, LinkError> {
         let mut last = LinkError::NoMonitors;
         for monitor in self.order() {
@@ -54,7 +54,7 @@ impl Hunt {
                     return Ok(link);
                 }
                 Err(error) => {
-                    tracing::debug!(%monitor, %error, "monitor does not take us");
+                    tracing::debug!(%monitor, %error, "cannot open a session with the monitor");
                     let is_final = error.is_final();
                     last = error;
                     if is_final {
@@ -66,12 +66,12 @@ impl Hunt {
         Err(last)
     }
 
-    /// What the monitors know us by; requests are numbered under it.
+    /// Returns the client's global ID, which scopes its request tids.
     pub(crate) fn global_id(&self) -> Option<GlobalId> {
         self.session.as_ref().map(|session| session.global_id)
     }
 
-    /// Waits a little before the next round.
+    /// Sleeps for the current backoff, then doubles it.
     pub(crate) async fn pause(&mut self) {
         tokio::time::sleep(self.wait).await;
         self.wait = (self.wait * 2).min(WAIT_MAX);

@@ -1,8 +1,8 @@
-//! A client of monitors, stock or ours: msgr2.1 and cephx over tokio.
+//! A client for ceph-mon and moncluster monitors: msgr2.1 and cephx over tokio.
 //!
-//! [`Client::open`] connects to one of a cluster's monitors. When that one dies or falls silent it hunts
-//! for another, keeps its global id, subscribes again and sends again what was not answered: callers of
-//! [`Client::command`] only see that it took longer.
+//! [`Client::open`] connects to one of a cluster's monitors. If that monitor dies or stops responding, the client
+//! hunts for another, keeps its global ID, resubscribes and resends unanswered requests. Callers of
+//! [`Client::command`] see only a delay.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {

@@ -1,4 +1,4 @@
-//! One connection to one monitor, from the dial to its end.
+//! A single connection to a monitor.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -34,14 +34,14 @@ pub(crate) struct Link {
     stream: TcpStream,
     session: Session,
     clock: Clock,
-    /// When the socket or the timer last had something. The session counts its time limits from those moments alone.
+    /// The time of the last socket or timer event. The session measures its timeouts from these events only.
     now: Duration,
     outgoing: Bytes,
-    /// Rings no later than the session wants to know the time. To set it anew for each message would cost as much as that.
+    /// Fires no later than the session's next deadline. It is not reset for each message, which would be costly.
     timer: Pin<Box<Sleep>>,
 }
 
-/// Time since the link was begun, as the state machines want it.
+/// The time since the link was created, in the form that the state machines take.
 #[derive(Clone, Copy)]
 struct Clock(Instant);
 
@@ -51,11 +51,11 @@ impl Clock {
     }
 }
 
-/// How much is read at a time.
+/// The size of one socket read, in bytes.
 const READ_BYTES: usize = 16 << 10;
 
 impl Link {
-    /// Connects, authenticates (keeping the global id of an earlier session) and identifies.
+    /// Connects, authenticates (keeping the global ID of an earlier session) and identifies.
     pub(crate) async fn open(
         monitor: SocketAddr,
         target: &Target,
@@ -116,7 +116,7 @@ impl Link {
             features_supported: Features::all(Release::Tentacle).0,
             features_required: 0,
         });
-        // Monitors keep nothing of an earlier session that this would have to exceed.
+        // Monitors keep no global sequence number from an earlier session that this one would have to exceed.
         let global_seq = GlobalSeq::starting_at(0);
         let mut session = Session::new(Policy::Client, identity, AddrVec::msgr2(monitor), limits, global_seq);
         session.attach_outgoing(connection, rand::random());
@@ -142,22 +142,22 @@ impl Link {
         }
     }
 
-    /// The monitor at the other end.
+    /// Returns the monitor's address.
     pub(crate) fn monitor(&self) -> SocketAddr {
         self.monitor
     }
 
-    /// Queues a message; it leaves while [`Link::next`] is awaited.
+    /// Queues a message. It is sent while [`Link::next`] is awaited.
     pub(crate) fn send(&mut self, message: &Envelope) -> Result<(), LinkError> {
         self.send_raw(message.to_raw())
     }
 
-    /// The same for one that is encoded already.
+    /// Queues a message that is already encoded.
     pub(crate) fn send_raw(&mut self, message: RawMessage) -> Result<(), LinkError> {
         self.session.send(self.now, message).map_err(|error| self.protocol(error.into()))
     }
 
-    /// The next message. Cancelling loses nothing.
+    /// Returns the next message. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Result<Envelope, LinkError> {
         loop {
             while let Some(event) = self.session.poll_event(self.now) {
@@ -178,8 +178,8 @@ impl Link {
         Envelope::decode(raw).map_err(|error| LinkError::Message { monitor, kind: raw.kind, error })
     }
 
-    /// Writes or reads some bytes, or lets time pass until the session wants to know of it. Cancelling loses nothing: what
-    /// was not written stays in `outgoing`.
+    /// Writes or reads some bytes, or waits for the session's next deadline. Cancel-safe: unwritten bytes stay in
+    /// `outgoing`.
     async fn exchange(&mut self) -> Result<(), LinkError> {
         let result = std::future::poll_fn(|cx| self.poll_exchange(cx)).await;
         result.map_err(|error| LinkError::Socket { monitor: self.monitor, error: Arc::new(error) })
@@ -199,7 +199,7 @@ impl Link {
         }
         match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.outgoing))? {
             0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-            // An empty rest would hold on to its memory.
+            // An empty remainder would keep its allocation alive.
             all if all == self.outgoing.len() => self.outgoing = Bytes::new(),
             some => self.outgoing.advance(some),
         }
@@ -207,7 +207,7 @@ impl Link {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // On the stack, which all links share: a buffer of its own is seldom in the processor's cache.
+        // The stack is shared by all links, whereas a per-link buffer would seldom be in the CPU cache.
         let mut space = [MaybeUninit::uninit(); READ_BYTES];
         let mut buffer = ReadBuf::uninit(&mut space);
         ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
@@ -246,7 +246,7 @@ fn limits(target: &Target) -> Limits {
     }
 }
 
-/// The answers to a connection's authentication events.
+/// The client side of the authentication handshake.
 struct Handshake<'a> {
     target: &'a Target,
     monitor: SocketAddr,
@@ -256,7 +256,7 @@ struct Handshake<'a> {
 }
 
 impl Handshake<'_> {
-    /// Answers an event; gives what authentication yielded once both sides have signed.
+    /// Handles an event. Returns the cephx session once both sides have signed.
     fn handle(
         &mut self,
         connection: &mut Connection,
@@ -271,7 +271,8 @@ impl Handshake<'_> {
                 self.request(connection).map_err(protocol)?;
             }
             Event::AuthBadMethod(_) if self.earlier.is_some() => {
-                // The monitor does not let us keep our id (the ticket is too old): ask for a new one.
+                // The monitor does not allow reclaiming the global ID (the ticket is too old), so request a new
+                // one.
                 self.earlier = None;
                 self.request(connection).map_err(protocol)?;
             }

@@ -1,7 +1,7 @@
-//! Three stock monitors in a temporary folder, to be measured or tested against.
+//! Three ceph-mon daemons in a temporary folder, for benchmarks and tests.
 //!
-//! Stock Ceph of a release lives in a root of its own (`cargo xtask stock RELEASE` makes one); its programs
-//! run there by chroot and share the host's loopback.
+//! Each Ceph release is installed in its own root file system (`cargo xtask stock RELEASE` creates one). Its
+//! programs run there under chroot and share the host's loopback interface.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// A running trio; it is stopped and its folder removed when this is dropped.
+/// Three running ceph-mon daemons. Dropping this stops them and removes their folder.
 #[derive(Debug)]
 pub struct StockTrio {
     root: PathBuf,
@@ -19,44 +19,44 @@ pub struct StockTrio {
     mons: Vec<StockMon>,
 }
 
-/// One of them.
+/// One ceph-mon of the trio.
 #[derive(Debug)]
 pub struct StockMon {
-    /// Its name, without `mon.`.
+    /// The monitor's name, without `mon.`.
     pub name: &'static str,
-    /// Where it listens.
+    /// The listening address.
     pub addr: SocketAddr,
     child: Option<Child>,
 }
 
-/// Why stock monitors do not run.
+/// An error from running ceph-mon.
 #[derive(Debug, thiserror::Error)]
 pub enum StockError {
-    /// There is no root.
-    #[error("no stock Ceph {release} under {folder}; make one with: cargo xtask stock {release}")]
+    /// The release has no root file system.
+    #[error("no Ceph {release} under {folder}; install it with: cargo xtask stock {release}")]
     NoRoot {
-        /// Which release.
+        /// The Ceph major version.
         release: u8,
-        /// Where roots are.
+        /// The folder that holds the root file systems.
         folder: PathBuf,
     },
-    /// Chroot is for root alone.
-    #[error("stock Ceph runs by chroot, which needs root")]
+    /// Chroot requires root privileges.
+    #[error("Ceph runs in a chroot, which needs root")]
     NotRoot,
-    /// A file or process could not be made.
+    /// A file or process could not be created.
     #[error("{what}: {error}")]
     Io {
-        /// Which.
+        /// The file or program.
         what: String,
-        /// Why.
+        /// The OS error.
         error: io::Error,
     },
     /// A program failed.
     #[error("{program} failed: {stderr}")]
     Failed {
-        /// Which.
+        /// The program's name.
         program: String,
-        /// What it said.
+        /// The program's standard error.
         stderr: String,
     },
 }
@@ -64,10 +64,10 @@ pub enum StockError {
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
 impl StockTrio {
-    /// Makes and starts three monitors of a release; they form their quorum by themselves.
+    /// Creates and starts three monitors of a release. They form a quorum on their own.
     ///
     /// # Errors
-    /// When there is no root for the release, or its programs fail.
+    /// Fails if the release has no root file system, or if one of its programs fails.
     pub fn start(release: u8) -> Result<Self, StockError> {
         let folder = roots();
         let root = folder.join(release.to_string());
@@ -92,29 +92,29 @@ impl StockTrio {
         Ok(trio)
     }
 
-    /// The configuration file, as programs outside of the root see it. The keyring beside it has
+    /// Returns the path of the configuration file, as seen from outside the chroot. The keyring beside it has
     /// `client.admin`.
     #[must_use]
     pub fn conf(&self) -> PathBuf {
         self.folder.path().join("ceph.conf")
     }
 
-    /// The keyring of `client.admin`.
+    /// Returns the path of the `client.admin` keyring.
     #[must_use]
     pub fn keyring(&self) -> PathBuf {
         self.folder.path().join("keyring")
     }
 
-    /// The monitors.
+    /// Returns the monitors.
     #[must_use]
     pub fn mons(&self) -> &[StockMon] {
         &self.mons
     }
 
-    /// Sends a signal to the monitor at an address. A killed one stays dead.
+    /// Sends a signal to the monitor at `addr`. A killed monitor is not restarted.
     ///
     /// # Errors
-    /// When the signal cannot be sent.
+    /// Fails if the signal cannot be sent.
     pub fn signal(&mut self, addr: SocketAddr, signal: Signal) -> io::Result<()> {
         let mon = self.mons.iter_mut().find(|mon| mon.addr == addr);
         let Some(child) = mon.and_then(|mon| mon.child.as_mut()) else { return Ok(()) };
@@ -125,23 +125,23 @@ impl StockTrio {
         Ok(())
     }
 
-    /// Starts the monitor at an address again, which was killed by whomever.
+    /// Restarts the monitor at `addr` after it was killed, by this process or another.
     ///
     /// # Errors
-    /// When none of them is there, or its program does not start.
+    /// Fails if no monitor has that address, or if ceph-mon does not start.
     pub fn start_again(&mut self, addr: SocketAddr) -> Result<(), StockError> {
         let nobody =
             || io::Error::new(io::ErrorKind::NotFound, format!("no monitor of the trio is at {addr}"));
         let index = self.mons.iter().position(|mon| mon.addr == addr);
         let index = index.ok_or_else(|| StockError::Io { what: "ceph-mon".into(), error: nobody() })?;
         if let Some(mut dead) = self.mons[index].child.take() {
-            // Its port and its store are free when it has ended.
+            // The port and the store are free once the old process has exited.
             dead.wait().map_err(|error| StockError::Io { what: "ceph-mon".into(), error })?;
         }
         self.start_mon(index)
     }
 
-    /// Keys, monmap, data directories.
+    /// Creates the keys, the monmap and the data directories.
     fn make(&self) -> Result<(), StockError> {
         let hosts: Vec<String> = self.mons.iter().map(|mon| format!("[v2:{}]", mon.addr)).collect();
         let inside = self.inside();
@@ -216,14 +216,15 @@ impl StockTrio {
         Err(StockError::Failed { program: program.into(), stderr })
     }
 
-    /// A program of the root, in our folder there. Chroot and env become the program: signals reach it.
+    /// Builds a command that runs in the trio's folder in the chroot. `chroot` and `env` exec the program, so
+    /// signals reach it.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new("chroot");
         command.arg(&self.root).args(["env", "-C"]).arg(self.inside()).arg(program).stdin(Stdio::null());
         command
     }
 
-    /// Our folder as programs of the root see it.
+    /// Returns the trio's folder as seen from inside the chroot.
     fn inside(&self) -> PathBuf {
         let path = self.folder.path();
         path.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |rest| Path::new("/").join(rest))
@@ -233,14 +234,14 @@ impl StockTrio {
 impl Drop for StockTrio {
     fn drop(&mut self) {
         for child in self.mons.iter_mut().filter_map(|mon| mon.child.as_mut()) {
-            // Already gone is as good; a stopped process dies of this too.
+            // The process may have exited already. SIGKILL also kills a stopped process.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 }
 
-/// Where the roots of all releases are.
+/// Returns the folder that holds the root file systems of all releases.
 fn roots() -> PathBuf {
     let cache = std::env::var_os("XDG_CACHE_HOME")
         .map(PathBuf::from)

@@ -1,4 +1,4 @@
-//! Which cluster to talk to, as whom, and how patiently.
+//! Connection settings: monitor addresses, credentials and timeouts.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -14,70 +14,71 @@ use zeroize::Zeroizing;
 use crate::ceph_conf::{BadConf, CephConf};
 use crate::conf::Conf;
 
-/// A cluster, a name and a key.
+/// The cluster to connect to, with the credentials and timeouts to use.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// Where monitors are; more are learned from the monmap.
+    /// The initial monitor addresses. More are learned from the monmap.
     pub monitors: Vec<SocketAddr>,
-    /// The cluster; none: whichever answers.
+    /// The expected fsid. `None` accepts any cluster.
     pub fsid: Option<Fsid>,
-    /// Our name.
+    /// The entity name to authenticate as.
     pub entity: EntityName,
-    /// The key that proves it.
+    /// The entity's cephx key.
     pub key: CryptoKey,
-    /// Modes to offer, best first.
+    /// The connection modes to offer, in order of preference.
     pub modes: Vec<Mode>,
-    /// The monitor to try first, as an index into `monitors`; none: a random one.
+    /// The monitor to try first, as an index into `monitors`. `None` picks one at random.
     pub first: Option<usize>,
-    /// How long one monitor may take to connect and authenticate before the next is tried.
+    /// The timeout for connecting and authenticating to one monitor, after which the next is tried.
     pub connect_timeout: Duration,
-    /// After how much silence to ask whether the monitor lives, and after how much to leave it.
+    /// The idle time after which a keepalive is sent, and the idle time after which the connection is closed.
     pub keepalive: (Duration, Duration),
-    /// Whether what was not answered is sent again to the next monitor, under the same number, as stock clients do.
-    /// A quorum of ours knows it by that and does it once; with a stock monitor in it a write may be done twice, and
-    /// once of it late. If not, the caller hears [`crate::ClientError::Lost`] and decides.
+    /// Whether unanswered requests are resent to the next monitor with the same tid, as Ceph's clients do. A quorum
+    /// of moncluster monitors recognizes the tid and executes the request once. With a ceph-mon in the quorum, a
+    /// write may be executed twice, and one of the two may come late. If false, the caller gets
+    /// [`crate::ClientError::Lost`] and decides.
     pub resend: bool,
-    /// How long [`crate::Client::open`] hunts for a first monitor.
+    /// The timeout for [`crate::Client::open`] to find a first monitor.
     pub open_timeout: Duration,
 }
 
-/// Why files do not give a target.
+/// An error from building a target from configuration files.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     /// A file cannot be read.
     #[error("cannot read {path}: {error}; name another file, or let this user read it")]
     Read {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// Why.
+        /// The OS error.
         error: std::io::Error,
     },
-    /// The configuration is no such thing, or cannot be read.
+    /// The configuration file is invalid or unreadable.
     #[error(transparent)]
     Conf(#[from] BadConf),
-    /// The keyring is no such thing.
+    /// The keyring is invalid.
     #[error("{path}: {error}")]
     Keyring {
-        /// Where.
+        /// The keyring file.
         path: PathBuf,
-        /// What is wrong.
+        /// The parse error.
         error: BadKeyring,
     },
     /// The configuration names no monitors.
     #[error("{0}: no msgr2 address in mon_host; add mon_host = ADDRESS,...")]
     NoMonitors(PathBuf),
-    /// No keyring holds the name.
+    /// No keyring has a key for the entity.
     #[error("no key for {entity} in {paths}; name a keyring that has one")]
     NoKey {
         /// The key's owner.
         entity: EntityName,
-        /// Where it was looked for.
+        /// The keyring files that were searched.
         paths: String,
     },
 }
 
 impl Target {
-    /// A target with the usual patience, offering secure mode first as stock clients do.
+    /// Creates a target with the default timeouts. It prefers secure mode, as Ceph's clients do.
     #[must_use]
     pub fn new(monitors: Vec<SocketAddr>, entity: EntityName, key: CryptoKey) -> Self {
         Self {
@@ -97,7 +98,7 @@ impl Target {
     /// Reads a `ceph.conf` and the keyring that it, or the caller, names.
     ///
     /// # Errors
-    /// What is missing or unreadable.
+    /// Fails if a file is unreadable or invalid, or if the monitors or the key are missing.
     pub fn from_conf(path: &Path, entity: EntityName, keyring: Option<&Path>) -> Result<Self, TargetError> {
         let conf = Conf::of(&CephConf::read(path)?, &entity);
         let monitors = conf.monitors(&entity);
@@ -110,7 +111,8 @@ impl Target {
     }
 }
 
-/// Looks into the named keyring, or else into those of the configuration (beside it, if relative).
+/// Finds the key in `keyring`, or else in the configured keyrings. Relative paths start at the configuration's
+/// folder.
 fn find_key(
     conf: &Conf,
     conf_path: &Path,

@@ -1,4 +1,4 @@
-//! The client against stock monitors of each release that has a root here.
+//! Tests the client against ceph-mon of each installed release.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -15,7 +15,7 @@ use mon_types::time::UTime;
 use rustix::process::Signal;
 use serde_json::Value;
 
-/// Longer than a stock quorum needs to form, or to form again without one (15 s).
+/// Longer than ceph-mon needs to form a quorum, or to re-form it after losing a monitor (15 s).
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -37,7 +37,7 @@ async fn exercise(release: u8) {
     let mut trio = match StockTrio::start(release) {
         Ok(trio) => trio,
         Err(error @ (StockError::NoRoot { .. } | StockError::NotRoot)) => {
-            eprintln!("SKIPPED: client against stock Ceph {release}: {error}");
+            eprintln!("SKIPPED: client against Ceph {release}: {error}");
             return;
         }
         Err(error) => panic!("{error}"),
@@ -77,7 +77,7 @@ async fn open_in_quorum(target: &Target) -> Client {
 
 async fn run(client: &Client, command: &str) -> CommandReply {
     let running = client.command(command, Bytes::new());
-    tokio::time::timeout(PATIENCE, running).await.expect("an answer in time").unwrap()
+    tokio::time::timeout(PATIENCE, running).await.expect("no reply in time").unwrap()
 }
 
 async fn commands_with_input_and_output(client: &Client) {
@@ -98,7 +98,7 @@ async fn config_changes_reach_a_subscriber(client: &Client) {
     let mut seen = BTreeSet::new();
     assert_eq!(run(client, r#"{"prefix": "config-key set", "key": "sub/x", "val": "1"}"#).await.code, 0);
     while !seen.contains("sub/x") {
-        let message = tokio::time::timeout(PATIENCE, messages.recv()).await.expect("news in time").unwrap();
+        let message = tokio::time::timeout(PATIENCE, messages.recv()).await.expect("no update in time").unwrap();
         if let Message::KvData(data) = message {
             seen.extend(data.data.into_keys());
         }
