@@ -3,11 +3,11 @@
 //! Three shapes exist in Ceph's encoding, chosen with one attribute on the struct:
 //!
 //! * no attribute: the fields, one after the other (`AuthTicket`'s inner parts, message bodies);
-//! * `#[denc(version = V, compat = C)]`: the `ENCODE_START` envelope `u8 V, u8 C, u32 len`. Decoding
-//!   refuses a compat above `V` and skips an unknown tail; a struct that is stored again after it was
-//!   read must not use the derive but keep the tail by hand;
-//! * `#[denc(byte = V)]`: the old style of one leading version byte; a byte above `V` is refused
-//!   because nothing tells where the unknown part ends.
+//! * `#[denc(version = V, compat = C)]`: the `ENCODE_START` envelope `u8 V, u8 C, u32 len`. Decoding rejects a
+//!   compat above `V` and skips unknown trailing bytes. A struct that is decoded and stored again must not use the
+//!   derive, but keep those bytes by hand;
+//! * `#[denc(byte = V)]`: the old style with one leading version byte. A version above `V` is rejected, because no
+//!   length marks the end of the unknown part.
 
 use proc_macro::TokenStream;
 use proc_macro2::TokenStream as Tokens;
@@ -57,7 +57,7 @@ fn shape(input: &DeriveInput) -> syn::Result<Shape> {
     }
 }
 
-/// How field `i` is named in expressions and patterns (`name` or its index).
+/// Returns how each field is named in expressions and patterns: by name or by index.
 fn members(input: &DeriveInput) -> syn::Result<Vec<syn::Member>> {
     let Data::Struct(data) = &input.data else {
         return Err(syn::Error::new_spanned(&input.ident, "only structs have a derived encoding"));
