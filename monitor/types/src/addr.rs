@@ -18,7 +18,7 @@ use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
 mod legacy;
 
-/// Which messenger protocol an address speaks.
+/// The messenger protocol of an address.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AddrType {
     /// No address.
@@ -28,7 +28,7 @@ pub enum AddrType {
     Legacy,
     /// msgr2.
     Msgr2,
-    /// Whichever; what clients show for themselves.
+    /// Any protocol. Clients use this type for their own address.
     Any,
     /// A CIDR range (a blocklist entry).
     Cidr,
@@ -39,14 +39,14 @@ pub enum AddrType {
 pub struct EntityAddr {
     /// The protocol.
     pub kind: AddrType,
-    /// Tells apart processes that reuse an address; 0 for monitors.
+    /// Distinguishes processes that reuse an address. 0 for monitors.
     pub nonce: u32,
-    /// Where; none for a blank address.
+    /// The IP and port, or `None` for a blank address.
     pub socket: Option<SocketAddr>,
 }
 
-/// All addresses of an entity. Monitors have one msgr2 address and perhaps a legacy one. They say who is meant all over
-/// the monitor: a clone shares them.
+/// All addresses of an entity. Monitors have one msgr2 address and optionally a legacy one. The monitor identifies
+/// peers by them everywhere, so clones share one allocation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AddrVec(pub Arc<[EntityAddr]>);
 
@@ -74,7 +74,7 @@ impl AddrType {
 }
 
 impl EntityAddr {
-    /// A msgr2 address with nonce 0, as monitors have.
+    /// Creates a msgr2 address with nonce 0, as monitors have.
     #[must_use]
     pub fn msgr2(socket: SocketAddr) -> Self {
         Self { kind: AddrType::Msgr2, nonce: 0, socket: Some(socket) }
@@ -82,26 +82,26 @@ impl EntityAddr {
 }
 
 impl AddrVec {
-    /// A vector of one msgr2 address.
+    /// Creates a vector of one msgr2 address.
     #[must_use]
     pub fn msgr2(socket: SocketAddr) -> Self {
         Self([EntityAddr::msgr2(socket)].into())
     }
 
-    /// A monitor's msgr2 and msgr1 addresses at the default ports.
+    /// Creates a monitor's msgr2 and msgr1 addresses at the default ports.
     #[must_use]
     pub fn at_default_ports(ip: IpAddr) -> Self {
         let at = |kind, port| EntityAddr { kind, nonce: 0, socket: Some((ip, port).into()) };
         Self([at(AddrType::Msgr2, PORT_MSGR2), at(AddrType::Legacy, PORT_LEGACY)].into())
     }
 
-    /// The socket of the first msgr2 address.
+    /// Returns the socket address of the first msgr2 address.
     #[must_use]
     pub fn msgr2_socket(&self) -> Option<SocketAddr> {
         self.0.iter().find(|a| a.kind == AddrType::Msgr2).and_then(|a| a.socket)
     }
 
-    /// Whether no address is in it, or only blank ones.
+    /// Returns whether the vector is empty or has only blank addresses.
     #[must_use]
     pub fn is_blank(&self) -> bool {
         self.0.iter().all(|a| a.socket.is_none_or(|s| s.ip().is_unspecified() && s.port() == 0))
@@ -109,7 +109,7 @@ impl AddrVec {
 }
 
 impl fmt::Display for EntityAddr {
-    /// `v2:127.0.0.1:3300/0`, as Ceph prints it: clients, whose type is `any`, without a prefix.
+    /// Formats as Ceph does: `v2:127.0.0.1:3300/0`. Client addresses, of type `any`, have no prefix.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.socket {
             Some(socket) if self.kind == AddrType::Any => write!(f, "{socket}/{}", self.nonce),
@@ -126,7 +126,7 @@ impl fmt::Debug for EntityAddr {
 }
 
 impl fmt::Display for AddrVec {
-    /// One address bare, several in brackets.
+    /// Formats a single address bare, and several in brackets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.0 {
             [] => f.write_str("-"),
@@ -141,7 +141,7 @@ impl fmt::Display for AddrVec {
     }
 }
 
-/// Text that is no address.
+/// The error for an invalid address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not an address: use IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]")]
 pub struct BadAddr(pub String);
@@ -154,8 +154,8 @@ pub const PORT_LEGACY: u16 = 6789;
 impl FromStr for EntityAddr {
     type Err = BadAddr;
 
-    /// Takes `v2:IP:PORT`, with `/NONCE` or without; a bare `IP:PORT` is of the legacy kind at port 6789 and
-    /// speaks msgr2 otherwise, as Ceph reads it.
+    /// Parses `v2:IP:PORT` with an optional `/NONCE`. As in Ceph, a bare `IP:PORT` is msgr1 at port 6789 and msgr2
+    /// otherwise.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match AddrText::scan(text) {
             Some((addr, "")) if addr.has_port => Ok(addr.typed_by_port()),
@@ -167,7 +167,7 @@ impl FromStr for EntityAddr {
 impl FromStr for AddrVec {
     type Err = BadAddr;
 
-    /// Takes one address, several in brackets, or an IP alone, which means both default ports.
+    /// Parses one address, several in brackets, or a bare IP, which means both default ports.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let list = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         if let Ok(ip) = list.unwrap_or(text).parse::<IpAddr>() {
@@ -234,7 +234,7 @@ impl Decode for EntityAddr {
     const SIZE_MIN: usize = 19;
 }
 
-/// A family of 0 is a blank address, which stock daemons send before they know theirs.
+/// Decodes a sockaddr. Family 0 is a blank address, which Ceph daemons send before they know their own.
 fn decode_sockaddr(input: &mut Reader<'_>) -> Result<Option<SocketAddr>, DecodeError> {
     let family = u16::decode(input)?;
     let port = u16::from_be_bytes(input.array()?);
@@ -259,7 +259,7 @@ impl Encode for AddrVec {
 }
 
 impl AddrVec {
-    /// Takes what [`AddrVec::decode`] takes, and keeps nothing.
+    /// Validates and skips what [`AddrVec::decode`] would decode.
     pub(crate) fn pass_over(input: &mut Reader<'_>) -> Result<(), DecodeError> {
         if input.clone().array()? != [2] {
             return Self::decode(input).map(drop);
@@ -270,14 +270,14 @@ impl AddrVec {
 }
 
 impl Decode for AddrVec {
-    /// Also takes the two older forms that share the field: a single address (marker 1).
+    /// Also accepts the older form of the field: a single address (marker 1).
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let marker = input.clone().array::<1>()?[0];
         match marker {
             1 => Ok(Self([EntityAddr::decode(input)?].into())),
             2 => {
                 u8::decode(input)?;
-                // Most have one address, which needs no list in between.
+                // Most vectors have one address, which needs no intermediate `Vec`.
                 if u32::decode(&mut input.clone())? == 1 {
                     return Ok(Self([<(u32, EntityAddr)>::decode(input)?.1].into()));
                 }
@@ -293,7 +293,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_forms_are_read_as_ceph_reads_them() {
+    fn addresses_parse_as_in_ceph() {
         let cases = [
             ("v2:127.0.0.1:23200/0", "v2:127.0.0.1:23200/0"),
             ("127.0.0.1:6789", "v1:127.0.0.1:6789/0"),

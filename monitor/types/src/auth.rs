@@ -1,4 +1,4 @@
-//! What the auth service keeps: entities with their keys and caps, and the services' rotating secrets.
+//! The auth service's data: entities with their keys and caps, and the rotating service secrets.
 //!
 //! ```text
 //! EntityAuth:      u8 2|3 | u64 auid | CryptoKey | map<string, bl caps> | v3: CryptoKey pending_key
@@ -20,37 +20,37 @@ use crate::time::UTime;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EntityAuth {
     pub key: CryptoKey,
-    /// What it may do, by service (`mon`, `osd`, ...), each an encoded string.
+    /// The caps by service (`mon`, `osd`, ...), each an encoded string.
     pub caps: BTreeMap<String, Bytes>,
-    /// A second key that is accepted as well until it replaces the first (releases 17 and later; an empty
-    /// key when there is none). Absent in the form of release 16.
+    /// A second key that is also accepted until it replaces the first (release 17 and later). It is an empty key if
+    /// none is pending, and `None` in the encoding of release 16.
     pub pending_key: Option<CryptoKey>,
 }
 
-/// The secrets of one service, by id; the oldest of three is going, the newest not in use yet.
+/// The secrets of one service, by ID. Of the three, the oldest is being retired and the newest is not in use yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct RotatingSecrets {
     pub secrets: BTreeMap<u64, ExpiringKey>,
-    /// The highest id ever used.
+    /// The highest ID ever used.
     pub id_max: u64,
 }
 
-/// A secret that is valid for a while.
+/// A secret with an expiry time.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct ExpiringKey {
     /// The secret.
     pub key: CryptoKey,
-    /// When it ends, by wall clock.
+    /// The expiry time, by wall clock.
     pub expires: UTime,
 }
 
-/// How many secrets a service has at a time: previous, current, next.
+/// The number of secrets that a service has at a time: previous, current and next.
 pub const ROTATING_COUNT: usize = 3;
 
 impl EntityAuth {
-    /// A key without caps, in the form that a release writes.
+    /// Creates an entry without caps, in the encoding of `release`.
     #[must_use]
     pub fn new(key: CryptoKey, release: Release) -> Self {
         let mut auth = Self { key, ..Self::default() };
@@ -58,7 +58,7 @@ impl EntityAuth {
         auth
     }
 
-    /// Takes the form that a release writes. A pending key is lost when that release has none.
+    /// Converts to the encoding of `release`. A pending key is dropped if the release does not support one.
     pub fn shape_for(&mut self, release: Release) {
         match release {
             Release::Pacific => self.pending_key = None,
@@ -68,12 +68,12 @@ impl EntityAuth {
         }
     }
 
-    /// All caps in text, by service.
+    /// Returns all caps as text, by service.
     pub fn caps_text(&self) -> impl Iterator<Item = (&str, String)> {
         self.caps.iter().filter_map(|(service, cap)| Some((service.as_str(), String::from_bytes(cap).ok()?)))
     }
 
-    /// The caps text for a service; none when there is none, or when it is not text.
+    /// Returns the caps for a service, or `None` if they are missing or not text.
     #[must_use]
     pub fn caps_for(&self, service: EntityType) -> Option<String> {
         String::from_bytes(self.caps.get(service.as_str())?).ok()
@@ -84,7 +84,7 @@ impl EntityAuth {
         self.caps.insert(service.into(), text.to_bytes());
     }
 
-    /// The pending key, when there is a usable one.
+    /// Returns the pending key, if there is a non-empty one.
     #[must_use]
     pub fn pending(&self) -> Option<&CryptoKey> {
         self.pending_key.as_ref().filter(|key| !key.is_empty())
@@ -92,8 +92,8 @@ impl EntityAuth {
 }
 
 impl RotatingSecrets {
-    /// The secret that new tickets are sealed with, and its id: the one before the newest, unless that has
-    /// ended by the wall clock and a newer one exists.
+    /// Returns the ID and the secret that new tickets are encrypted with: the second newest, unless it has expired
+    /// by the wall clock and a newer one exists.
     #[must_use]
     pub fn current(&self, wall: UTime) -> Option<(u64, &ExpiringKey)> {
         let skip = usize::from(self.secrets.len() > 1);
@@ -107,7 +107,7 @@ impl RotatingSecrets {
         Some((*id, secret))
     }
 
-    /// The secret with an id.
+    /// Returns the secret with this ID.
     #[must_use]
     pub fn find(&self, id: u64) -> Option<&ExpiringKey> {
         self.secrets.get(&id)
@@ -141,7 +141,7 @@ impl Decode for EntityAuth {
     const SIZE_MIN: usize = 17;
 }
 
-/// The user id of an abandoned feature; every release writes the same.
+/// The user ID of an abandoned feature. Every release writes this value.
 const AUID: u64 = u64::MAX;
 
 #[cfg(test)]
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_middle_secret_is_current_until_it_ends() {
+    fn middle_secret_is_current_until_it_expires() {
         let secrets = secrets([100, 200, 300]);
         let current_at = |sec| secrets.current(UTime { sec, nsec: 0 }).map(|(id, _)| id);
         assert_eq!(current_at(50), Some(5));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_follows_the_release() {
+    fn encoding_version_follows_release() {
         let key = CryptoKey::aes(UTime::default(), [1; 16]);
         let mut auth = EntityAuth::new(key, Release::Pacific);
         assert_eq!(auth.to_bytes()[0], 2);
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_of_an_entity_round_trip_and_are_checked_at_every_byte() {
+    fn both_entity_encodings_round_trip_and_reject_truncation() {
         for pending_key in [None, Some(CryptoKey::default())] {
             let mut entity = EntityAuth {
                 key: CryptoKey::aes(UTime::default(), [9; 16]),

@@ -1,11 +1,11 @@
-//! `MonCap`: what an entity may do at the monitor.
+//! Monitor caps (`MonCap`).
 //!
 //! ```text
 //! MonCap: ENCODE(4,4){ string text }
 //! ```
 //!
-//! A capability is a list of grants. They add up: a request passes as soon as the grants seen so far
-//! cover everything that it needs. `parse` reads the text, `profile` expands the named profiles.
+//! A capability is a list of grants. Grants accumulate: a request is allowed as soon as the grants seen so far
+//! cover all the access that it needs. `parse` parses the text, and `profile` expands the named profiles.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -33,16 +33,16 @@ pub use mds::MdsGrant;
 pub use osd::{OsdGrant, PoolTag};
 pub use syntax::{CapError, Import, check, judge_import};
 
-/// A monitor capability: its text, and what the text grants.
+/// A monitor capability: its text and the parsed grants.
 ///
-/// Text that does not parse grants nothing; it is kept, because it is stored and passed on unchanged.
+/// Invalid text grants nothing. It is kept, because it is stored and forwarded unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MonCap {
     text: CompactString,
     grants: Cow<'static, [Grant]>,
 }
 
-/// What most writers have. It goes with each forwarded command, and so is neither parsed nor copied.
+/// The caps of most writers. They accompany each forwarded command, so they are neither parsed nor copied.
 const ALLOW_ALL: &str = "allow *";
 static ALL: [Grant; 1] =
     [Grant { scope: Scope::Blanket { access: Access::ANY, fs_name: None }, network: None }];
@@ -50,25 +50,25 @@ static ALL: [Grant; 1] =
 /// One `allow ...` of a capability.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
-    /// What it allows.
+    /// The operations that the grant allows.
     pub scope: Scope,
-    /// From where only.
+    /// The network that the peer must be in, if any.
     pub network: Option<Network>,
 }
 
-/// What a grant is about.
+/// The operations that a grant allows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
     /// Every service but `config-key`.
     Blanket {
-        /// How far; [`Access::ANY`] without `fs_name` passes everything, `config-key` too.
+        /// The access level. [`Access::ANY`] without `fs_name` allows everything, including `config-key`.
         access: Access,
-        /// `fsname=`: the only file system that its holder may see.
+        /// `fsname=`: the only file system that the entity may see.
         fs_name: Option<String>,
     },
     /// One service, such as `osd` or `config-key`.
     Service {
-        /// Its name.
+        /// The service name.
         service: String,
         access: Access,
     },
@@ -83,18 +83,18 @@ pub enum Scope {
     Profile(String),
 }
 
-/// A set of read, write and execute.
+/// A set of read, write and execute permissions.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct Access(u8);
 
-/// What an argument of a command must look like.
+/// A constraint on a command argument.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Constraint {
-    /// Exactly this.
+    /// The argument equals this text.
     Equal(String),
-    /// Something that starts with this.
+    /// The argument starts with this text.
     Prefix(String),
-    /// A whole match of this regular expression; one that does not compile matches nothing.
+    /// The whole argument matches this regular expression. An invalid expression matches nothing.
     Regex(String),
 }
 
@@ -102,53 +102,53 @@ pub enum Constraint {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Network(pub String);
 
-/// Text that is not a capability.
+/// The error for invalid caps.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{text}' is not a capability for {service}: it makes no sense from '{rest}' on")]
+#[error("'{text}' is not a capability for {service}: syntax error at '{rest}'")]
 pub struct BadCap {
     /// The kind of daemon that the capability is for.
     pub service: &'static str,
     pub text: String,
-    /// From where on it cannot be read.
+    /// The text from the first position that fails to parse.
     pub rest: String,
 }
 
-/// A request to be judged.
+/// A request to check against caps.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
     /// The requester.
     pub entity: &'a EntityName,
     /// The service that the operation belongs to.
     pub service: &'a str,
-    /// The command's prefix; empty for what is no command.
+    /// The command's prefix, or empty if the operation is not a command.
     pub command: &'a str,
-    /// The command's arguments in text.
+    /// The command's arguments as text.
     pub args: &'a BTreeMap<String, String>,
-    /// What the operation needs.
+    /// The access that the operation needs.
     pub need: Access,
-    /// Where the peer's connection comes from.
+    /// The peer's IP address.
     pub addr: Option<IpAddr>,
 }
 
 impl Access {
-    /// Nothing.
+    /// No access.
     pub const NONE: Self = Self(0);
     pub const READ: Self = Self(1);
     pub const WRITE: Self = Self(2);
-    /// Execute: what touches keys, mostly.
+    /// Execute, mostly needed by operations on keys.
     pub const EXECUTE: Self = Self(4);
     /// Read, write and execute.
     pub const ALL: Self = Self(7);
-    /// `*`: more than the sum of the three.
+    /// `*`, which grants more than `rwx`.
     pub const ANY: Self = Self(0xff);
 
-    /// Whether everything in `other` is in this one.
+    /// Returns whether this access includes all of `other`.
     #[must_use]
     pub fn covers(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Reads a command table's permission column, such as `rw`; `None` for other letters.
+    /// Parses a command table's permission column, such as `rw`. Returns `None` for other letters.
     #[must_use]
     pub fn from_letters(text: &str) -> Option<Self> {
         text.chars().try_fold(Self::NONE, |access, letter| {
@@ -199,25 +199,25 @@ impl fmt::Debug for Access {
 }
 
 impl MonCap {
-    /// `allow *`.
+    /// Returns the caps `allow *`.
     #[must_use]
     pub fn allow_all() -> Self {
         Self { text: CompactString::const_new(ALLOW_ALL), grants: Cow::Borrowed(&ALL) }
     }
 
-    /// The text as it was given.
+    /// Returns the original text.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The grants, in order.
+    /// Returns the grants in order.
     #[must_use]
     pub fn grants(&self) -> &[Grant] {
         &self.grants
     }
 
-    /// Whether the request passes.
+    /// Returns whether the caps allow the request.
     #[must_use]
     pub fn allows(&self, request: &Request<'_>) -> bool {
         let mut granted = Access::NONE;
@@ -236,7 +236,7 @@ impl MonCap {
         false
     }
 
-    /// Whether it passes every request, wherever it comes from: `allow *`.
+    /// Returns whether the caps allow every request from any network: `allow *`.
     #[must_use]
     pub fn is_unlimited(&self) -> bool {
         self.grants.iter().any(|grant| grant.network.is_none() && grant.is_allow_all())
@@ -249,7 +249,7 @@ impl Grant {
     }
 }
 
-/// Only `*`, or an explicit service or command, reaches these: they hold secrets.
+/// This service holds secrets, so only `*` or an explicit service or command grant gives access to it.
 const SERVICE_CONFIG_KEY: &str = "config-key";
 
 impl Scope {
@@ -286,7 +286,8 @@ impl Constraint {
     }
 }
 
-/// Whether a pattern has an escape such as `\d`. Ceph uses POSIX extended expressions, in which those match nothing.
+/// Returns whether a pattern has an escape such as `\d`. Ceph uses POSIX extended expressions, in which those match
+/// nothing.
 fn has_class_escape(pattern: &str) -> bool {
     let mut characters = pattern.chars();
     while let Some(character) = characters.next() {
@@ -298,7 +299,7 @@ fn has_class_escape(pattern: &str) -> bool {
 }
 
 impl Network {
-    /// Whether the address is in it. No address, or a clause that is not `ADDRESS/BITS`, is outside.
+    /// Returns whether `addr` is in the network. Returns false for `None`, and if the clause is not `ADDRESS/BITS`.
     #[must_use]
     pub fn contains(&self, addr: Option<IpAddr>) -> bool {
         let inside = || {
@@ -320,7 +321,7 @@ impl Network {
 }
 
 impl fmt::Display for MonCap {
-    /// The grants in their plainest spelling, which parses to the same grants again.
+    /// Formats the grants in canonical form, which parses to the same grants.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (i, grant) in self.grants.iter().enumerate() {
             write!(f, "{}{grant}", if i == 0 { "" } else { ", " })?;
@@ -380,7 +381,7 @@ impl Encode for MonCap {
 }
 
 impl Decode for MonCap {
-    /// Text that does not parse gives a capability without grants, as at a stock monitor.
+    /// Invalid text decodes to a capability without grants, as in ceph-mon.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let text = input.envelope("MonCap", 4, |_, input| input.text())?;
         Ok(text.parse().unwrap_or_else(|_| Self { text: text.into(), ..Self::default() }))

@@ -1,7 +1,7 @@
-//! Ceph's checksum of bytes.
+//! Ceph's CRC-32C.
 
-/// CRC-32C as Ceph has it: without the customary inversions, so that it goes on from the sum of what comes before (0 at
-/// the beginning).
+/// Computes CRC-32C as Ceph does, without the customary inversions. `before` is the checksum of the preceding
+/// bytes, or 0 at the start.
 #[must_use]
 pub fn ceph_crc32c(before: u32, bytes: &[u8]) -> u32 {
     !crc32c::crc32c_append(!before, bytes)

@@ -1,5 +1,5 @@
-//! The command table that an election's winner sends in VICTORY, so that the whole quorum knows the same
-//! commands; and the commands of a manager, which it tells when it becomes active.
+//! Command descriptions. An election's winner sends its table in VICTORY, so that the whole quorum knows the same
+//! commands. A manager sends its commands when it becomes active.
 //!
 //! ```text
 //! table:    ENCODE(2,1){ u16 n | n * { string signature | string help | string module | string permissions
@@ -9,11 +9,11 @@
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
-/// The commands of a monitor. Stock peers insist on at least one.
+/// The command table of a monitor. ceph-mon peers require at least one entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CommandTable(pub Vec<CommandDesc>);
 
-/// The value of `mgr_command_descs/`: what the active manager serves.
+/// The value of `mgr_command_descs/`: the commands of the active manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ManagerCommands(pub Vec<CommandDesc>);
 
@@ -21,39 +21,39 @@ pub struct ManagerCommands(pub Vec<CommandDesc>);
 pub struct CommandDesc {
     /// Prefix and arguments in Ceph's notation, such as `config-key get name=key,type=CephString`.
     pub signature: String,
-    /// One line for people.
+    /// The one-line help text.
     pub help: String,
-    /// The service whose capabilities count.
+    /// The service whose caps are checked.
     pub module: String,
-    /// What it needs, such as `rw`.
+    /// The required access, such as `rw`.
     pub permissions: String,
-    /// Where it can be called; `cli,rest`.
+    /// The interfaces that offer the command: `cli,rest`.
     pub availability: String,
-    /// A sum of the `FLAG_` constants.
+    /// A bitmask of the `FLAG_` constants.
     pub flags: u64,
 }
 
 impl CommandDesc {
-    /// Runs on the monitor that got it, never on the leader.
+    /// The command runs on the monitor that received it and is never forwarded to the leader.
     pub const FLAG_NOFORWARD: u64 = 1;
-    /// Gone; answers with an error.
+    /// The command was removed and returns an error.
     pub const FLAG_OBSOLETE: u64 = 2;
-    /// Works, but something else is meant to be used.
+    /// The command works, but has a replacement.
     pub const FLAG_DEPRECATED: u64 = 4;
     /// Served by the manager.
     pub const FLAG_MGR: u64 = 8;
-    /// Asks others and answers later.
+    /// The command is polled: the client runs it repeatedly.
     pub const FLAG_POLL: u64 = 16;
     /// Not shown in help.
     pub const FLAG_HIDDEN: u64 = 32;
 
-    /// Whether all of `flags` are set.
+    /// Returns whether all of `flags` are set.
     #[must_use]
     pub fn has(&self, flags: u64) -> bool {
         self.flags & flags == flags
     }
 
-    /// The words before the first argument.
+    /// Returns the words before the first argument.
     #[must_use]
     pub fn prefix(&self) -> String {
         let words = self.signature.split_whitespace().take_while(|word| !word.contains('='));
@@ -120,7 +120,7 @@ impl Decode for ManagerCommands {
     const SIZE_MIN: usize = 4;
 }
 
-/// A command outside the table, with its flags.
+/// The encoding of a command outside the table, which includes its flags.
 struct Alone<T>(T);
 
 impl Encode for Alone<&CommandDesc> {

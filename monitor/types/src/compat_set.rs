@@ -1,4 +1,4 @@
-//! `CompatSet`: what a reader of the store must understand (`monitor/feature_set`).
+//! `CompatSet`: the features that a reader of the store must support (`monitor/feature_set`).
 //!
 //! ```text
 //! CompatSet:  FeatureSet compat | FeatureSet ro_compat | FeatureSet incompat
@@ -13,26 +13,26 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::features::MonFeatures;
 use crate::release::Release;
 
-/// Features by what happens to a reader that lacks them.
+/// Features, grouped by the effect on a reader that lacks them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct CompatSet {
-    /// Nothing happens.
+    /// Features that a reader can ignore.
     pub compat: FeatureSet,
-    /// It must not write.
+    /// Features that are required for writing.
     pub ro_compat: FeatureSet,
-    /// It must not even read.
+    /// Features that are required for reading and writing.
     pub incompat: FeatureSet,
 }
 
-/// Features by id.
+/// Feature names by ID.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeatureSet(BTreeMap<u64, String>);
 
-/// What every monitor store has, from mkfs on.
+/// The features that every monitor store has from mkfs on.
 const INITIAL: [(u64, &str); 2] =
     [(1, "initial feature set (~v.18)"), (3, "single paxos with k/v store (v0.?)")];
 
-/// What every quorum of the releases that we know has added.
+/// The features that a quorum of any supported release adds.
 const QUORUM: [(u64, &str); 5] = [
     (4, "support erasure code pools"),
     (5, "new-style osdmap encoding"),
@@ -41,7 +41,7 @@ const QUORUM: [(u64, &str); 5] = [
     (8, "support monmap features"),
 ];
 
-/// What a persistent monitor feature (by bit) adds.
+/// The features that persistent monitor features add: (monitor feature bit, ID, name).
 const PERSISTENT: [(u32, u64, &str); 11] = [
     (1, 9, "luminous ondisk layout"),
     (2, 10, "mimic ondisk layout"),
@@ -57,14 +57,14 @@ const PERSISTENT: [(u32, u64, &str); 11] = [
 ];
 
 impl CompatSet {
-    /// What mkfs writes.
+    /// Returns the set that mkfs writes.
     #[must_use]
     pub fn initial() -> Self {
         let incompat = INITIAL.iter().map(|(id, name)| (*id, (*name).to_owned())).collect();
         Self { incompat: FeatureSet(incompat), ..Self::default() }
     }
 
-    /// What a store has whose monmap fixed these features.
+    /// Returns the set of a store whose monmap has these persistent features.
     #[must_use]
     pub fn with_features(persistent: MonFeatures) -> Self {
         let mut set = Self::initial();
@@ -76,19 +76,19 @@ impl CompatSet {
         set
     }
 
-    /// What the newest release that we can be understands.
+    /// Returns the set of the newest release that moncluster supports.
     #[must_use]
     pub fn supported() -> Self {
         Self::with_features(MonFeatures::all(Release::Tentacle))
     }
 
-    /// The features that a writer needs and `self` lacks, with their ids.
+    /// Returns the IDs and names of the features in `needed` that a writer requires and `self` lacks.
     pub fn lacking<'a>(&self, needed: &'a Self) -> impl Iterator<Item = (u64, &'a str)> {
         let incompat = needed.incompat.without(&self.incompat);
         incompat.chain(needed.ro_compat.without(&self.ro_compat))
     }
 
-    /// Adds what `other` has; whether anything was new.
+    /// Adds the features of `other`. Returns whether anything changed.
     pub fn merge(&mut self, other: &Self) -> bool {
         let before = self.clone();
         self.compat.0.extend(other.compat.0.clone());
@@ -99,42 +99,42 @@ impl CompatSet {
 }
 
 impl FeatureSet {
-    /// The features, lowest id first.
+    /// Returns the features in order of ID.
     pub fn iter(&self) -> impl Iterator<Item = (u64, &str)> {
         self.0.iter().map(|(id, name)| (*id, name.as_str()))
     }
 
-    /// The name of a feature that is in it.
+    /// Returns the name of a feature in the set.
     #[must_use]
     pub fn name(&self, id: u64) -> Option<&str> {
         self.0.get(&id).map(String::as_str)
     }
 
-    /// Adds a feature, unless its id is none: those are 1 to 63. One that is there keeps its name.
+    /// Adds a feature, unless its ID is outside 1 to 63. An existing feature keeps its name.
     pub fn insert(&mut self, id: u64, name: &str) {
         if (1..64).contains(&id) {
             self.0.entry(id).or_insert_with(|| name.into());
         }
     }
 
-    /// Takes a feature out; whether it was there.
+    /// Removes a feature. Returns whether it was present.
     pub fn remove(&mut self, id: u64) -> bool {
         self.0.remove(&id).is_some()
     }
 
-    /// Whether all features of `other` are in it, by their ids.
+    /// Returns whether the set has all features of `other`, compared by ID.
     #[must_use]
     pub fn contains(&self, other: &Self) -> bool {
         self.mask() & other.mask() == other.mask()
     }
 
-    /// One bit for each feature, by its id.
+    /// Returns a mask with one bit per feature ID.
     #[must_use]
     pub fn mask(&self) -> u64 {
         self.0.keys().fold(0, |mask, id| mask | 1 << (id & 63))
     }
 
-    /// Clones only the ids, so that the result lives as long as `self`.
+    /// Returns the features that `other` lacks. Only its mask is copied, so the result borrows only `self`.
     fn without<'a>(&'a self, other: &Self) -> impl Iterator<Item = (u64, &'a str)> + use<'a> {
         let mask = other.mask();
         self.iter().filter(move |(id, _)| mask >> (id & 63) & 1 == 0)
@@ -142,7 +142,7 @@ impl FeatureSet {
 }
 
 impl FromIterator<(u64, String)> for FeatureSet {
-    /// What has an id outside of 1 to 63 is left out.
+    /// Skips features whose ID is outside 1 to 63.
     fn from_iter<T: IntoIterator<Item = (u64, String)>>(features: T) -> Self {
         Self(features.into_iter().filter(|(id, _)| (1..64).contains(id)).collect())
     }
@@ -167,7 +167,7 @@ impl Encode for FeatureSet {
 }
 
 impl Decode for FeatureSet {
-    /// A mask that says anything else than the names is refused: what is required must not be guessed.
+    /// Rejects a mask that disagrees with the names, because required features must not be guessed.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mask = u64::decode(input)?;
         let set = Self(Decode::decode(input)?);
@@ -185,11 +185,11 @@ mod tests {
 
     #[test]
     fn a_store_of_20_is_too_new_for_18() {
-        let ours = CompatSet::with_features(MonFeatures::all(Release::Reef));
-        let theirs = CompatSet::with_features(MonFeatures::all(Release::Tentacle));
-        let lacking: Vec<_> = ours.lacking(&theirs).map(|(id, _)| id).collect();
+        let reef = CompatSet::with_features(MonFeatures::all(Release::Reef));
+        let tentacle = CompatSet::with_features(MonFeatures::all(Release::Tentacle));
+        let lacking: Vec<_> = reef.lacking(&tentacle).map(|(id, _)| id).collect();
         assert_eq!(lacking, [16, 17, 31, 32]);
-        assert_eq!(theirs.lacking(&ours).count(), 0);
+        assert_eq!(tentacle.lacking(&reef).count(), 0);
     }
 
     #[test]
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mask_beyond_the_names_is_refused() {
+    fn mask_with_unnamed_bits_is_rejected() {
         let mut bytes = CompatSet::initial().to_bytes().to_vec();
         bytes[24] |= 0x80;
         let error = CompatSet::from_bytes(&bytes);

@@ -1,4 +1,4 @@
-//! `ConnectionTracker`: how well monitors reach each other, for connectivity elections.
+//! `ConnectionTracker`: connection scores between monitors, for connectivity elections.
 //!
 //! ```text
 //! ConnectionTracker: ENCODE(1,1){ i32 rank | u32 epoch | u64 version | f64 half_life_s
@@ -11,40 +11,40 @@ use std::collections::BTreeMap;
 
 use crate::encode::{Decode, Encode};
 
-/// One monitor's view of all members' views.
+/// One monitor's copy of all members' connection reports.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ConnectionTracker {
-    /// The monitor whose view this is; -1 before it has a rank.
+    /// The rank of the monitor that owns the tracker, or -1 before it has one.
     pub rank: i32,
     /// The election epoch.
     pub epoch: u32,
-    /// Counts changes inside the epoch.
+    /// The number of changes within the epoch.
     pub version: u64,
-    /// After how many seconds half of a score is forgotten.
+    /// The half-life of a score, in seconds.
     pub half_life_s: f64,
     /// The newest report of each member.
     pub reports: BTreeMap<i32, ConnectionReport>,
 }
 
-/// What one member says of its connections.
+/// One member's report on its connections.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ConnectionReport {
-    /// Which member.
+    /// The rank of the reporting member.
     pub rank: i32,
-    /// Whether it reaches each other member now.
+    /// Whether each other member is currently reachable.
     pub current: BTreeMap<i32, bool>,
     /// The score of each other member, from 0 (never reached) to 1 (always).
     pub history: BTreeMap<i32, f64>,
     /// The election epoch of the report.
     pub epoch: u32,
-    /// Its version inside the epoch.
+    /// The report's version within the epoch.
     pub epoch_version: u64,
 }
 
 impl ConnectionReport {
-    /// Whether the other report is newer.
+    /// Returns whether `other` is newer.
     #[must_use]
     pub fn is_older_than(&self, other: &Self) -> bool {
         (self.epoch, self.epoch_version) < (other.epoch, other.epoch_version)

@@ -18,11 +18,11 @@ use zeroize::Zeroizing;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::time::UTime;
 
-/// The cipher that a key is for, Ceph's `CEPH_CRYPTO_*`.
+/// The cipher of a key, Ceph's `CEPH_CRYPTO_*`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u16)]
 pub enum CryptoKind {
-    /// No key; what an empty field holds.
+    /// No key: the type of an empty field.
     #[default]
     None = 0,
     /// AES-128-CBC with a fixed IV, in every release.
@@ -39,27 +39,27 @@ pub struct CryptoKey {
     secret: Zeroizing<Vec<u8>>,
 }
 
-/// Why something is not a key.
+/// The error for an invalid key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadKey {
     /// The text is not base64.
     #[error("key is not base64 text")]
     NotBase64,
-    /// The bytes behind the text are not a key.
+    /// The decoded bytes are not a valid key.
     #[error("key does not decode: {0}")]
     Malformed(#[from] DecodeError),
-    /// The secret's length is not what the type asks for.
-    #[error("a secret of {length} bytes does not make an {kind} key")]
+    /// The secret has the wrong length for the key type.
+    #[error("a secret of {length} bytes is invalid for an {kind} key")]
     Length {
-        /// The type.
+        /// The key type.
         kind: CryptoKind,
-        /// What was given, in bytes.
+        /// The actual length in bytes.
         length: usize,
     },
 }
 
 impl CryptoKind {
-    /// The kind with this number.
+    /// Returns the cipher with this wire value.
     #[must_use]
     pub fn from_number(number: u16) -> Option<Self> {
         Some(match number {
@@ -70,7 +70,7 @@ impl CryptoKind {
         })
     }
 
-    /// The word in `key_type` arguments and in the monmap's cipher settings.
+    /// Returns the name used in `key_type` arguments and in the monmap's cipher settings.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -80,7 +80,7 @@ impl CryptoKind {
         }
     }
 
-    /// Length of a secret in bytes.
+    /// Returns the length of a secret in bytes.
     #[must_use]
     pub fn secret_len(self) -> usize {
         match self {
@@ -97,7 +97,7 @@ impl fmt::Display for CryptoKind {
     }
 }
 
-/// A word that is no cipher.
+/// The error for an unknown cipher name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not a cipher: use aes or aes256k")]
 pub struct BadCryptoKind(pub String);
@@ -116,10 +116,10 @@ impl FromStr for CryptoKind {
 }
 
 impl CryptoKey {
-    /// A key from its parts.
+    /// Creates a key from its parts.
     ///
     /// # Errors
-    /// [`BadKey::Length`] when the secret does not have the kind's length.
+    /// Returns [`BadKey::Length`] if the secret has the wrong length for `kind`.
     pub fn new(kind: CryptoKind, created: UTime, secret: Vec<u8>) -> Result<Self, BadKey> {
         let secret = Zeroizing::new(secret);
         match secret.len() {
@@ -128,43 +128,43 @@ impl CryptoKey {
         }
     }
 
-    /// An AES-128 key.
+    /// Creates an AES-128 key.
     #[must_use]
     pub fn aes(created: UTime, secret: [u8; 16]) -> Self {
         Self { kind: CryptoKind::Aes, created, secret: Zeroizing::new(secret.to_vec()) }
     }
 
-    /// An aes256k key.
+    /// Creates an aes256k key.
     #[must_use]
     pub fn aes256k(created: UTime, secret: [u8; 32]) -> Self {
         Self { kind: CryptoKind::Aes256k, created, secret: Zeroizing::new(secret.to_vec()) }
     }
 
-    /// The cipher.
+    /// Returns the cipher.
     #[must_use]
     pub fn kind(&self) -> CryptoKind {
         self.kind
     }
 
-    /// When it was made.
+    /// Returns the creation time.
     #[must_use]
     pub fn created(&self) -> UTime {
         self.created
     }
 
-    /// The secret bytes, as many as [`CryptoKind::secret_len`] says.
+    /// Returns the secret, which is [`CryptoKind::secret_len`] bytes long.
     #[must_use]
     pub fn secret(&self) -> &[u8] {
         &self.secret
     }
 
-    /// Whether this is the absent key.
+    /// Returns whether the key has no secret.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.secret.is_empty()
     }
 
-    /// The key in text, as keyrings hold it.
+    /// Returns the key in base64, as keyrings store it.
     #[must_use]
     pub fn to_base64(&self) -> Zeroizing<String> {
         let mut bytes = Zeroizing::new(Vec::with_capacity(12 + self.secret.len()));
@@ -176,7 +176,7 @@ impl CryptoKey {
 impl FromStr for CryptoKey {
     type Err = BadKey;
 
-    /// Reads the base64 form; whitespace around it is ignored.
+    /// Parses the base64 form. Surrounding whitespace is ignored.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let bytes = Zeroizing::new(STANDARD.decode(text.trim()).map_err(|_| BadKey::NotBase64)?);
         Ok(Self::from_bytes(&bytes)?)
@@ -184,7 +184,7 @@ impl FromStr for CryptoKey {
 }
 
 impl PartialEq for CryptoKey {
-    /// Constant time in the secret.
+    /// Compares the secrets in constant time.
     fn eq(&self, other: &Self) -> bool {
         self.kind == other.kind && self.created == other.created && self.secret.ct_eq(&other.secret).into()
     }
@@ -259,13 +259,13 @@ mod tests {
     }
 
     #[test]
-    fn debug_keeps_the_secret() {
+    fn debug_hides_the_secret() {
         let key = CryptoKey::aes(UTime::default(), [0xab; 16]);
         assert_eq!(format!("{key:?}"), "CryptoKey(aes)");
     }
 
     #[test]
-    fn wrong_lengths_and_types_are_refused() {
+    fn wrong_lengths_and_types_are_rejected() {
         assert!(matches!(
             CryptoKey::new(CryptoKind::Aes, UTime::default(), vec![0; 15]),
             Err(BadKey::Length { length: 15, .. })

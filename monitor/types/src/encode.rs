@@ -1,8 +1,8 @@
 //! Ceph's encoding: little endian, unaligned, length-prefixed, with versioned envelopes.
 //!
-//! Two traits carry it. Decoding is total: any bytes give a value or a [`DecodeError`]; a count or a
-//! length is compared with what is left in the input before anything is allocated for it, and nesting
-//! is bounded by [`DEPTH_MAX`].
+//! [`Encode`] and [`Decode`] implement it. Decoding is total: any input yields a value or a [`DecodeError`]. A
+//! count or length is checked against the remaining input before anything is allocated for it, and nesting is
+//! bounded by [`DEPTH_MAX`].
 //!
 //! ```text
 //! ENCODE_START(v, c):  u8 v | u8 c | u32 len | body (len bytes, newer releases append to it)
@@ -19,53 +19,53 @@ use rpds::RedBlackTreeMapSync;
 
 pub use self::reader::{DEPTH_MAX, Reader};
 
-/// A value that has Ceph's byte form.
+/// A value that can be written in Ceph's encoding.
 pub trait Encode {
-    /// Appends the byte form to `out`.
+    /// Appends the encoding to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// The byte form alone.
+    /// Returns the encoding in a new buffer.
     fn to_bytes(&self) -> Bytes {
-        // Most values are small, and would otherwise be moved four times while they grow.
+        // Most values are small, and would otherwise be reallocated four times while they grow.
         let mut out = Vec::with_capacity(128);
         self.encode(&mut out);
         out.into()
     }
 }
 
-/// A value that can be read from Ceph's byte form.
+/// A value that can be read from Ceph's encoding.
 pub trait Decode: Sized {
     /// Reads the value and leaves `input` after it.
     ///
     /// # Errors
-    /// Whatever in the bytes is not such a value.
+    /// Fails if the input is not a valid encoding of the value.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError>;
 
     /// Reads a value that must fill `bytes` entirely.
     ///
     /// # Errors
-    /// As [`Decode::decode`], and [`DecodeError::Trailing`] when bytes are left.
+    /// Fails like [`Decode::decode`], and with [`DecodeError::Trailing`] if bytes remain.
     fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let value = Self::decode(&mut input)?;
         input.end().map(|()| value)
     }
 
-    /// The fewest bytes that a value can take; bounds element counts before allocation.
+    /// The minimum encoded size in bytes. It bounds element counts before allocation.
     const SIZE_MIN: usize = 1;
 }
 
-/// Why bytes are not the value that was expected.
+/// A decoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input ends inside the value.
     #[error("input ends early: {wanted} bytes wanted, {left} left")]
     Truncated {
-        /// How many bytes the next part needs.
+        /// The number of bytes that the next part needs.
         wanted: usize,
         left: usize,
     },
-    /// A count or length says more than the input holds.
+    /// A count or length exceeds the remaining input.
     #[error("count {count} cannot fit in the {left} bytes left")]
     TooMany {
         /// The count as read.
@@ -73,17 +73,17 @@ pub enum DecodeError {
         /// Bytes left after it.
         left: usize,
     },
-    /// The writer says that readers of our version cannot understand the value.
+    /// The value's compat version is newer than this decoder supports.
     #[error("{what}: needs a reader of version {compat}, this one knows {known}")]
     Incompatible {
         /// The type.
         what: &'static str,
-        /// What the writer asks for.
+        /// The decoder version that the writer requires.
         compat: u8,
-        /// What we know.
+        /// The newest version that this decoder supports.
         known: u8,
     },
-    /// A field holds something that its type has no meaning for.
+    /// A field has an invalid value.
     #[error("{what}: invalid value {value}")]
     Invalid {
         /// The type or field.
@@ -103,7 +103,7 @@ pub enum DecodeError {
     /// A checksum over part of the value does not match.
     #[error("{what}: checksum mismatch")]
     Checksum {
-        /// What it covers.
+        /// The data that the checksum covers.
         what: &'static str,
     },
 }
@@ -126,8 +126,8 @@ pub fn prefixed(out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     out[start..start + 4].copy_from_slice(&length.to_le_bytes());
 }
 
-/// Ceph's lengths are 32 bit. What we encode is bounded far below by the message and value limits, so
-/// exceeding it is a broken invariant of ours.
+/// Converts a length to Ceph's 32 bits. The message and value limits keep lengths far smaller, so an overflow is a
+/// bug in moncluster.
 #[inline]
 fn length_u32(length: usize) -> u32 {
     assert!(u32::try_from(length).is_ok(), "encoded part of {length} bytes exceeds a u32 length");
@@ -160,7 +160,7 @@ impl Encode for bool {
 }
 
 impl Decode for bool {
-    /// Any byte but zero is true, as Ceph reads it.
+    /// Decodes any nonzero byte as true, as Ceph does.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(u8::decode(input)? != 0)
     }
@@ -169,7 +169,7 @@ impl Decode for bool {
 impl Encode for [u8] {
     #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
-        // Or the few fields that follow a large one would have all of it moved.
+        // Reserves extra room, or the few fields after a large one would reallocate all of it.
         out.reserve(self.len() + if self.len() > 1024 { 64 } else { 4 });
         length_u32(self.len()).encode(out);
         out.extend_from_slice(self);
@@ -254,7 +254,8 @@ impl<T: Decode> Decode for Vec<T> {
     const SIZE_MIN: usize = 4;
 }
 
-/// Most room that is made for a list on the word of its count: an element may be much larger than its byte form.
+/// The most bytes preallocated for a list from its untrusted count. An element may be much larger than its
+/// encoding.
 const RESERVED_BYTES_MAX: usize = 32 << 10;
 
 impl<T: Encode + Ord> Encode for BTreeSet<T> {
@@ -285,7 +286,7 @@ impl<K: Encode + Ord, V: Encode> Encode for BTreeMap<K, V> {
 impl<K: Decode + Ord, V: Decode> Decode for BTreeMap<K, V> {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let count = input.count(K::SIZE_MIN + V::SIZE_MIN)?;
-        // Most are small and in order: to collect would sort a list of its own first.
+        // Most maps are small and sorted, and `collect` would first build and sort a temporary list.
         let mut map = Self::new();
         for _ in 0..count {
             map.insert(K::decode(input)?, V::decode(input)?);

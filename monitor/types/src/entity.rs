@@ -1,11 +1,11 @@
-//! Names: entity types, `entity_name_t` (a number) and `EntityName` (an id in text).
+//! Entity types and names: `entity_name_t` (a numeric ID) and `EntityName` (a text ID).
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// What kind of process an entity is. The numbers are bits because Ceph also uses them in sets.
+/// The type of an entity. The values are bits, because Ceph also uses them in sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum EntityType {
@@ -27,21 +27,21 @@ pub enum EntityType {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EntityName {
     pub kind: EntityType,
-    /// The id, empty for `mon.`.
+    /// The ID, empty for `mon.`.
     pub id: String,
 }
 
 /// `entity_name_t`: the numbered name that messages carry, such as `mon.0` or `client.4123`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EntityInstanceName {
-    /// The type; raw because peers may send types that only they know.
+    /// The type. It is raw because peers may send types that are unknown here.
     pub kind: u8,
-    /// The rank, osd id or global id; -1 for a new one.
+    /// The rank, OSD ID or global ID, or -1 for a new entity.
     pub number: i64,
 }
 
 impl EntityType {
-    /// The type with this number.
+    /// Returns the type with this wire value.
     #[must_use]
     pub fn from_number(number: u32) -> Option<Self> {
         Some(match number {
@@ -55,7 +55,7 @@ impl EntityType {
         })
     }
 
-    /// The word in names and keyrings.
+    /// Returns the type's name as used in entity names and keyrings.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -70,13 +70,13 @@ impl EntityType {
 }
 
 impl EntityName {
-    /// A name from its parts.
+    /// Creates a name from its parts.
     #[must_use]
     pub fn new(kind: EntityType, id: impl Into<String>) -> Self {
         Self { kind, id: id.into() }
     }
 
-    /// `mon.`, the name that all monitors share.
+    /// Returns `mon.`, the name that all monitors share.
     #[must_use]
     pub fn mon() -> Self {
         Self::new(EntityType::Mon, "")
@@ -95,7 +95,7 @@ impl fmt::Debug for EntityName {
     }
 }
 
-/// Text that is not `type.id` with one of Ceph's types.
+/// The error for text that is not `type.id` with one of Ceph's types.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not an entity name: use TYPE.ID with a type of auth, mon, osd, mds, mgr or client")]
 pub struct BadEntityName(pub String);
@@ -136,7 +136,7 @@ impl fmt::Debug for EntityInstanceName {
 }
 
 impl Encode for EntityType {
-    /// The u32 form of `EntityName` and of service sets.
+    /// Encodes the type as a u32, as in `EntityName` and in service sets.
     fn encode(&self, out: &mut Vec<u8>) {
         (*self as u32).encode(out);
     }

@@ -1,4 +1,4 @@
-//! `FeatureMap`: how many connected peers show which features. Peons send theirs in LEASE_ACK.
+//! `FeatureMap`: the number of connected peers per feature set. Peons send theirs in LEASE_ACK.
 //!
 //! ```text
 //! FeatureMap: ENCODE(1,1){ map<u32 entity type, map<u64 features, u64 count>> }
@@ -24,15 +24,15 @@ impl FeatureMap {
     /// Adds another map's counts.
     pub fn merge(&mut self, other: &Self) {
         for (kind, groups) in &other.0 {
-            let ours = self.0.entry(*kind).or_default();
+            let counts = self.0.entry(*kind).or_default();
             for (features, count) in groups {
-                let sum = ours.entry(*features).or_default();
+                let sum = counts.entry(*features).or_default();
                 *sum = sum.saturating_add(*count);
             }
         }
     }
 
-    /// The counts with types that we know, in the order of their numbers.
+    /// Returns the counts for known entity types, ordered by type value.
     pub fn groups(&self) -> impl Iterator<Item = (EntityType, Features, u64)> {
         self.0.iter().filter_map(|(kind, groups)| Some((EntityType::from_number(*kind)?, groups))).flat_map(
             |(kind, groups)| groups.iter().map(move |(features, count)| (kind, Features(*features), *count)),
@@ -46,13 +46,13 @@ mod tests {
 
     #[test]
     fn counts_add_up() {
-        let (mut ours, mut theirs) = (FeatureMap::default(), FeatureMap::default());
-        ours.add(EntityType::Client, Features(7));
-        theirs.add(EntityType::Client, Features(7));
-        theirs.add(EntityType::Osd, Features(9));
-        ours.merge(&theirs);
-        let groups: Vec<_> = ours.groups().collect();
+        let (mut map, mut other) = (FeatureMap::default(), FeatureMap::default());
+        map.add(EntityType::Client, Features(7));
+        other.add(EntityType::Client, Features(7));
+        other.add(EntityType::Osd, Features(9));
+        map.merge(&other);
+        let groups: Vec<_> = map.groups().collect();
         assert_eq!(groups, [(EntityType::Osd, Features(9), 1), (EntityType::Client, Features(7), 2)]);
-        assert_eq!(FeatureMap::from_bytes(&ours.to_bytes()), Ok(ours));
+        assert_eq!(FeatureMap::from_bytes(&map.to_bytes()), Ok(map));
     }
 }

@@ -1,4 +1,4 @@
-//! Feature bits: those of the wire, which every peer shows, and those of monitors, which the monmap fixes.
+//! Feature bits: the wire features that every peer advertises, and the monitor features that the monmap records.
 
 use std::fmt;
 use std::ops::{BitAnd, BitOr};
@@ -13,7 +13,7 @@ use crate::release::{Release, ReleaseNumber};
 #[serde(transparent)]
 pub struct Features(pub u64);
 
-/// `mon_feature_t`: what monitors of a quorum must be able to do.
+/// `mon_feature_t`: the features that the monitors of a quorum must support.
 ///
 /// ```text
 /// mon_feature_t: ENCODE(1,1){ u64 bits }
@@ -23,15 +23,15 @@ pub struct Features(pub u64);
 pub struct MonFeatures(pub u64);
 
 impl Features {
-    /// What every client must have: CRUSH tunables and the second form of addresses.
+    /// The features required of every client: CRUSH tunables and `MSG_ADDR2`.
     pub const REQUIRED_OF_CLIENTS: Self = Self(0x0c01_0200_0204_0000);
-    /// What a msgr1 client must have: the CRUSH tunables, and the map encodings of Luminous (Linux 4.13), which are the oldest
-    /// that are implemented (bits 9, 11, 13, 21, 29, 39, 43, 56, 57).
+    /// The features required of a msgr1 client: the CRUSH tunables, and the map encodings of Luminous (Linux 4.13),
+    /// which are the oldest that are implemented (bits 9, 11, 13, 21, 29, 39, 43, 56, 57).
     pub const REQUIRED_OF_MSGR1_CLIENTS: Self =
         Self(Self::REQUIRED_OF_CLIENTS.0 & !Self::MSG_ADDR2.0 | 0x0300_0880_2020_2a00);
-    /// What every monitor must have to connect at all: bits 21 and 59.
+    /// The features that a monitor needs in order to connect: bits 21 and 59.
     pub const REQUIRED_OF_MONS: Self = Self(1 << 21 | 1 << 59);
-    /// What a quorum of Pacific monitors requires of a member (bits 2, 14, 16, 20, 21, 28, 39, 57, 61).
+    /// The features that a Pacific quorum requires of a member (bits 2, 14, 16, 20, 21, 28, 39, 57, 61).
     const REQUIRED_PACIFIC: Self = Self(0x2200_0080_1031_4004);
     /// Subscriptions need no renewal and no acknowledgement.
     pub const MON_STATEFUL_SUB: Self = Self(1 << 57 | 1 << 39);
@@ -49,21 +49,22 @@ impl Features {
     pub const OSDMAP_PG_UPMAP: Self = Self(1 << 57 | 1 << 21);
     /// CRUSH rules with multi-step retry.
     pub const CRUSH_MSR: Self = Self(1 << 57 | 1 << 38);
-    /// `pg_upmap_primary`. Ceph calls it `SERVER_REEF`, but 16 shows it, too.
+    /// `pg_upmap_primary`. Ceph calls the bit `SERVER_REEF`, but release 16 advertises it too.
     pub const PG_UPMAP_PRIMARY: Self = Self(INCARNATION_3 | 1 << 31);
-    /// 14.
+    /// Release 14.
     pub const SERVER_NAUTILUS: Self = Self(INCARNATION_3 | 1 << 2);
-    /// 17. The oldest bit that tells a peer of 18 from one of 16: 16 already shows Reef's bit 31.
+    /// Release 17. The oldest bit that distinguishes a peer of 18 from one of 16, because 16 already sets Reef's
+    /// bit 31.
     pub const SERVER_QUINCY: Self = Self(INCARNATION_3 | 1 << 33);
-    /// 18. Quincy lacks this bit, but Pacific still has it with an older meaning.
+    /// Release 18. Quincy lacks this bit, but Pacific still has it with an older meaning.
     pub const SERVER_REEF: Self = Self(INCARNATION_3 | 1 << 31);
-    /// 19.
+    /// Release 19.
     pub const SERVER_SQUID: Self = Self(INCARNATION_3 | 1 << 49);
-    /// 20.
+    /// Release 20.
     pub const SERVER_TENTACLE: Self = Self(INCARNATION_3 | 1 << 50);
 
-    /// All that a release shows. Quincy's set is `CEPH_FEATURES_ALL` of its source; Squid's is Reef's with its
-    /// server bit and `CRUSH_MSR` (38).
+    /// Returns all features that a release advertises. Quincy's set is `CEPH_FEATURES_ALL` of its source. Squid's
+    /// is Reef's plus its server bit and `CRUSH_MSR` (38).
     #[must_use]
     pub fn all(release: Release) -> Self {
         Self(match release {
@@ -75,7 +76,7 @@ impl Features {
         })
     }
 
-    /// What a quorum requires of a member once its monmap has these persistent features.
+    /// Returns the features that a quorum requires of a member once the monmap has these persistent features.
     #[must_use]
     pub fn required_in_quorum(persistent: MonFeatures) -> Self {
         let gates = [
@@ -89,8 +90,9 @@ impl Features {
             .fold(Self::REQUIRED_PACIFIC, |required, (_, bits)| required | bits)
     }
 
-    /// The release that `ceph features` shows for a peer with these, at a monitor of another: the first that had all that
-    /// the bits promise. Older monitors know fewer steps, and 16 shows Reef's bit already.
+    /// Returns the release that `ceph features` on a monitor of release `by` shows for a peer with these features:
+    /// the newest whose client features are all present. Older monitors know fewer releases, and 16 already sets
+    /// Reef's bit.
     #[must_use]
     pub fn release_shown(self, by: Release) -> ReleaseNumber {
         let known = SHOWN.iter().take_while(|(release, _)| match by {
@@ -104,13 +106,13 @@ impl Features {
             .map_or_else(Default::default, |(first, _)| *first)
     }
 
-    /// Whether these are the features of Linux, which lacks bit 0 (`UID`). Every librados has it.
+    /// Returns whether these are a Linux kernel client's features, which lack bit 0 (`UID`). Every librados has it.
     #[must_use]
     pub fn is_kernel(self) -> bool {
         self.0 & 1 == 0
     }
 
-    /// The release of the peer that shows these, as far as the bits tell.
+    /// Returns the release of the peer that advertises these features, if the bits identify one.
     #[must_use]
     pub fn release(self) -> Option<Release> {
         [
@@ -126,7 +128,7 @@ impl Features {
     }
 }
 
-/// What clients of a release had for the first time: CRUSH tunables and formats, mostly (`ceph_release_features`).
+/// The client features that each release introduced, mostly CRUSH tunables and formats (`ceph_release_features`).
 const SHOWN: [(ReleaseNumber, Features); 9] = [
     (ReleaseNumber(1), Features(1 << 18)),
     (ReleaseNumber(4), Features(1 << 25 | 1 << 30)),
@@ -143,27 +145,27 @@ const SHOWN: [(ReleaseNumber, Features); 9] = [
 const INCARNATION_3: u64 = 1 << 57 | 1 << 28;
 
 impl MonFeatures {
-    /// 16.
+    /// Release 16.
     pub const PACIFIC: Self = Self(1 << 6);
     /// Connectivity elections.
     pub const PINGING: Self = Self(1 << 7);
-    /// 17.
+    /// Release 17.
     pub const QUINCY: Self = Self(1 << 8);
-    /// 18.
+    /// Release 18.
     pub const REEF: Self = Self(1 << 9);
-    /// 19.
+    /// Release 19.
     pub const SQUID: Self = Self(1 << 10);
-    /// 20.
+    /// Release 20.
     pub const TENTACLE: Self = Self(1 << 11);
     /// Keys of type 2, and the cipher policy in the monmap.
     pub const CEPHX_AUTH_AES256K: Self = Self(1 << 31);
-    /// NVMe-oF gateways may send differences.
+    /// NVMe-oF gateways may send beacon diffs.
     pub const NVMEOF_BEACON_DIFF: Self = Self(1 << 32);
 
-    /// Those that came with a point release (19.2.6, 20.2.4): earlier monitors of the same release lack them.
+    /// The features added in a point release (19.2.6, 20.2.4). Earlier monitors of the same release lack them.
     pub const OF_POINT_RELEASES: Self = Self(Self::CEPHX_AUTH_AES256K.0 | Self::NVMEOF_BEACON_DIFF.0);
 
-    /// All that the latest point release supports.
+    /// Returns all features that the latest point release of `release` supports.
     #[must_use]
     pub fn all(release: Release) -> Self {
         Self(match release {
@@ -175,7 +177,7 @@ impl MonFeatures {
         })
     }
 
-    /// The bits that are set, lowest first, with their names.
+    /// Returns the names of the set bits, lowest bit first.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         (0..u64::BITS).filter(move |bit| self.0 >> bit & 1 == 1).map(name_of_bit)
     }
@@ -205,19 +207,19 @@ fn name_of_bit(bit: u32) -> &'static str {
 macro_rules! bit_set {
     ($name:ident) => {
         impl $name {
-            /// Whether everything in `other` is in this one.
+            /// Returns whether all bits of `other` are set.
             #[must_use]
             pub fn contains(self, other: Self) -> bool {
                 self.0 & other.0 == other.0
             }
 
-            /// What of this one is not in `other`.
+            /// Returns the bits that are not in `other`.
             #[must_use]
             pub fn without(self, other: Self) -> Self {
                 Self(self.0 & !other.0)
             }
 
-            /// Whether nothing is in it.
+            /// Returns whether no bit is set.
             #[must_use]
             pub fn is_empty(self) -> bool {
                 self.0 == 0
@@ -249,7 +251,7 @@ bit_set!(Features);
 bit_set!(MonFeatures);
 
 impl fmt::Display for Features {
-    /// The bits as powers of two, as logs name missing ones: `2^33+2^50`.
+    /// Formats the bits as powers of two, as logs list missing features: `2^33+2^50`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits: Vec<_> =
             (0..u64::BITS).filter(|bit| self.0 >> bit & 1 == 1).map(|bit| format!("2^{bit}")).collect();
@@ -258,7 +260,7 @@ impl fmt::Display for Features {
 }
 
 impl fmt::Display for MonFeatures {
-    /// `[kraken,luminous]`.
+    /// Formats the names as `[kraken,luminous]`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "[{}]", self.names().collect::<Vec<_>>().join(","))
     }
@@ -277,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn older_releases_lack_what_stock_logs_name() {
+    fn missing_features_match_ceph_mon_logs() {
         let missing = |has, quorum| {
             Features::required_in_quorum(MonFeatures::all(quorum)).without(Features::all(has)).to_string()
         };
@@ -287,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_told_apart_by_their_bits() {
+    fn release_is_identified_by_feature_bits() {
         for release in Release::ALL {
             assert_eq!(Features::all(release).release(), Some(release));
         }
@@ -295,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_name_the_releases_that_stock_monitors_name() {
+    fn shown_release_matches_ceph_mon() {
         for (release, name) in
             Release::ALL.into_iter().zip(["luminous", "luminous", "reef", "squid", "squid"])
         {
@@ -308,9 +310,9 @@ mod tests {
         }
     }
 
-    /// Kernel clients as people's clusters list them.
+    /// The features of kernel clients as real clusters list them.
     #[test]
-    fn kernel_clients_are_shown_as_what_they_can_do() {
+    fn kernel_client_release_follows_features() {
         for (features, name) in [
             (0x0701_0fb8_6aa4_2ada, "jewel"),
             (0x2701_8fb8_6aa4_2ada, "jewel"),

@@ -1,4 +1,4 @@
-//! The map of all file systems, `FSMap`: which there are, and what each metadata server does.
+//! `FSMap`: all file systems, and the role of each MDS.
 //!
 //! ```text
 //! FSMap:      ENCODE(7 | 8 from 20 on, 6){ u32 epoch | u64 next_filesystem_id | i32 legacy_client_fscid | CompatSet
@@ -35,13 +35,13 @@ use crate::id::MapEpoch;
 use crate::tail::Tail;
 use crate::time::UTime;
 
-/// A file system's number, Ceph's `fscid`.
+/// A file system ID, Ceph's `fscid`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, serde::Serialize)]
 #[serde(transparent)]
 pub struct FsId(pub i32);
 
 impl FsId {
-    /// None.
+    /// No file system.
     pub const NONE: Self = Self(-1);
 }
 
@@ -59,49 +59,49 @@ impl std::fmt::Display for FsId {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FsMap {
-    /// Counts the maps, from 1.
+    /// The map's epoch, starting at 1.
     pub epoch: MapEpoch,
-    /// The number that the next file system gets.
+    /// The ID of the next file system to be created.
     pub next_filesystem_id: u64,
-    /// What clients mount that name no file system.
+    /// The file system that clients mount if they name none.
     pub default_fs: FsId,
-    /// What a metadata server of a new file system has to understand.
+    /// The features that an MDS of a new file system must support.
     pub default_compat: CompatSet,
     /// Whether there may be more than one file system.
     pub enable_multiple: bool,
-    /// Whether there ever might.
+    /// Whether multiple file systems were ever enabled.
     pub ever_enabled_multiple: bool,
     /// The file systems.
     pub filesystems: BTreeMap<FsId, Filesystem>,
-    /// Every daemon's file system; [`FsId::NONE`] for those that stand by for any.
+    /// The file system of each daemon, or [`FsId::NONE`] for a standby.
     pub roles: BTreeMap<Gid, FsId>,
-    /// Daemons that stand by.
+    /// The standby daemons.
     pub standbys: BTreeMap<Gid, MdsInfo>,
-    /// The epoch in which each of them changed last.
+    /// The epoch in which each standby last changed.
     pub standby_epochs: BTreeMap<Gid, MapEpoch>,
-    /// When this map was made. From 20 on.
+    /// The creation time of this map. Since release 20.
     pub btime: Option<UTime>,
-    /// What newer releases appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
 /// One file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filesystem {
-    /// What its daemons and clients are told.
+    /// The map that the file system's daemons and clients receive.
     pub mds_map: MdsMap,
-    /// To which clusters its snapshots go.
+    /// The clusters that its snapshots are mirrored to.
     pub mirror: MirrorInfo,
 }
 
 impl FsMap {
-    /// Whether there is neither a file system nor a daemon.
+    /// Returns whether the map has no file system and no daemon.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.filesystems.is_empty() && self.roles.is_empty()
     }
 
-    /// What the map says of a daemon.
+    /// Returns the daemon with this global ID.
     #[must_use]
     pub fn daemon(&self, gid: Gid) -> Option<&MdsInfo> {
         self.standbys.get(&gid).or_else(|| {
@@ -110,19 +110,19 @@ impl FsMap {
         })
     }
 
-    /// All daemons: those of file systems first.
+    /// Returns all daemons: those of file systems first, then the standbys.
     pub fn daemons(&self) -> impl Iterator<Item = &MdsInfo> {
-        let busy = self.filesystems.values().flat_map(|fs| fs.mds_map.daemons.values());
-        busy.chain(self.standbys.values())
+        let assigned = self.filesystems.values().flat_map(|fs| fs.mds_map.daemons.values());
+        assigned.chain(self.standbys.values())
     }
 
-    /// The file system of that name.
+    /// Returns the file system with this name.
     #[must_use]
     pub fn named(&self, name: &str) -> Option<(FsId, &Filesystem)> {
         self.filesystems.iter().find(|(_, fs)| fs.mds_map.fs_name == name).map(|(id, fs)| (*id, fs))
     }
 
-    /// The map as a peer with these features can read it.
+    /// Encodes the map for a peer with these features.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> bytes::Bytes {
         let mut out = Vec::new();
@@ -131,8 +131,8 @@ impl FsMap {
     }
 
     fn write(&self, out: &mut Vec<u8>, form: Form) {
-        let ours = if self.btime.is_some() { VERSION } else { VERSION - 1 };
-        envelope(out, self.tail.version(ours), 6, |out| {
+        let known = if self.btime.is_some() { VERSION } else { VERSION - 1 };
+        envelope(out, self.tail.version(known), 6, |out| {
             self.epoch.encode(out);
             self.next_filesystem_id.encode(out);
             self.default_fs.encode(out);
@@ -167,7 +167,7 @@ impl Encode for FsMap {
 }
 
 impl Decode for FsMap {
-    /// Takes v7 and newer, which is what 16 and its successors write.
+    /// Accepts v7 and newer, which release 16 and later write.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("FSMap", VERSION, |version, input| {
             if version < 7 {
@@ -198,7 +198,7 @@ impl Decode for FsMap {
     const SIZE_MIN: usize = 60;
 }
 
-/// A file system with its number, as the list has it.
+/// An entry of the encoded list: a file system with its ID.
 struct Entry(FsId, Filesystem);
 
 impl Decode for Entry {

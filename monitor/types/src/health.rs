@@ -15,29 +15,28 @@ use std::fmt;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::time::UTime;
 
-/// How bad it is; worst first, as Ceph numbers them.
+/// The severity of a health check, numbered as in Ceph: worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Severity {
-    /// Something is broken.
+    /// `HEALTH_ERR`.
     Error = 0,
-    /// Something needs a look.
+    /// `HEALTH_WARN`.
     Warning = 1,
-    /// All is well.
+    /// `HEALTH_OK`.
     Ok = 2,
 }
 
-/// One check that fails.
+/// A failing health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthCheck {
-    /// How bad.
     pub severity: Severity,
     /// One line. In a quorum member's own checks it may hold placeholders (`%plurals%`, `%isorare%`,
     /// `%names%`, `%hasorhave%`) that are filled in when the checks of all members are merged.
     pub summary: String,
-    /// One line per thing concerned.
+    /// One line per affected item.
     pub detail: Vec<String>,
-    /// How many things are concerned.
+    /// The number of affected items.
     pub count: i64,
 }
 
@@ -50,18 +49,18 @@ pub struct HealthCheckMap(pub BTreeMap<String, HealthCheck>);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct QuorumChecks(pub BTreeMap<i32, HealthCheckMap>);
 
-/// A check that nobody wants to hear of.
+/// A muted health check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct HealthMute {
     pub code: String,
-    /// Until when; all zero for ever.
+    /// The expiry time, or zero for a mute that never expires.
     pub ttl: UTime,
-    /// Stays when the check passes or worsens.
+    /// Whether the mute stays when the check clears or worsens.
     pub sticky: bool,
-    /// The check's summary at the time.
+    /// The check's summary when it was muted.
     pub summary: String,
-    /// The check's count at the time.
+    /// The check's count when it was muted.
     pub count: i64,
 }
 
@@ -70,7 +69,7 @@ pub struct HealthMute {
 pub struct HealthMutes(pub BTreeMap<String, HealthMute>);
 
 impl Severity {
-    /// The word in `ceph health`.
+    /// Returns the name that `ceph health` prints.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -80,7 +79,7 @@ impl Severity {
         }
     }
 
-    /// The worse of the two.
+    /// Returns the worse of the two severities.
     #[must_use]
     pub fn worst(self, other: Self) -> Self {
         self.min(other)
@@ -94,29 +93,30 @@ impl fmt::Display for Severity {
 }
 
 impl HealthCheckMap {
-    /// Adds a check with a count of 1 and gives it for its details to be filled in.
+    /// Adds a check with a count of 1, and returns it so that the caller can add details.
     pub fn add(&mut self, code: &str, severity: Severity, summary: impl Into<String>) -> &mut HealthCheck {
         let check = HealthCheck { severity, summary: summary.into(), detail: Vec::new(), count: 1 };
         self.0.entry(code.into()).insert_entry(check).into_mut()
     }
 
-    /// The worst severity in it.
+    /// Returns the worst severity of all checks.
     #[must_use]
     pub fn status(&self) -> Severity {
         self.0.values().fold(Severity::Ok, |status, check| status.worst(check.severity))
     }
 
-    /// Adds another map's checks: details and counts of the same code add up, the worse severity stays.
+    /// Merges another map's checks. For the same code, details and counts accumulate and the worse severity is
+    /// kept.
     pub fn merge(&mut self, other: &Self) {
         for (code, check) in &other.0 {
             match self.0.get_mut(code) {
                 None => {
                     self.0.insert(code.clone(), check.clone());
                 }
-                Some(ours) => {
-                    ours.detail.extend_from_slice(&check.detail);
-                    ours.count = ours.count.saturating_add(check.count);
-                    ours.severity = ours.severity.worst(check.severity);
+                Some(existing) => {
+                    existing.detail.extend_from_slice(&check.detail);
+                    existing.count = existing.count.saturating_add(check.count);
+                    existing.severity = existing.severity.worst(check.severity);
                 }
             }
         }
@@ -171,15 +171,15 @@ mod tests {
 
     #[test]
     fn merging_adds_up_and_keeps_the_worst() {
-        let mut ours = HealthCheckMap::default();
-        ours.add("MON_DISK_LOW", Severity::Warning, "low").detail.push("mon.a".into());
-        let mut theirs = HealthCheckMap::default();
-        theirs.add("MON_DISK_LOW", Severity::Error, "low").detail.push("mon.b".into());
-        theirs.add("MON_DOWN", Severity::Warning, "down");
-        assert_eq!(ours.status(), Severity::Warning);
-        ours.merge(&theirs);
-        assert_eq!(ours.status(), Severity::Error);
-        assert_eq!((ours.0["MON_DISK_LOW"].count, ours.0["MON_DISK_LOW"].detail.len()), (2, 2));
+        let mut checks = HealthCheckMap::default();
+        checks.add("MON_DISK_LOW", Severity::Warning, "low").detail.push("mon.a".into());
+        let mut other = HealthCheckMap::default();
+        other.add("MON_DISK_LOW", Severity::Error, "low").detail.push("mon.b".into());
+        other.add("MON_DOWN", Severity::Warning, "down");
+        assert_eq!(checks.status(), Severity::Warning);
+        checks.merge(&other);
+        assert_eq!(checks.status(), Severity::Error);
+        assert_eq!((checks.0["MON_DISK_LOW"].count, checks.0["MON_DISK_LOW"].detail.len()), (2, 2));
         assert_eq!(HealthCheckMap::default().status(), Severity::Ok);
     }
 }

@@ -1,4 +1,4 @@
-//! The numbers and names a monitor lives by, each a type of its own so that they cannot be mixed up.
+//! Newtypes for IDs, epochs and versions, so that they cannot be mixed up.
 
 use std::fmt;
 
@@ -22,11 +22,11 @@ macro_rules! number {
 }
 
 number! {
-    /// A monitor's place in the monmap, from 0. On the wire it is a u32 in sets and an i32 elsewhere.
+    /// A monitor's rank in the monmap, starting at 0. On the wire it is a u32 in sets and an i32 elsewhere.
     Rank(u32)
 }
 number! {
-    /// An election epoch: odd while an election runs, even while a quorum stands.
+    /// An election epoch: odd during an election, even while there is a quorum.
     Epoch(u32)
 }
 number! {
@@ -42,18 +42,18 @@ number! {
     Pn(u64)
 }
 number! {
-    /// A client's cluster-wide id, handed out once and never again; 0 means none.
+    /// A client's cluster-wide ID, which is never reused. 0 means unassigned.
     GlobalId(u64)
 }
 
 impl Epoch {
-    /// Whether an election is running in this epoch.
+    /// Returns whether an election is running in this epoch.
     #[must_use]
     pub fn is_electing(self) -> bool {
         self.0 % 2 == 1
     }
 
-    /// The following epoch.
+    /// Returns the next epoch.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
@@ -61,7 +61,7 @@ impl Epoch {
 }
 
 impl MapEpoch {
-    /// The following epoch.
+    /// Returns the next epoch.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -69,13 +69,13 @@ impl MapEpoch {
 }
 
 impl Version {
-    /// The following version.
+    /// Returns the next version.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The version before, 0 stays 0.
+    /// Returns the previous version, saturating at 0.
     #[must_use]
     pub fn previous(self) -> Self {
         Self(self.0.saturating_sub(1))

@@ -18,16 +18,16 @@ use crate::encode::{Decode, DecodeError, Encode, Reader, envelope, prefixed};
 use crate::entity::{EntityName, EntityType};
 use crate::release::Release;
 
-/// Entities by name. Copies share what they have in common, so that a change of one among ten thousand costs little.
+/// Entities by name. Clones share structure, so changing one entity among ten thousand is cheap.
 pub type Entities = RedBlackTreeMapSync<EntityName, EntityAuth>;
 
-/// All that the cephx server knows.
+/// The state of the cephx key server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct KeyServerData {
     /// The auth service's version.
     pub version: u64,
-    /// Counts changes of the rotating keys.
+    /// The version of the rotating keys.
     pub rotating_version: u64,
     /// Keys and capabilities.
     pub secrets: Entities,
@@ -36,7 +36,7 @@ pub struct KeyServerData {
 }
 
 impl KeyServerData {
-    /// Takes the form that a release writes.
+    /// Converts all entities to the encoding of `release`.
     pub fn shape_for(&mut self, release: Release) {
         let shaped = self.secrets.iter().map(|(name, auth)| {
             let mut auth = auth.clone();
@@ -46,7 +46,7 @@ impl KeyServerData {
         self.secrets = shaped.collect();
     }
 
-    /// Does what a change says.
+    /// Applies a change.
     pub fn apply(&mut self, change: &KeyServerChange) {
         match change {
             KeyServerChange::Nothing { .. } => {}
@@ -68,7 +68,7 @@ impl KeyServerData {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct AuthFull {
-    /// Global ids up to this one may have been handed out.
+    /// The highest global ID that may have been issued.
     pub max_global_id: u64,
     pub keys: KeyServerData,
 }
@@ -80,7 +80,7 @@ pub struct AuthIncremental(pub Vec<AuthChange>);
 /// One change of the auth service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthChange {
-    /// Ids up to this one may be handed out.
+    /// Global IDs up to this one may be issued.
     MaxGlobalId(u64),
     Keys(KeyServerChange),
 }
@@ -89,24 +89,24 @@ pub enum AuthChange {
 pub enum KeyServerChange {
     /// No change.
     Nothing {
-        /// Without meaning.
+        /// Unused.
         name: EntityName,
-        /// Without meaning.
+        /// Unused.
         auth: EntityAuth,
     },
-    /// An entity is new or changes.
+    /// Adds or replaces an entity.
     Add {
         name: EntityName,
-        /// All of it, as it is from then on.
+        /// The entity's complete new state.
         auth: EntityAuth,
     },
-    /// An entity goes.
+    /// Removes an entity.
     Remove {
         name: EntityName,
-        /// Without meaning; an empty one is written.
+        /// Unused. An empty value is written.
         auth: EntityAuth,
     },
-    /// All rotating keys are replaced.
+    /// Replaces all rotating keys.
     SetRotating(Rotating),
 }
 
@@ -116,7 +116,7 @@ pub enum KeyServerChange {
 pub struct Rotating {
     /// The new [`KeyServerData::rotating_version`].
     pub version: u64,
-    /// By service.
+    /// The rotating keys by service.
     pub secrets: BTreeMap<EntityType, RotatingSecrets>,
 }
 

@@ -6,8 +6,8 @@
 //!         caps mon = "allow *"
 //! ```
 //!
-//! `#` and `;` start comments. Underscores and spaces in option names are the same. Tools of 16 and 18
-//! refuse a whole file when any key in it is of type 2, so a file for them must hold none
+//! `#` and `;` start comments. Underscores and spaces in option names are equivalent. The tools of releases 16 and
+//! 18 reject a whole file if any key in it is of type 2, so a file for them must have no such key
 //! ([`Keyring::has_aes256k`]).
 
 use std::collections::BTreeMap;
@@ -26,23 +26,23 @@ pub struct Keyring {
     pub entities: BTreeMap<EntityName, EntityAuth>,
 }
 
-/// Text that is not a keyring.
+/// The error for an invalid keyring.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("keyring line {line}: {why}")]
 pub struct BadKeyring {
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What is wrong there.
+    /// The error in that line.
     pub why: BadLine,
 }
 
-/// What is wrong with a line. Values are not shown: they may be secrets.
+/// An error in a keyring line. Values are not shown, because they may be secrets.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadLine {
-    /// A header without its bracket or with something behind it.
+    /// A header without a closing bracket, or with trailing text.
     #[error("a section header must be [TYPE.ID]")]
     Header,
-    /// A header that names no entity.
+    /// A header with an invalid entity name.
     #[error("'{0}' is not an entity name: use TYPE.ID with a type of auth, mon, osd, mds, mgr or client")]
     Name(String),
     /// Neither header nor `name = value`.
@@ -54,16 +54,16 @@ pub enum BadLine {
     /// An option that keyrings do not have.
     #[error("unknown option '{0}': use key or caps SERVICE")]
     UnknownOption(String),
-    /// Quotes that are not closed, or something behind them.
+    /// An unclosed quote, or text after the closing quote.
     #[error("the quoted value does not end at the end of the line")]
     Quotes,
-    /// A value that is no key.
+    /// An invalid key.
     #[error(transparent)]
     Key(#[from] BadKey),
 }
 
 impl Keyring {
-    /// A keyring of one entity.
+    /// Creates a keyring with one entity.
     #[must_use]
     pub fn of(name: EntityName, auth: EntityAuth) -> Self {
         Self { entities: BTreeMap::from([(name, auth)]) }
@@ -74,13 +74,13 @@ impl Keyring {
         self.entities.get(name).map(|auth| &auth.key)
     }
 
-    /// Whether a key in it is of a type that tools of 16 and 18 stumble over.
+    /// Returns whether any key is of type aes256k, which the tools of releases 16 and 18 reject.
     #[must_use]
     pub fn has_aes256k(&self) -> bool {
         self.entities.values().any(|auth| auth.key.kind() == CryptoKind::Aes256k)
     }
 
-    /// The text form.
+    /// Returns the keyring as text.
     #[must_use]
     pub fn to_text(&self) -> Zeroizing<String> {
         let mut text = Zeroizing::new(String::new());
@@ -91,7 +91,7 @@ impl Keyring {
     }
 }
 
-/// Writing to a string cannot fail.
+/// Appends an entity's section. Writing to a string cannot fail.
 fn push_entity(text: &mut String, name: &EntityName, auth: &EntityAuth) {
     let _ = writeln!(text, "[{name}]");
     let _ = writeln!(text, "\tkey = {}", auth.key.to_base64().as_str());
@@ -137,7 +137,7 @@ fn parse_header(line: &str) -> Result<EntityName, BadLine> {
     name.trim().parse().map_err(|_| BadLine::Name(name.trim().into()))
 }
 
-/// Gives the name with single spaces and the value without quotes.
+/// Returns the name with single spaces and the value without quotes.
 fn parse_option(line: &str) -> Result<(String, Zeroizing<String>), BadLine> {
     let (name, value) = line.split_once('=').ok_or(BadLine::NoOption)?;
     let name = name.split([' ', '\t', '_']).filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
@@ -170,7 +170,7 @@ fn set_option(auth: &mut EntityAuth, name: &str, value: &str) -> Result<(), BadL
     match name {
         "key" => auth.key = value.parse()?,
         "pending key" => auth.pending_key = Some(value.parse()?),
-        // Long without meaning, still found in old files.
+        // Obsolete, but still found in old files.
         "auid" => {}
         _ => match name.strip_prefix("caps ") {
             Some(service) => auth.set_caps(service, value),
@@ -192,7 +192,7 @@ mod tests {
         \tcaps mon = \"allow command \\\"a b\\\" with x=y\"\n\tcaps osd = \"allow *\"\n";
 
     #[test]
-    fn stock_text_reads_and_writes_back() {
+    fn ceph_keyring_round_trips() {
         let keyring: Keyring = STOCK.parse().unwrap();
         let auth = &keyring.entities[&"client.x".parse().unwrap()];
         assert_eq!(auth.caps_for(EntityType::Mon).as_deref(), Some("allow command \"a b\" with x=y"));
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn spellings() {
+    fn comments_and_name_variants_are_accepted() {
         let text = "# top\n[ client.x ] ; why\nkey=AQDvbANrTreaMBAAKmzhlJwjHKNa8vag55SmeA==  # mine\n\
             caps_mon = allow r ; no more\n  auid = 18446744073709551615\n; end\n[mon.]\n";
         let keyring: Keyring = text.parse().unwrap();
@@ -243,7 +243,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_gives_back_what_it_was_made_from(
+        fn text_round_trips(
             entries in prop::collection::btree_map("[a-z.-]{0,8}", (any::<[u8; 16]>(), "[ -~]{0,20}"), 0..4),
         ) {
             let mut keyring = Keyring::default();
@@ -257,7 +257,7 @@ mod tests {
         }
 
         #[test]
-        fn any_text_gives_a_keyring_or_an_error(text in "[\\[\\]a-z =\"\\\\#;.\n]{0,80}") {
+        fn arbitrary_text_does_not_panic(text in "[\\[\\]a-z =\"\\\\#;.\n]{0,80}") {
             let _ = text.parse::<Keyring>();
         }
     }

@@ -1,11 +1,11 @@
-//! The store as the core sees it: keys, `MonitorDBStore::Transaction` and a read-only view.
+//! The core's interface to the store: keys, `MonitorDBStore::Transaction` and a read-only view.
 //!
 //! ```text
 //! Transaction: ENCODE(2,1){ list<Op> | u64 bytes | u64 keys }
 //! Op:          ENCODE(2,1){ u8 type | string prefix | string key | bl value | string endkey }
 //! ```
 //!
-//! A Paxos value is such a transaction in bytes, so its encoding must be exactly Ceph's.
+//! A Paxos value is an encoded transaction, so the encoding must match Ceph's exactly.
 
 use bytes::Bytes;
 
@@ -22,42 +22,42 @@ pub use compact_str::format_compact as format_key;
 pub enum Op {
     /// Sets a key.
     Put {
-        /// The prefix (a service's name, mostly).
+        /// The prefix, usually a service's name.
         prefix: Key,
         /// The key inside the prefix.
         key: Key,
-        /// What it holds from then on.
+        /// The new value.
         value: Bytes,
     },
     /// Removes a key; removing an absent one is not an error.
     Erase { prefix: Key, key: Key },
-    /// Asks the store to compact a prefix, or a range of it; a hint without meaning for the content.
+    /// Asks the store to compact a prefix, or a range of it. This is a hint and does not change the content.
     Compact {
         prefix: Key,
-        /// First and last key, none for the whole prefix.
+        /// The first and last key, or `None` for the whole prefix.
         range: Option<(Key, Key)>,
     },
     /// Removes all keys in `start..end`.
     EraseRange {
         prefix: Key,
-        /// First key to go.
+        /// The first key to remove.
         start: Key,
-        /// First key to stay.
+        /// The end of the range, exclusive.
         end: Key,
     },
 }
 
-/// Changes that reach the store together or not at all, applied in order.
+/// A list of changes that are applied atomically and in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transaction {
     ops: Vec<Op>,
-    /// Ceph's accounting of the encoded size and of the keys touched; kept as read, because a value that
-    /// was accepted must be stored and passed on byte for byte.
+    /// Ceph's counters of the encoded size and of the keys touched. They are kept as decoded, because an accepted
+    /// value must be stored and forwarded byte for byte.
     bytes: u64,
     keys: u64,
 }
 
-/// What an empty transaction takes in bytes: envelope, op count, the two counters.
+/// The encoded size of an empty transaction in bytes: envelope, op count and the two counters.
 const EMPTY_BYTES: u64 = 6 + 4 + 8 + 8;
 
 impl Default for Transaction {
@@ -67,35 +67,36 @@ impl Default for Transaction {
 }
 
 impl Transaction {
-    /// An empty one.
+    /// Creates an empty transaction.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// As [`Decode::from_bytes`], but its values are parts of `bytes`, and keep all of them in memory.
+    /// Decodes like [`Decode::from_bytes`], but without copying: the values are slices of `bytes` and keep all of
+    /// it in memory.
     ///
     /// # Errors
-    /// If the bytes are no transaction.
+    /// Fails if `bytes` is not a valid transaction.
     pub fn within(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let transaction = Self::read(&mut input, |value| bytes.slice_ref(value))?;
         input.end().map(|()| transaction)
     }
 
-    /// Whether nothing is in it.
+    /// Returns whether the transaction has no ops.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ops.is_empty()
     }
 
-    /// The changes, in order.
+    /// Returns the ops in order.
     #[must_use]
     pub fn ops(&self) -> &[Op] {
         &self.ops
     }
 
-    /// The size in bytes that is accounted for it; equals the encoded size unless it was appended to.
+    /// Returns the accounted size in bytes. It equals the encoded size unless another transaction was appended.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.bytes
@@ -147,25 +148,25 @@ impl Transaction {
     }
 }
 
-/// A read-only view of the store. It shows writes once they were reported as persisted, and may show
-/// them a little earlier: the core never concludes from the view that its own write is done.
+/// A read-only view of the store. Writes are visible once they are reported as persisted, and may be visible
+/// slightly earlier. The core therefore never infers from the view that its own write is complete.
 pub trait KvRead {
-    /// The value of a key.
+    /// Returns the value of a key.
     ///
     /// # Errors
-    /// [`StoreError`] when the store cannot tell; the process must then stop rather than guess.
+    /// Returns [`StoreError`] if the read fails. The process must then stop rather than guess.
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// Up to `limit` keys of a prefix with their values, in key order, from `start` on (inclusive).
+    /// Returns up to `limit` keys of a prefix with their values, in key order, starting at `start` (inclusive).
     ///
     /// # Errors
-    /// As [`KvRead::read`].
+    /// See [`KvRead::read`].
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError>;
 
-    /// A counter; absent reads as `None`.
+    /// Reads a counter. Returns `None` if the key is absent.
     ///
     /// # Errors
-    /// As [`KvRead::read`], and when the value is not eight bytes.
+    /// Fails like [`KvRead::read`], and if the value is not eight bytes.
     fn read_u64(&self, prefix: &str, key: &str) -> Result<Option<u64>, StoreError> {
         let Some(bytes) = self.read(prefix, key)? else { return Ok(None) };
         match <[u8; 8]>::try_from(bytes.as_ref()) {
@@ -177,27 +178,27 @@ pub trait KvRead {
         }
     }
 
-    /// A counter that starts at 0.
+    /// Reads a counter as a version. An absent key reads as 0.
     ///
     /// # Errors
-    /// As [`KvRead::read_u64`].
+    /// See [`KvRead::read_u64`].
     fn read_version(&self, prefix: &str, key: &str) -> Result<Version, StoreError> {
         Ok(Version(self.read_u64(prefix, key)?.unwrap_or(0)))
     }
 }
 
-/// Why the store has no answer.
+/// A store error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// Content that contradicts itself or does not decode.
+    /// The content is inconsistent or does not decode.
     #[error(
         "store is damaged at {what}: {why}; move the data directory away, make a new one with mkfs, and let the \
          monitor sync from its peers, one monitor at a time"
     )]
     Damaged {
-        /// The key, or the file.
+        /// The damaged key or file.
         what: String,
-        /// What is wrong with it.
+        /// A description of the damage.
         why: String,
     },
     /// The backend failed.
@@ -209,7 +210,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// A stored value that does not decode.
+    /// Creates the error for a stored value that does not decode.
     #[must_use]
     pub fn undecodable(prefix: &str, key: &str, error: &DecodeError) -> Self {
         Self::Damaged { what: format!("{prefix}/{key}"), why: error.to_string() }
@@ -266,7 +267,7 @@ impl Encode for Op {
 }
 
 impl Op {
-    /// Neighbours mostly have the same prefix, which then is known to be text.
+    /// Decodes an op. Adjacent ops usually share a prefix, so one that equals `before` needs no UTF-8 check.
     fn read(
         input: &mut Reader<'_>,
         before: &str,
@@ -311,7 +312,7 @@ impl Decode for Transaction {
 impl Transaction {
     fn read(input: &mut Reader<'_>, keep: impl Fn(&[u8]) -> Bytes) -> Result<Self, DecodeError> {
         input.envelope("transaction", 2, |version, input| {
-            // Room for all at once: that is at most four times the input.
+            // Preallocating all ops takes at most four times the size of the input.
             let count = input.count(Op::FIXED_BYTES)?;
             let mut ops = Vec::with_capacity(count);
             for _ in 0..count {

@@ -1,4 +1,4 @@
-//! The value of `kv/N`: what a version changed among the config keys.
+//! The value of `kv/N`: the config keys that one version changed.
 //!
 //! ```text
 //! map<string key, optional<bl>>     none: the key was removed
@@ -10,18 +10,20 @@ use bytes::Bytes;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// Changed keys and what they hold since; `None` for removed ones.
+/// The changed keys with their new values, or `None` for removed keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct KvDelta(pub BTreeMap<String, Option<Bytes>>);
 
-/// A [`KvDelta`] as the store has it, known to be well formed. Every commit is shown to several readers, and most want
-/// few of its keys or none.
+/// A validated [`KvDelta`] in its stored encoding. Every commit is passed to several readers, and most need few or
+/// none of its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredKvDelta(Bytes);
 
 impl StoredKvDelta {
+    /// Validates an encoded delta.
+    ///
     /// # Errors
-    /// As [`KvDelta::from_bytes`].
+    /// See [`KvDelta::from_bytes`].
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(&bytes);
         for _ in 0..u32::decode(&mut input)? {
@@ -33,12 +35,12 @@ impl StoredKvDelta {
         input.end().map(|()| Self(bytes))
     }
 
-    /// The keys with what they hold since.
+    /// Returns the changed keys with their new values.
     pub fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
         self.under("")
     }
 
-    /// Those that begin with a text.
+    /// Returns the changes whose key starts with `prefix`.
     pub fn under(&self, prefix: &str) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
         let mut input = Reader::new(&self.0[size_of::<u32>()..]);
         let changes = std::iter::from_fn(move || change(&mut input).ok());
@@ -68,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_stored_form_has_the_same_changes_and_no_part_of_it_passes() {
+    fn stored_delta_matches_decoded_and_rejects_truncation() {
         let delta = KvDelta(
             [("a".into(), Some("1".into())), ("b".into(), None), ("c".into(), Some("".into()))].into(),
         );

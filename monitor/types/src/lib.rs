@@ -1,9 +1,9 @@
 //! Ceph's values and their encoding, without behaviour.
 //!
-//! Everything a monitor stores or sends is a type here that decodes from Ceph's bytes and encodes to
-//! them again. Nothing here decides, computes over time, or touches the outside.
+//! Everything that a monitor stores or sends has a type here that decodes from and encodes to Ceph's format. The
+//! crate makes no decisions, has no timers and does no I/O.
 
-// The derive macros name this crate by its outside name.
+// The derive macros refer to this crate by its external name.
 extern crate self as mon_types;
 
 pub mod addr;

@@ -29,50 +29,50 @@ use crate::time::UTime;
 /// One line of the cluster log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its author, by name.
+    /// The author's entity name.
     pub name: EntityName,
-    /// Its author, by number.
+    /// The author's numeric name.
     pub rank: EntityInstanceName,
     pub addrs: AddrVec,
     pub stamp: UTime,
-    /// The writer's own count of its entries.
+    /// The author's sequence number for the entry.
     pub seq: u64,
-    /// How grave.
+    /// The severity.
     pub priority: Priority,
     pub message: String,
-    /// Where to: `cluster`, `audit`, or a name of the writer's choice.
+    /// The log channel: `cluster`, `audit`, or a name that the author chooses.
     pub channel: String,
-    /// What a newer release has appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
-/// `clog_type`: a number as peers send it.
+/// `clog_type`: the severity of an entry, as peers send it.
 #[derive(
     Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct Priority(pub u16);
 
-/// What tells entries apart: the log service drops one whose key it has just seen.
+/// The identity of an entry. The log service drops an entry whose key it has seen recently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct LogEntryKey {
-    /// Its author.
+    /// The author's numeric name.
     pub rank: EntityInstanceName,
     pub stamp: UTime,
-    /// The writer's count.
+    /// The author's sequence number for the entry.
     pub seq: u64,
 }
 
 /// The value of `logm/N`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogIncremental {
-    /// As 16 writes it.
+    /// The encoding of release 16.
     Embedded(Vec<LogEntry>),
-    /// As 17 and newer write it, where each entry also has a key of its own.
+    /// The encoding of release 17 and later, where each entry also has its own store key.
     Keyed {
-        /// The entries; each takes the next number of its channel.
+        /// The entries. Each gets the next sequence number of its channel.
         entries: Vec<LogEntry>,
-        /// By channel, the first number that is kept from this version on.
+        /// The first sequence number that is kept from this version on, by channel.
         pruned_to: BTreeMap<String, u64>,
     },
 }
@@ -82,28 +82,28 @@ pub enum LogIncremental {
 pub struct LogSummary {
     /// The log service's version.
     pub version: u64,
-    /// How many entries there ever were; 0 once entries have keys of their own.
+    /// The total number of entries ever logged, or 0 once entries have their own keys.
     pub seq: u64,
-    /// The last entries of each channel with their number; empty once entries have keys of their own.
+    /// The last entries of each channel with their sequence numbers. Empty once entries have their own keys.
     pub tails: BTreeMap<String, Vec<(u64, LogEntry)>>,
-    /// The counters of 17 and newer; none in the shape of 16.
+    /// The counters of release 17 and later, or `None` in the encoding of 16.
     pub counters: Option<LogCounters>,
-    /// What a newer release has appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
-/// Which entries have keys of their own.
+/// The ranges of entries that are stored under their own keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogCounters {
-    /// By channel, the first number that is kept and the next that will be used.
+    /// The first sequence number that is kept and the next one to be used, by channel.
     pub channels: BTreeMap<String, (u64, u64)>,
     /// The keys of the newest entries, oldest first.
     pub recent: Vec<LogEntryKey>,
 }
 
-/// The channel of events.
+/// The channel for cluster events.
 pub const CHANNEL_CLUSTER: &str = "cluster";
-/// The channel of commands.
+/// The channel for commands.
 pub const CHANNEL_AUDIT: &str = "audit";
 
 impl LogEntry {
@@ -114,7 +114,7 @@ impl LogEntry {
 }
 
 impl LogIncremental {
-    /// The entries, oldest first.
+    /// Returns the entries, oldest first.
     #[must_use]
     pub fn entries(&self) -> &[LogEntry] {
         match self {
@@ -124,7 +124,7 @@ impl LogIncremental {
 }
 
 impl LogCounters {
-    /// The key below prefix `logm` that an entry with this number has.
+    /// Returns the key under the prefix `logm` of the entry with this sequence number.
     #[must_use]
     pub fn entry_key(channel: &str, number: u64) -> Key {
         format_key!("{channel}/{number:08x}")
@@ -132,17 +132,17 @@ impl LogCounters {
 }
 
 impl Priority {
-    /// Details.
+    /// The `debug` level.
     pub const DEBUG: Self = Self(0);
-    /// What everybody may see.
+    /// The `info` level.
     pub const INFO: Self = Self(1);
     pub const SECURITY: Self = Self(2);
-    /// Something to look at.
+    /// The `warn` level.
     pub const WARN: Self = Self(3);
-    /// Something broken.
+    /// The `error` level.
     pub const ERROR: Self = Self(4);
 
-    /// The letters in log lines and JSON.
+    /// Returns the tag used in log lines and JSON, such as `[INF]`.
     #[must_use]
     pub fn tag(self) -> &'static str {
         match self {
@@ -155,7 +155,7 @@ impl Priority {
         }
     }
 
-    /// Reads the word in a `log last` argument or in the name of a `log-...` subscription.
+    /// Parses the level in a `log last` argument or in the name of a `log-...` subscription.
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Some(match word {
@@ -199,7 +199,7 @@ impl Encode for LogEntry {
     }
 }
 
-/// Takes v5 and newer, which every release since Nautilus writes.
+/// Accepts v5 and newer, which every release since Nautilus writes.
 fn check_version(version: u8) -> Result<(), DecodeError> {
     if version < ENTRY_VERSION {
         return Err(DecodeError::Invalid { what: "LogEntry version", value: version.into() });
@@ -276,7 +276,7 @@ impl Encode for LogSummary {
 }
 
 impl Decode for LogSummary {
-    /// Takes v3 and newer.
+    /// Accepts v3 and newer.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("LogSummary", SUMMARY_VERSION, |version, input| {
             if version < 3 {

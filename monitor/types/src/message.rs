@@ -1,12 +1,12 @@
-//! Messages: what a monitor says and hears, apart from how it travels.
+//! The messages that a monitor sends and receives, independent of the transport.
 //!
-//! [`RawMessage`] is a message as the messenger carries it, its segments opaque. [`Envelope`] is one
-//! understood: a transaction id and a [`Message`]. [`Envelope::decode`] and [`Envelope::to_raw`] go between.
-//! Types that a monitor passes on or does not know stay [`Message::Unknown`] and keep their bytes.
+//! [`RawMessage`] is a message as the messenger carries it, with opaque segments. [`Envelope`] is a decoded one: a
+//! transaction ID and a [`Message`]. [`Envelope::decode`] and [`Envelope::to_raw`] convert between them. Types that
+//! a monitor only forwards or does not know stay [`Message::Unknown`] and keep their bytes.
 //!
-//! Numbers and versions are those of Ceph 16 to 20, which agree on them. What comes from an older peer (Linux, librados
-//! from 14 on) is read as its version says ([`Payload::decode_version`]); bytes after the fields that we know (of a newer
-//! peer) are skipped.
+//! Type numbers and versions are those of Ceph 16 to 20, which agree on them. A message from an older peer (Linux,
+//! librados 14 and later) is decoded according to its version ([`Payload::decode_version`]). Unknown trailing
+//! fields from a newer peer are skipped.
 
 pub mod auth;
 pub mod command;
@@ -96,7 +96,7 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 /// A message as msgr2 frames carry it. Sequence numbers and acknowledgements belong to the session.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RawMessage {
-    /// The sender's id for matching replies; 0 when nobody waits for one.
+    /// The sender's ID for matching replies, or 0 if no reply is expected.
     pub tid: u64,
     /// The message type number (`CEPH_MSG_*`, `MSG_MON_*`).
     pub kind: u16,
@@ -104,73 +104,73 @@ pub struct RawMessage {
     pub priority: u16,
     /// Version of the payload's encoding.
     pub version: u16,
-    /// Oldest version whose reader understands it.
+    /// The oldest decoder version that can read the payload.
     pub compat: u16,
     /// First payload segment.
     pub front: Bytes,
-    /// Second, rarely used.
+    /// Second payload segment, rarely used.
     pub middle: Bytes,
-    /// Third: bulk data such as a command's input or output.
+    /// Third payload segment: bulk data such as a command's input or output.
     pub data: Bytes,
 }
 
 impl RawMessage {
-    /// Payload bytes of all three segments.
+    /// Returns the total length of the three segments in bytes.
     #[must_use]
     pub fn payload_len(&self) -> usize {
         self.front.len() + self.middle.len() + self.data.len()
     }
 }
 
-/// A message with the number by which its answer is matched.
+/// A decoded message with its transaction ID.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Envelope {
-    /// The sender's id for matching replies; 0 when nobody waits for one.
+    /// The sender's ID for matching replies, or 0 if no reply is expected.
     pub tid: u64,
-    /// What it says.
+    /// The decoded message.
     pub message: Message,
 }
 
-/// How a message type travels. The front segment is the type's encoding.
+/// The wire format of a message type. The front segment is the type's encoding.
 pub trait Payload: Encode + Decode {
     /// The type number.
     const KIND: u16;
     /// Version of the encoding.
     const VERSION: u16 = 1;
-    /// Oldest version whose reader understands it.
+    /// The oldest decoder version that can read the encoding.
     const COMPAT: u16 = 1;
 
-    /// Reads the front segment as a sender wrote it whose message is of this version: what later versions brought is not
-    /// there. Linux gives most of its messages version 0.
+    /// Decodes the front segment of a message with this header version, which lacks the fields of later versions.
+    /// Linux sends most of its messages with version 0.
     ///
     /// # Errors
-    /// When the segment is not what its version says.
+    /// Fails if the segment is invalid for its version.
     fn decode_version(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Self::decode(input)
     }
 
-    /// The priority, where it is not the same for every message of the type.
+    /// Returns the priority, if it varies between messages of this type.
     fn priority(&self) -> Option<u16> {
         None
     }
 
-    /// What goes into the data segment.
+    /// Returns the data segment to send.
     fn data(&self) -> Bytes {
         Bytes::new()
     }
 
-    /// Takes what came in the data segment.
+    /// Stores the received data segment.
     fn attach(&mut self, _data: &Bytes) {}
 }
 
-/// What monitors give everything that they send (`CEPH_MSG_PRIO_HIGH`).
+/// The priority of messages that monitors send (`CEPH_MSG_PRIO_HIGH`).
 const PRIORITY_MON: u16 = 196;
-/// What everybody else uses (`CEPH_MSG_PRIO_DEFAULT`).
+/// The priority that all other senders use (`CEPH_MSG_PRIO_DEFAULT`).
 const PRIORITY_DEFAULT: u16 = 127;
 
 macro_rules! messages {
     ($($(#[$doc:meta])* $variant:ident($body:ty), $priority:expr;)*) => {
-        /// Everything that a monitor understands.
+        /// A message of any type that a monitor decodes.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Message {
             $($(#[$doc])* $variant($body),)*
@@ -182,7 +182,7 @@ macro_rules! messages {
             /// All known types: the variant, Ceph's name and the type number.
             pub const TYPES: &[(&str, &str, u16)] = &[$((stringify!($variant), stringify!($body), <$body>::KIND),)*];
 
-            /// The type number.
+            /// Returns the type number.
             #[must_use]
             pub fn kind(&self) -> u16 {
                 match self {
@@ -191,7 +191,7 @@ macro_rules! messages {
                 }
             }
 
-            /// The variant's name, for logs and metrics.
+            /// Returns the variant's name, for logs and metrics.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self {
@@ -207,7 +207,7 @@ macro_rules! messages {
                 }
             }
 
-            /// As [`Envelope::to_raw`], without an id.
+            /// Encodes the message like [`Envelope::to_raw`], without a tid.
             #[must_use]
             pub fn to_raw(&self) -> RawMessage {
                 match self {
@@ -240,29 +240,29 @@ macro_rules! messages {
 }
 
 messages! {
-    /// Is anybody there, from whoever, even unauthenticated.
+    /// A liveness check, accepted from any peer, even an unauthenticated one.
     Ping(MPing), PRIORITY_DEFAULT;
     /// The monmap.
     MonMap(MMonMap), PRIORITY_MON;
-    /// Asks for the monmap.
+    /// A request for the monmap.
     MonGetMap(MMonGetMap), PRIORITY_DEFAULT;
-    /// Asks for OSD maps.
+    /// A request for OSD maps.
     MonGetOsdMap(MMonGetOSDMap), PRIORITY_DEFAULT;
-    /// Asks for usage.
+    /// A request for usage statistics.
     Statfs(MStatfs), PRIORITY_DEFAULT;
-    /// Usage.
+    /// Usage statistics.
     StatfsReply(MStatfsReply), PRIORITY_MON;
-    /// Subscribes.
+    /// A subscription request.
     Subscribe(MMonSubscribe), PRIORITY_DEFAULT;
-    /// A subscription's term.
+    /// The renewal interval of subscriptions.
     SubscribeAck(MMonSubscribeAck), PRIORITY_MON;
-    /// Asks the authentication service.
+    /// A request to the auth service.
     Auth(MAuth), PRIORITY_DEFAULT;
-    /// Its answer.
+    /// The auth service's reply.
     AuthReply(MAuthReply), PRIORITY_MON;
-    /// Asks for a map's versions.
+    /// A request for a map's oldest and newest versions.
     MonGetVersion(MMonGetVersion), PRIORITY_DEFAULT;
-    /// A map's versions.
+    /// A map's oldest and newest versions.
     MonGetVersionReply(MMonGetVersionReply), PRIORITY_MON;
     /// A file system's map.
     MdsMap(MMDSMap), PRIORITY_MON;
@@ -270,41 +270,41 @@ messages! {
     OsdMap(MOSDMap), PRIORITY_MON;
     /// An OSD has started.
     OsdBoot(MOSDBoot), PRIORITY_DEFAULT;
-    /// An OSD does not answer another one.
+    /// A failure report about an OSD.
     OsdFailure(MOSDFailure), PRIORITY_DEFAULT;
-    /// An OSD has to be known to have been up.
+    /// An OSD's request to raise its `up_thru`.
     OsdAlive(MOSDAlive), PRIORITY_DEFAULT;
-    /// An OSD stops.
+    /// An OSD's request to be marked down.
     OsdMarkMeDown(MOSDMarkMeDown), PRIORITY_DEFAULT;
-    /// An OSD knows that it is dead.
+    /// An OSD's request to be marked dead.
     OsdMarkMeDead(MOSDMarkMeDead), PRIORITY_DEFAULT;
-    /// How full an OSD is.
+    /// An OSD's fullness state.
     OsdFull(MOSDFull), PRIORITY_DEFAULT;
-    /// An OSD's sign of life.
+    /// An OSD's beacon.
     OsdBeacon(MOSDBeacon), PRIORITY_DEFAULT;
-    /// Others are to serve groups for the time being.
+    /// A request to change `pg_temp` mappings.
     OsdPgTemp(MOSDPGTemp), PRIORITY_DEFAULT;
-    /// A placement group is made.
+    /// A notification that a PG was created.
     OsdPgCreated(MOSDPGCreated), PRIORITY_DEFAULT;
-    /// Placement groups are to be made.
+    /// An instruction to create PGs.
     OsdPgCreate2(MOSDPGCreate2), PRIORITY_MON;
-    /// A placement group can be merged.
+    /// A notification that a PG is ready to merge.
     OsdPgReadyToMerge(MOSDPGReadyToMerge), PRIORITY_DEFAULT;
-    /// Asks for purged snapshots.
+    /// A request for purged snapshots.
     GetPurgedSnaps(MMonGetPurgedSnaps), PRIORITY_DEFAULT;
     /// Purged snapshots.
     GetPurgedSnapsReply(MMonGetPurgedSnapsReply), PRIORITY_MON;
-    /// All file systems' map.
+    /// The FSMap.
     FsMap(MFSMap), PRIORITY_MON;
-    /// All file systems' map, for clients.
+    /// The FSMap for clients.
     FsMapUser(MFSMapUser), PRIORITY_MON;
-    /// A metadata server's sign of life.
+    /// An MDS beacon.
     MdsBeacon(MMDSBeacon), PRIORITY_MON;
-    /// The ranks that a metadata server hands directories over to.
+    /// The ranks that an MDS exports directories to.
     MdsLoadTargets(MMDSLoadTargets), PRIORITY_DEFAULT;
     /// A client's request, from a peon to the leader.
     Forward(MForward), PRIORITY_MON;
-    /// An answer to a client, from the leader to a peon.
+    /// A reply to a client, from the leader to a peon.
     Route(MRoute), PRIORITY_MON;
     /// The result of a pool operation.
     PoolOpReply(MPoolOpReply), PRIORITY_MON;
@@ -314,55 +314,55 @@ messages! {
     RemoveSnaps(MRemoveSnaps), PRIORITY_DEFAULT;
     /// A command to the quorum.
     MonCommand(MMonCommand), PRIORITY_DEFAULT;
-    /// Its result.
+    /// The reply to a command to the quorum.
     MonCommandAck(MMonCommandAck), PRIORITY_MON;
     /// Cluster log entries.
     Log(MLog), PRIORITY_MON;
-    /// They are committed.
+    /// The acknowledgement that log entries are committed.
     LogAck(MLogAck), PRIORITY_MON;
     /// Keys below a prefix.
     KvData(MKVData), PRIORITY_MON;
-    /// Asks for pool statistics.
+    /// A request for pool statistics.
     GetPoolStats(MGetPoolStats), PRIORITY_DEFAULT;
     /// Pool statistics.
     GetPoolStatsReply(MGetPoolStatsReply), PRIORITY_MON;
-    /// A peon needs more global ids.
+    /// A peon's request for more global IDs.
     MonGlobalId(MMonGlobalID), PRIORITY_MON;
     /// A peon saw pending keys in use.
     UsedPendingKeys(MMonUsedPendingKeys), PRIORITY_MON;
     /// Options that apply to the receiver.
     Config(MConfig), PRIORITY_MON;
-    /// Asks for them.
+    /// A request for the options that apply to an entity.
     GetConfig(MGetConfig), PRIORITY_DEFAULT;
-    /// Compares stores.
+    /// A scrub message, for comparing stores.
     Scrub(MMonScrub), PRIORITY_MON;
-    /// Chooses a leader.
+    /// An election message.
     Election(MMonElection), PRIORITY_MON;
-    /// Agrees on a value.
+    /// A Paxos message.
     Paxos(MMonPaxos), PRIORITY_MON;
-    /// Finds out who is there.
+    /// A probe, for discovering peers.
     Probe(MMonProbe), PRIORITY_MON;
-    /// Asks to be put into the monmap.
+    /// A request to be added to the monmap.
     Join(MMonJoin), PRIORITY_MON;
-    /// Copies the store.
+    /// A store sync message.
     Sync(MMonSync), PRIORITY_MON;
     /// A command to this daemon.
     Command(MCommand), PRIORITY_DEFAULT;
-    /// Its result.
+    /// The reply to a command to this daemon.
     CommandReply(MCommandReply), PRIORITY_MON;
-    /// Measures a connection between monitors.
+    /// A ping that measures a connection between monitors.
     MonPing(MMonPing), PRIORITY_MON;
     /// A peon's own health.
     HealthChecks(MMonHealthChecks), PRIORITY_MON;
-    /// Compares clocks.
+    /// A clock skew check.
     TimeCheck(MTimeCheck2), PRIORITY_MON;
-    /// A manager's sign of life.
+    /// A manager's beacon.
     MgrBeacon(MMgrBeacon), PRIORITY_DEFAULT;
     /// The mgr's map.
     MgrMap(MMgrMap), PRIORITY_MON;
-    /// What the monitors tell the active manager of themselves.
+    /// The monitors' status and health, for the active manager.
     MgrDigest(MMgrDigest), PRIORITY_MON;
-    /// What the active manager tells of the cluster.
+    /// The active manager's report on the cluster.
     MonMgrReport(MMonMgrReport), PRIORITY_DEFAULT;
     /// Services that registered with the mgr.
     ServiceMap(MServiceMap), PRIORITY_MON;
@@ -370,44 +370,44 @@ messages! {
     MgrOpen(MMgrOpen), PRIORITY_DEFAULT;
     /// A daemon's new metadata.
     MgrUpdate(MMgrUpdate), PRIORITY_DEFAULT;
-    /// What the manager wants to have reported.
+    /// The manager's settings for a daemon's reports.
     MgrConfigure(MMgrConfigure), PRIORITY_DEFAULT;
     /// A daemon's perf counters, options and slow ops.
     MgrReport(MMgrReport), PRIORITY_DEFAULT;
     /// A command to the manager.
     MgrCommand(MMgrCommand), PRIORITY_DEFAULT;
-    /// Its result.
+    /// The reply to a command to the manager.
     MgrCommandReply(MMgrCommandReply), PRIORITY_DEFAULT;
-    /// Our own: reads without leases.
+    /// moncluster only: reads without leases.
     ReadIndex(ReadIndex), PRIORITY_MON;
-    /// Our own: the leader gives up its place.
+    /// moncluster only: the leader steps down.
     StepDown(StepDown), PRIORITY_MON;
-    /// Our own: the features of a peon's sessions.
+    /// moncluster only: the features of a peon's sessions.
     SessionFeatures(SessionFeatures), PRIORITY_MON;
-    /// Our own: whether a manager or MDS still runs.
+    /// moncluster only: a check whether a manager or MDS is still running.
     DaemonProbe(DaemonProbe), PRIORITY_MON;
-    /// Our own: the sender's disk is slow or full.
+    /// moncluster only: the sender's disk is slow or full.
     DiskStatus(DiskStatus), PRIORITY_MON;
-    /// Our own: a learner follows.
+    /// moncluster only: a learner's request for commits.
     Follow(Follow), PRIORITY_MON;
-    /// Our own: the leader's sign of life.
+    /// moncluster only: the leader's heartbeat.
     Heartbeat(Heartbeat), PRIORITY_MON;
-    /// Our own: the answer to it.
+    /// moncluster only: the reply to a heartbeat.
     HeartbeatAck(HeartbeatAck), PRIORITY_MON;
-    /// Our own: answers to forwarded commands.
+    /// moncluster only: a batch of replies to forwarded commands.
     Bundle(Bundle), PRIORITY_MON;
 }
 
 impl Envelope {
-    /// Understands a message. Types that are not known give [`Message::Unknown`].
+    /// Decodes a message. An unknown type yields [`Message::Unknown`].
     ///
     /// # Errors
-    /// When the payload is not what its type says, or needs a newer reader.
+    /// Fails if the payload is invalid for its type, or needs a newer decoder.
     pub fn decode(raw: &RawMessage) -> Result<Self, DecodeError> {
         Ok(Self { tid: raw.tid, message: Message::from_raw(raw)? })
     }
 
-    /// The message as the messenger carries it.
+    /// Encodes the message for the messenger.
     #[must_use]
     pub fn to_raw(&self) -> RawMessage {
         RawMessage { tid: self.tid, ..self.message.to_raw() }
@@ -415,14 +415,14 @@ impl Envelope {
 }
 
 impl From<Message> for Envelope {
-    /// A message that nobody waits for.
+    /// Wraps a message with tid 0, for which no reply is expected.
     fn from(message: Message) -> Self {
         Self { tid: 0, message }
     }
 }
 
 impl Message {
-    /// Puts the message into an envelope with this id.
+    /// Wraps the message in an envelope with this tid.
     #[must_use]
     pub fn with_tid(self, tid: u64) -> Envelope {
         Envelope { tid, message: self }
@@ -431,7 +431,7 @@ impl Message {
 
 fn decode_body<B: Payload>(what: &'static str, raw: &RawMessage) -> Result<B, DecodeError> {
     if raw.compat > B::VERSION {
-        // Ceph's versions are small; where they are not, saturated ones tell as much.
+        // Ceph's versions are small. For a large one, the saturated value is informative enough.
         let (compat, known) = (u8::try_from(raw.compat).unwrap_or(u8::MAX), B::VERSION as u8);
         return Err(DecodeError::Incompatible { what, compat, known });
     }

@@ -1,4 +1,4 @@
-//! What monitors and daemons tell about themselves: host name, version, kernel and so on.
+//! The metadata of monitors and daemons: host name, version, kernel and so on.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The manager map: which manager is active, who stands by, and what their modules offer.
+//! The manager map: the active manager, the standbys, and their modules.
 //!
 //! ```text
 //! MgrMap:       ENCODE(12 | 13 | 14, 6){ u32 epoch | addrvec active | u64 gid | u8 available | string name
@@ -22,64 +22,64 @@ use crate::time::UTime;
 
 mod legacy;
 
-/// The map. Its newest fields are there from the release on that brought them.
+/// The manager map. The newest fields are present only from the release that introduced them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MgrMap {
     pub epoch: MapEpoch,
-    /// Where the active manager listens, once it does.
+    /// The active manager's addresses, once it listens.
     pub active_addrs: AddrVec,
-    /// The active manager's global id, which tells its processes apart; 0 when none is active.
+    /// The active manager's global ID, which is unique to each process. 0 if no manager is active.
     pub active_gid: u64,
-    /// Whether it has started all that it does while active.
+    /// Whether the active manager is fully started.
     pub available: bool,
     pub active_name: String,
-    /// Managers that stand by, by global id.
+    /// The standby managers, by global ID.
     pub standbys: BTreeMap<u64, Standby>,
-    /// Modules that were enabled.
+    /// The enabled modules.
     pub modules: BTreeSet<String>,
-    /// What modules serve, by name: URLs.
+    /// The URLs that modules serve, by module name.
     pub services: BTreeMap<String, String>,
     /// The modules that the active manager has.
     pub available_modules: Vec<ModuleInfo>,
-    /// Since when it is active, or none is.
+    /// The time at which the active manager last changed.
     pub active_change: UTime,
-    /// Modules that are enabled whether anybody asks for it or not, by release.
+    /// The always-on modules, by release.
     pub always_on: BTreeMap<u32, BTreeSet<String>>,
     /// The active manager's features.
     pub active_features: u64,
-    /// The OSD map's epoch in which the last active manager that failed was blocklisted.
+    /// The OSD map epoch in which the last failed active manager was blocklisted.
     pub last_failure_osd_epoch: u32,
     /// The RADOS clients inside the active manager, which are blocklisted with it: names, which may repeat, and
     /// addresses.
     pub clients: Vec<(String, AddrVec)>,
-    /// A set of [`MgrMap::FLAG_DOWN`] and what may come. From 17 on.
+    /// A bitmask of [`MgrMap::FLAG_DOWN`] and any future flags. Since release 17.
     pub flags: Option<u64>,
-    /// Modules that are always on, but were disabled by force. From 20 on.
+    /// Always-on modules that were disabled by force. Since release 20.
     pub force_disabled: Option<BTreeSet<String>>,
-    /// What newer releases appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
-/// A manager that waits for its turn.
+/// A standby manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Standby {
-    /// Its global id.
+    /// The manager's global ID.
     pub gid: u64,
     pub name: String,
     pub available_modules: Vec<ModuleInfo>,
     pub features: u64,
 }
 
-/// A module of a manager. It comes anew with every beacon, so what a newer manager appends to it is not kept.
+/// A manager module. Every beacon carries it again, so fields that a newer manager appends are not kept.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 2, compat = 1)]
 pub struct ModuleInfo {
     pub name: String,
-    /// Whether it finds what it needs.
+    /// Whether the module's requirements are met.
     pub can_run: bool,
-    /// What it lacks.
+    /// The reason that the module cannot run.
     pub error: String,
-    /// Its options by name.
+    /// The module's options by name.
     pub options: BTreeMap<String, ModuleOption>,
 }
 
@@ -87,42 +87,42 @@ pub struct ModuleInfo {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ModuleOption {
-    /// Its name, without the module's.
+    /// The option's name, without the module's.
     pub name: String,
-    /// What values it takes.
+    /// The value type.
     pub kind: u8,
     pub level: u8,
-    /// What may be done with it.
+    /// The option's flags.
     pub flags: u32,
-    /// The default, or nothing.
+    /// The default value, or empty.
     pub default: String,
-    /// The least value, or nothing.
+    /// The minimum value, or empty.
     pub min: String,
-    /// The greatest value, or nothing.
+    /// The maximum value, or empty.
     pub max: String,
-    /// The only words that are allowed, if there are any.
+    /// The allowed values. Empty means unrestricted.
     pub allowed: BTreeSet<String>,
-    /// What it does, in a few words.
+    /// The short description.
     pub desc: String,
-    /// What it does, at length.
+    /// The long description.
     pub long_desc: String,
-    /// Words to find it by.
+    /// Search tags.
     pub tags: BTreeSet<String>,
     /// Related options.
     pub see_also: BTreeSet<String>,
 }
 
 impl MgrMap {
-    /// No manager becomes active.
+    /// The flag that prevents any manager from becoming active.
     pub const FLAG_DOWN: u64 = 1;
 
-    /// Whether managers are told to stay down.
+    /// Returns whether [`MgrMap::FLAG_DOWN`] is set.
     #[must_use]
     pub fn is_down(&self) -> bool {
         self.flags.unwrap_or(0) & Self::FLAG_DOWN != 0
     }
 
-    /// The names of all managers.
+    /// Returns the names of all managers.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let active = Some(self.active_name.as_str()).filter(|name| !name.is_empty());
         let all: BTreeSet<_> =
@@ -135,12 +135,12 @@ const MGRMAP_VERSION: u8 = 14;
 
 impl Encode for MgrMap {
     fn encode(&self, out: &mut Vec<u8>) {
-        let ours = match (&self.flags, &self.force_disabled) {
+        let known = match (&self.flags, &self.force_disabled) {
             (_, Some(_)) => MGRMAP_VERSION,
             (Some(_), None) => 13,
             (None, None) => 12,
         };
-        envelope(out, self.tail.version(ours), 6, |out| {
+        envelope(out, self.tail.version(known), 6, |out| {
             self.epoch.encode(out);
             self.active_addrs.encode(out);
             self.active_gid.encode(out);
@@ -158,7 +158,7 @@ impl Encode for MgrMap {
                 self.clients.iter().map(|(name, addrs)| (name, addrs)).unzip();
             addrs.encode(out);
             names.encode(out);
-            if ours >= 13 {
+            if known >= 13 {
                 self.flags.unwrap_or_default().encode(out);
             }
             if let Some(force_disabled) = &self.force_disabled {
@@ -170,7 +170,7 @@ impl Encode for MgrMap {
 }
 
 impl Decode for MgrMap {
-    /// Takes v12 and newer, which is what 16 and its successors write.
+    /// Accepts v12 and newer, which release 16 and later write.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MgrMap", MGRMAP_VERSION, |version, input| {
             if version < 12 {
@@ -200,7 +200,7 @@ impl Decode for MgrMap {
     const SIZE_MIN: usize = 80;
 }
 
-/// The RADOS clients of a manager: a list of addresses, and one of as many names.
+/// Decodes a manager's RADOS clients: a list of addresses, then an equally long list of names.
 pub(crate) fn decode_clients(input: &mut Reader<'_>) -> Result<Vec<(String, AddrVec)>, DecodeError> {
     let (addrs, names): (Vec<AddrVec>, Vec<String>) = Decode::decode(input)?;
     if addrs.len() != names.len() {
@@ -214,7 +214,7 @@ impl Encode for Standby {
         envelope(out, 4, 1, |out| {
             self.gid.encode(out);
             self.name.encode(out);
-            // Readers before 14 look for the names alone.
+            // Decoders before release 14 read only the names.
             self.available_modules.iter().map(|module| &module.name).collect::<BTreeSet<_>>().encode(out);
             self.available_modules.encode(out);
             self.features.encode(out);
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_newer_release_appended_survives() {
+    fn unknown_trailing_fields_are_preserved() {
         let map = MgrMap { flags: Some(0), force_disabled: Some(BTreeSet::new()), ..MgrMap::default() };
         let mut newer = Vec::new();
         envelope(&mut newer, 15, 6, |out| {
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_fields_make_the_version() {
+    fn newest_field_determines_version() {
         let mut map = MgrMap::default();
         assert_eq!(map.to_bytes()[0], 12);
         map.flags = Some(MgrMap::FLAG_DOWN);
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_without_names_are_refused() {
+    fn clients_without_names_are_rejected() {
         let map = MgrMap { clients: vec![("a".into(), AddrVec::default())], ..MgrMap::default() };
         let mut bytes = map.to_bytes().to_vec();
         // The name takes five bytes at the end, behind the count.

@@ -1,4 +1,4 @@
-//! What the active manager last told of the cluster, as it is stored.
+//! The active manager's last report on the cluster, as it is stored.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +11,21 @@ use crate::time::UTime;
 /// The value of `mgrstat/N`.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 pub struct MgrStat {
-    /// Placement groups, and how full everything is.
+    /// The PG and usage statistics.
     pub digest: PgMapDigest,
-    /// Services beside Ceph's own daemons.
+    /// The services other than Ceph's own daemons.
     pub service_map: ServiceMap,
-    /// What takes long, by id.
+    /// Long-running operations, by ID.
     pub progress_events: BTreeMap<String, ProgressEvent>,
-    /// From 20 on: how long pools were available, where that is counted: [`PoolAvailabilities`]. What cannot be read is passed
-    /// on as it is.
+    /// The encoded [`PoolAvailabilities`], if availability is tracked. Since release 20. Bytes that do not decode
+    /// are passed on unchanged.
     pub pool_availability: Rest,
 }
 
-/// By the numbers of pools.
+/// Availability by pool ID.
 pub type PoolAvailabilities = BTreeMap<u64, PoolAvailability>;
 
-/// For how long a pool could be read and written.
+/// The availability history of a pool for reads and writes.
 ///
 /// ```text
 /// ENCODE(1,1){ string name | utime since | u64 uptime | utime | u64 downtime | utime | u64 failures | u8 is available }
@@ -33,20 +33,20 @@ pub type PoolAvailabilities = BTreeMap<u64, PoolAvailability>;
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct PoolAvailability {
-    /// What it is called.
+    /// The pool's name.
     pub pool_name: String,
-    /// Since when this is counted.
+    /// The time at which tracking started.
     pub started_at: UTime,
-    /// Seconds in which it was available.
+    /// The seconds for which the pool was available.
     pub uptime_secs: u64,
-    /// When it was seen to be, last.
+    /// The last time that the pool was seen available.
     pub last_uptime: UTime,
-    /// Seconds in which it was not.
+    /// The seconds for which the pool was unavailable.
     pub downtime_secs: u64,
-    /// When it was seen not to be, last.
+    /// The last time that the pool was seen unavailable.
     pub last_downtime: UTime,
-    /// How often it ceased to be.
+    /// The number of times that the pool became unavailable.
     pub failures: u64,
-    /// Whether it is now.
+    /// Whether the pool is available now.
     pub is_available: bool,
 }

@@ -1,4 +1,4 @@
-//! `MonMap`: who the monitors are, where, and under which rules they vote.
+//! `MonMap`: the monitors, their addresses and the election settings.
 //!
 //! ```text
 //! MonMap:     ENCODE(9 or 10, 6){ fsid | u32 epoch | utime changed | utime created
@@ -10,8 +10,8 @@
 //!             | map<string, string> crush_location | v6: utime time_added }
 //! ```
 //!
-//! Every version of the map is stored whole. A map is written in the shape in which it was read: 20 uses
-//! v10, 16 and 18 use v9.
+//! Every version of the map is stored in full. A map is encoded in the version in which it was decoded: release 20
+//! uses v10, and 16 and 18 use v9.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,17 +35,17 @@ pub use strategy::ElectionStrategy;
 /// The map of monitors.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MonMap {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The map's version; 0 until the first quorum has committed it.
     pub epoch: MapEpoch,
-    /// When it last changed.
+    /// The time of the last change.
     pub changed: UTime,
-    /// When the cluster was made.
+    /// The cluster's creation time.
     pub created: UTime,
-    /// Features that were fixed for good.
+    /// Features that are enabled permanently.
     pub persistent_features: MonFeatures,
-    /// Features that were switched on and can be switched off.
+    /// Features that are enabled and can be disabled again.
     pub optional_features: MonFeatures,
     /// The monitors by name.
     pub mons: BTreeMap<String, MonInfo>,
@@ -55,7 +55,7 @@ pub struct MonMap {
     pub min_mon_release: ReleaseNumber,
     /// Ranks that were removed when this map took effect; connection trackers shift by them.
     pub removed_ranks: BTreeSet<Rank>,
-    /// How leaders are chosen.
+    /// The election strategy.
     pub strategy: ElectionStrategy,
     /// Monitors that may not lead.
     pub disallowed_leaders: BTreeSet<String>,
@@ -65,32 +65,32 @@ pub struct MonMap {
     pub tiebreaker: String,
     /// Monitors that are marked down in stretch mode.
     pub stretch_marked_down: BTreeSet<String>,
-    /// The cipher policy of 20.2.4 and newer; none in maps of the older shape.
+    /// The cipher policy of 20.2.4 and newer, or `None` in the older encoding.
     pub ciphers: Option<CipherPolicy>,
-    /// What a newer release has appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
 /// One monitor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MonInfo {
-    /// Its name, without `mon.`.
+    /// The monitor's name, without `mon.`.
     pub name: String,
-    /// Where it listens.
+    /// The monitor's addresses.
     pub addrs: AddrVec,
-    /// Clients prefer lower values.
+    /// The priority. Clients prefer lower values.
     pub priority: u16,
-    /// Among equals, clients prefer higher values.
+    /// The weight. Among equal priorities, clients prefer higher values.
     pub weight: u16,
-    /// Its place in CRUSH terms.
+    /// The monitor's CRUSH location.
     pub crush_location: BTreeMap<String, String>,
-    /// When it was added; none in maps of the older shape.
+    /// The time at which the monitor was added, or `None` in the older encoding.
     pub time_added: Option<UTime>,
-    /// What a newer release has appended.
+    /// The fields that newer releases appended.
     pub tail: Tail,
 }
 
-/// Why a monitor cannot be added.
+/// An error from adding a monitor.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddError {
     #[error("mon.{0} is already in the monmap")]
@@ -102,85 +102,86 @@ pub enum AddError {
         addr: EntityAddr,
         name: String,
     },
-    /// Nobody could speak to it there.
+    /// The monitor would be unreachable at these addresses.
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
 }
 
 impl MonMap {
-    /// How many monitors there are.
+    /// Returns the number of monitors.
     #[must_use]
     pub fn size(&self) -> usize {
         self.mons.len()
     }
 
-    /// The fewest monitors that are a majority.
+    /// Returns the smallest number of monitors that is a majority.
     #[must_use]
     pub fn majority(&self) -> usize {
         self.size() / 2 + 1
     }
 
-    /// Whether a monitor may not lead where the strategy knows such: it was said so, or the cluster is stretched and it decides
-    /// between the sites, or was lost with one that has still to catch up.
+    /// Returns whether a monitor is a disallowed leader, under strategies that have them. That is so if it is
+    /// listed as one or, in stretch mode, if it is the tiebreaker or was marked down with a site that has not yet
+    /// recovered.
     #[must_use]
     pub fn is_barred(&self, name: &str) -> bool {
         let by_site = self.tiebreaker == name || self.stretch_marked_down.contains(name);
         self.disallowed_leaders.contains(name) || self.stretch_mode && by_site
     }
 
-    /// What every member must support.
+    /// Returns the features that every member must support.
     #[must_use]
     pub fn required_features(&self) -> MonFeatures {
         self.persistent_features | self.optional_features
     }
 
-    /// The rank of a monitor by name.
+    /// Returns the rank of the monitor with this name.
     #[must_use]
     pub fn rank_of(&self, name: &str) -> Option<Rank> {
         // A map has at most a few dozen monitors.
         self.ranks.iter().position(|n| n == name).map(|i| Rank(i as u32))
     }
 
-    /// The rank of the monitor that has any of these addresses.
+    /// Returns the rank of the monitor that has any of these addresses.
     #[must_use]
     pub fn rank_of_addrs(&self, addrs: &AddrVec) -> Option<Rank> {
         addrs.0.iter().find_map(|addr| self.name_of_addr(addr)).and_then(|name| self.rank_of(name))
     }
 
-    /// The monitor that has this address.
+    /// Returns the name of the monitor that has this address.
     #[must_use]
     pub fn name_of_addr(&self, addr: &EntityAddr) -> Option<&str> {
         self.mons.values().find(|info| info.addrs.0.contains(addr)).map(|info| info.name.as_str())
     }
 
-    /// The name behind a rank.
+    /// Returns the name of the monitor at `rank`.
     #[must_use]
     pub fn name_of(&self, rank: Rank) -> Option<&str> {
         self.ranks.get(rank.0 as usize).map(String::as_str)
     }
 
-    /// The monitor behind a rank.
+    /// Returns the monitor at `rank`.
     #[must_use]
     pub fn info_of(&self, rank: Rank) -> Option<&MonInfo> {
         self.mons.get(self.name_of(rank)?)
     }
 
-    /// The addresses behind a rank.
+    /// Returns the addresses of the monitor at `rank`.
     #[must_use]
     pub fn addrs_of(&self, rank: Rank) -> Option<&AddrVec> {
         self.info_of(rank).map(|info| &info.addrs)
     }
 
-    /// The monitors in rank order.
+    /// Returns the monitors in rank order.
     pub fn by_rank(&self) -> impl Iterator<Item = (Rank, &MonInfo)> {
         let infos = self.ranks.iter().enumerate();
         infos.filter_map(|(i, name)| Some((Rank(i as u32), self.mons.get(name)?)))
     }
 
-    /// Appends a monitor at the highest rank. In a map with a cipher policy it should say when it was added.
+    /// Appends a monitor at the highest rank. In a map with a cipher policy, `info.time_added` should be set.
     ///
     /// # Errors
-    /// [`AddError`] when its name or an address is taken, or nobody could reach it.
+    /// Returns [`AddError`] if the name or an address is taken, or if the monitor would be unreachable.
     pub fn add(&mut self, mut info: MonInfo) -> Result<Rank, AddError> {
         if self.mons.contains_key(&info.name) {
             return Err(AddError::NameTaken(info.name));
@@ -191,7 +192,7 @@ impl MonMap {
         Ok(Rank(self.ranks.len() as u32 - 1))
     }
 
-    /// Removes a monitor; higher ranks move down by one. Gives the rank that it had.
+    /// Removes a monitor and returns its former rank. Higher ranks move down by one.
     pub fn remove(&mut self, name: &str) -> Option<Rank> {
         let rank = self.rank_of(name)?;
         self.ranks.remove(rank.0 as usize);
@@ -201,7 +202,7 @@ impl MonMap {
         Some(rank)
     }
 
-    /// Gives a monitor another name; its rank stays. `false` when there is none or the new name is taken.
+    /// Renames a monitor, keeping its rank. Returns `false` if it does not exist or the new name is taken.
     pub fn rename(&mut self, from: &str, to: &str) -> bool {
         if self.mons.contains_key(to) {
             return false;
@@ -215,7 +216,8 @@ impl MonMap {
         true
     }
 
-    /// Moves a monitor to a rank; those between shift by one. `false` when there is no such monitor or rank.
+    /// Moves a monitor to `rank`, shifting the ranks in between by one. Returns `false` if the monitor or rank does
+    /// not exist.
     pub fn set_rank(&mut self, name: &str, rank: Rank) -> bool {
         let (Some(old), new) = (self.rank_of(name), rank.0 as usize) else { return false };
         if new >= self.ranks.len() {
@@ -226,15 +228,15 @@ impl MonMap {
         true
     }
 
-    /// Orders the ranks by address, as all monitors do with a map of epoch 0: every member must come to
-    /// the same ranks before there is a quorum that could say so.
+    /// Orders the ranks by address, as all monitors do with a map of epoch 0. Every member must compute the same
+    /// ranks before there is a quorum that could agree on them.
     pub fn rank_by_address(&mut self) {
         let mut infos: Vec<_> = self.mons.values().collect();
         infos.sort_by_key(|info| (address_order(&info.addrs), info.name.as_str()));
         self.ranks = infos.into_iter().map(|info| info.name.clone()).collect();
     }
 
-    /// Whether ranks and monitors are about the same names; the decoder refuses maps where they are not.
+    /// Returns whether `ranks` and `mons` list the same names. The decoder rejects maps in which they do not.
     #[must_use]
     pub fn is_consistent(&self) -> bool {
         let ranked: BTreeSet<_> = self.ranks.iter().collect();
@@ -245,7 +247,7 @@ impl MonMap {
 }
 
 impl MonInfo {
-    /// A monitor with default priority and no location.
+    /// Creates a monitor with the default priority and no location.
     #[must_use]
     pub fn new(name: impl Into<String>, addrs: AddrVec) -> Self {
         Self { name: name.into(), addrs, ..Self::default() }
@@ -328,7 +330,7 @@ impl Encode for MonMap {
 }
 
 impl Decode for MonMap {
-    /// Takes v6 and newer, which is what Nautilus and its successors write.
+    /// Accepts v6 and newer, which Nautilus and later write.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MonMap", MONMAP_VERSION, |version, input| {
             if version < 6 {
@@ -417,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn rename_and_set_rank_keep_the_map_whole() {
+    fn rename_and_set_rank_keep_the_map_consistent() {
         let mut map = three();
         assert!(map.rename("b", "x") && !map.rename("a", "x") && !map.rename("b", "y"));
         assert!(map.set_rank("c", Rank(0)) && !map.set_rank("c", Rank(3)));
@@ -426,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_newer_release_appended_survives() {
+    fn unknown_trailing_fields_are_preserved() {
         let mut map = three();
         map.ciphers = Some(CipherPolicy::strict());
         let bytes = map.to_bytes();
@@ -441,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn maps_whose_ranks_and_monitors_disagree_are_refused() {
+    fn inconsistent_ranks_are_rejected() {
         let mut map = three();
         map.ranks.pop();
         let error = MonMap::from_bytes(&map.to_bytes());

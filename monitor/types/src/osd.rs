@@ -1,36 +1,36 @@
-//! What OSDs, pools and placement groups are called by.
+//! The IDs of OSDs, pools and PGs.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// An OSD's number.
+/// An OSD ID.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct OsdId(pub i32);
 
-/// A pool's number, from 1; -1 stands for no pool.
+/// A pool ID, starting at 1. -1 means no pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct PoolId(pub i64);
 
-/// A placement group: `pg_t`.
+/// A PG ID: `pg_t`.
 ///
 /// ```text
 /// pg_t: u8 1 | u64 pool | u32 seed | i32 -1
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PgId {
-    /// The pool it belongs to.
+    /// The PG's pool.
     pub pool: PoolId,
-    /// Which of the pool's groups, from 0.
+    /// The PG's index in the pool, starting at 0.
     pub seed: u32,
 }
 
 impl OsdId {
-    /// What stands in a list of OSDs where there is none: a hole in an erasure-coded group.
+    /// The placeholder for a missing OSD in a list: a hole in an erasure-coded PG.
     pub const NONE: Self = Self(0x7fff_ffff);
 
-    /// Its place in lists by OSD; none for numbers below 0.
+    /// Returns the ID as an index into per-OSD lists, or `None` if it is negative.
     #[must_use]
     pub fn index(self) -> Option<usize> {
         usize::try_from(self.0).ok()
@@ -43,7 +43,7 @@ impl PoolId {
 }
 
 impl PgId {
-    /// The group of a pool with this seed.
+    /// Creates the ID of the PG with this pool and seed.
     #[must_use]
     pub fn new(pool: PoolId, seed: u32) -> Self {
         Self { pool, seed }
@@ -60,7 +60,7 @@ impl Encode for PgId {
 }
 
 impl Decode for PgId {
-    /// The last field was a preferred OSD once; nobody looks at it any more.
+    /// The last field, once a preferred OSD, is obsolete and ignored.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.version_byte("pg_t", 1)?;
         let pg = Self { pool: Decode::decode(input)?, seed: Decode::decode(input)? };
@@ -83,13 +83,13 @@ impl fmt::Display for PoolId {
 }
 
 impl fmt::Display for PgId {
-    /// `3.1f`: the pool in decimal, the seed in hexadecimal.
+    /// Formats as `3.1f`: the pool in decimal, the seed in hexadecimal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:x}", self.pool, self.seed)
     }
 }
 
-/// Text that names no placement group.
+/// The error for an invalid PG ID.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not a placement group: write POOL.SEED, the seed in hexadecimal, as in 3.1f")]
 pub struct BadPgId(pub String);

@@ -1,4 +1,4 @@
-//! The manager's digest of what OSDs report: how many placement groups are in which state, how full the cluster is.
+//! The manager's digest of OSD reports: PG counts by state, and the cluster's usage.
 //!
 //! ```text
 //! PGMapDigest: ENCODE(4 | 5, 1){ i64 num_pg, active, unknown | i64 num_osd | pools: i32 -> pool_stat | pool_stat | osd_stat
@@ -6,7 +6,7 @@
 //!              | i64 pool -> { pool_stat, utime } | i64 pool -> utime | pool_stat delta | utime | map<i32 rule, i64>
 //!              | i64 pool -> snapshots | map<string class, osd_stat> | v5: u64 pool -> set<pg> }
 //! ```
-//! `->` is one of C++'s unordered maps: entries come in any order, and are kept in it.
+//! `->` marks a C++ unordered map: its entries come in any order, which is preserved.
 
 use std::collections::BTreeMap;
 
@@ -24,11 +24,11 @@ pub type Unordered<K, V> = Vec<(K, V)>;
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct PgMapDigest {
-    /// Placement groups.
+    /// The number of PGs.
     pub num_pg: i64,
-    /// Those that serve clients.
+    /// The number of active PGs.
     pub num_pg_active: i64,
-    /// Those of which no OSD has told.
+    /// The number of PGs that no OSD has reported on.
     pub num_pg_unknown: i64,
     pub num_osd: i64,
     /// Statistics by pool.
@@ -37,56 +37,56 @@ pub struct PgMapDigest {
     pub pg_sum: PoolStats,
     /// Statistics of all OSDs.
     pub osd_sum: OsdStats,
-    /// Placement groups by state, a set of bits.
+    /// The number of PGs by state bitmask.
     pub num_pg_by_state: Unordered<u64, i32>,
-    /// Placement groups by OSD.
+    /// The number of PGs by OSD.
     pub num_pg_by_osd: Unordered<i32, PgCount>,
-    /// Placement groups by pool.
+    /// The number of PGs by pool.
     pub num_pg_by_pool: Unordered<i64, i64>,
-    /// The number of each OSD's last report.
+    /// The sequence number of each OSD's last report.
     pub osd_last_seq: Vec<u64>,
-    /// How the statistics of pools have changed lately, and in which time.
+    /// The recent change in each pool's statistics, and the interval that it covers.
     pub pool_deltas: Unordered<i64, (PoolStats, UTime)>,
-    /// That time again.
+    /// The interval of each pool's delta, repeated.
     pub pool_delta_stamps: Unordered<i64, UTime>,
-    /// How the statistics of all pools have changed lately.
+    /// The recent change in the statistics of all pools.
     pub pg_sum_delta: PoolStats,
-    /// In which time.
+    /// The interval that `pg_sum_delta` covers.
     pub stamp_delta: UTime,
-    /// Bytes that are free by CRUSH rule, before replication.
+    /// The available bytes by CRUSH rule, before replication.
     pub avail_space_by_rule: BTreeMap<i32, i64>,
-    /// Snapshots that all placement groups of a pool have purged: first id and how many.
+    /// The snapshots that all PGs of a pool have purged, as (first ID, count) intervals.
     pub purged_snaps: Unordered<i64, Vec<(u64, u64)>>,
     /// Statistics of OSDs by device class.
     pub osd_sum_by_class: BTreeMap<String, OsdStats>,
-    /// Placement groups that are not available, by pool. From 20 on.
+    /// The unavailable PGs by pool. Since release 20.
     pub unavailable: Option<Unordered<u64, Vec<UnavailablePg>>>,
 }
 
-/// What an OSD has to do with placement groups.
+/// The PG counts of one OSD.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 pub struct PgCount {
-    /// It serves them.
+    /// PGs whose acting set includes the OSD.
     pub acting: i32,
-    /// It should, and doesn't yet.
+    /// PGs whose up set includes the OSD, but whose acting set does not yet.
     pub up_not_acting: i32,
-    /// It leads them.
+    /// PGs that the OSD is primary for.
     pub primary: i32,
 }
 
-/// A placement group that is not available.
+/// An unavailable PG.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(byte = 1)]
 pub struct UnavailablePg {
     pub pool: u64,
-    /// Its number in the pool.
+    /// The PG's index in the pool.
     pub seed: u32,
     /// Unused, -1.
     pub preferred: i32,
 }
 
 impl PgMapDigest {
-    /// A pool's statistics.
+    /// Returns a pool's statistics.
     #[must_use]
     pub fn pool(&self, id: i64) -> Option<&PoolStats> {
         self.pools.iter().find(|(pool, _)| i64::from(*pool) == id).map(|(_, stats)| stats)

@@ -12,26 +12,26 @@ use crate::encode::{Decode, Encode};
 #[serde(rename_all = "lowercase")]
 #[repr(u8)]
 pub enum Release {
-    /// 16.
+    /// Ceph 16.
     Pacific = 16,
-    /// 17.
+    /// Ceph 17.
     Quincy = 17,
-    /// 18.
+    /// Ceph 18.
     Reef = 18,
-    /// 19.
+    /// Ceph 19.
     Squid = 19,
-    /// 20.
+    /// Ceph 20.
     Tentacle = 20,
 }
 
-/// A release number as maps and messages carry it, known to us or not; 0 means unknown.
+/// A release number as maps and messages carry it, which moncluster may not know. 0 means unknown.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct ReleaseNumber(pub u8);
 
-/// Names by number.
+/// Release names, indexed by number.
 const NAMES: [&str; 21] = [
     "unknown",
     "argonaut",
@@ -57,7 +57,7 @@ const NAMES: [&str; 21] = [
 ];
 
 impl Release {
-    /// All of them, oldest first.
+    /// All supported releases, oldest first.
     pub const ALL: [Self; 5] = [Self::Pacific, Self::Quincy, Self::Reef, Self::Squid, Self::Tentacle];
 
     #[must_use]
@@ -70,7 +70,7 @@ impl Release {
         ReleaseNumber(self as u8)
     }
 
-    /// Its name in lower case.
+    /// Returns the name in lower case.
     #[must_use]
     pub fn name(self) -> &'static str {
         self.number().name()
@@ -78,13 +78,14 @@ impl Release {
 }
 
 impl ReleaseNumber {
-    /// The name in lower case; `unknown` for numbers after the newest that we know.
+    /// Returns the name in lower case, or `unknown` for numbers after the newest known release.
     #[must_use]
     pub fn name(self) -> &'static str {
         NAMES.get(usize::from(self.0)).copied().unwrap_or(NAMES[0])
     }
 
-    /// Whether an upgrade from this release to `to` spans at most two releases, as Ceph requires. An unknown release allows any.
+    /// Returns whether an upgrade to `to` spans at most two releases, as Ceph requires. An unknown release allows
+    /// any.
     #[must_use]
     pub fn can_upgrade_to(self, to: Self) -> bool {
         self.0 == 0 || to.0 <= self.0.saturating_add(2)
@@ -109,7 +110,7 @@ impl fmt::Display for ReleaseNumber {
     }
 }
 
-/// A word that names no release that we can be.
+/// The error for an unsupported release name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not a release: use pacific, quincy, reef, squid or tentacle, or its number")]
 pub struct BadRelease(pub String);

@@ -1,4 +1,5 @@
-//! Not in Ceph: the results of the commands of one Paxos value, packed. Neighbours mostly differ in a few digits.
+//! A moncluster extension: the packed results of the commands in one Paxos value. Adjacent results mostly differ in
+//! only a few digits.
 //!
 //! ```text
 //! result   text sender | number tid | le32 checksum | number code | text message | text output
@@ -10,20 +11,20 @@ use bytes::Bytes;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// What a command has returned, and whose it was.
+/// The result of a command, with its sender.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CommandResult<'a> {
     pub sender: &'a [u8],
-    /// The sender's number for the command.
+    /// The sender's tid for the command.
     pub tid: u64,
-    /// Of the command.
+    /// The checksum of the command.
     pub checksum: u32,
     pub code: i32,
     pub message: &'a [u8],
     pub output: &'a [u8],
 }
 
-/// Best in the order of their senders.
+/// Packs results. They compress best when sorted by sender.
 #[must_use]
 pub fn pack<'a>(results: impl Iterator<Item = CommandResult<'a>>) -> Bytes {
     let (mut out, mut before) = (Vec::with_capacity(24 * results.size_hint().0), CommandResult::default());
@@ -39,10 +40,10 @@ pub fn pack<'a>(results: impl Iterator<Item = CommandResult<'a>>) -> Bytes {
     out.into()
 }
 
-/// Shows each result, in the order in which they were packed.
+/// Calls `visit` for each result, in the order in which they were packed.
 ///
 /// # Errors
-/// If the bytes are not what [`pack`] makes.
+/// Fails if the bytes are not valid output of [`pack`].
 pub fn unpack(bytes: &[u8], mut visit: impl FnMut(CommandResult<'_>)) -> Result<(), DecodeError> {
     let input = &mut Reader::new(bytes);
     let [mut sender, mut message, mut output] = [const { Vec::new() }; 3];
@@ -111,14 +112,14 @@ mod tests {
         CommandResult { sender: b"client.a/2", tid: 1, code: -2, message: b"set", ..FIRST };
 
     #[test]
-    fn stored_bytes_stay_as_they_are() {
+    fn stored_format_is_stable() {
         let stored =
             b"\0\x0bclient.a/1f\xac\x02\x07\0\0\0\0\0\x06set k1\0\0\x09\x012\x01\x07\0\0\0\x02\x03\0\0\0";
         assert_eq!(pack([FIRST, SECOND].into_iter()), &stored[..]);
     }
 
     #[test]
-    fn results_come_back_and_damage_gives_no_panic() {
+    fn results_round_trip_and_corruption_does_not_panic() {
         let extreme = CommandResult { tid: u64::MAX, code: i32::MIN, output: &[9; 200], ..SECOND };
         let results =
             [FIRST, SECOND, extreme, CommandResult { code: 1, ..extreme }, CommandResult::default()];

@@ -1,4 +1,5 @@
-//! What registered with the manager beside Ceph's own daemons, and what takes long: gateways, mirrors, recovery.
+//! The service map (gateways, mirrors and other non-core daemons that register with the manager) and progress
+//! events, such as recovery.
 //!
 //! ```text
 //! ServiceMap:    ENCODE(1,1){ u32 epoch | utime modified | map<string, Service> }
@@ -19,7 +20,7 @@ use crate::time::UTime;
 #[denc(version = 1, compat = 1)]
 pub struct ServiceMap {
     pub epoch: u32,
-    /// When it was changed.
+    /// The time of the last change.
     pub modified: UTime,
     pub services: BTreeMap<String, Service>,
 }
@@ -27,36 +28,36 @@ pub struct ServiceMap {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Service {
-    /// Its daemons by their ids.
+    /// The service's daemons by ID.
     pub daemons: BTreeMap<String, ServiceDaemon>,
-    /// What `ceph -s` says of it instead of counting.
+    /// The text that `ceph -s` shows instead of a daemon count.
     pub summary: String,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 2, compat = 1)]
 pub struct ServiceDaemon {
-    /// Its global id.
+    /// The daemon's global ID.
     pub gid: u64,
-    /// Its address.
+    /// The daemon's address.
     pub addr: EntityAddr,
-    /// The service map's epoch when it registered.
+    /// The service map epoch in which the daemon registered.
     pub start_epoch: u32,
-    /// When it registered.
+    /// The time at which the daemon registered.
     pub start_stamp: UTime,
-    /// What it tells of itself.
+    /// The daemon's metadata.
     pub metadata: Metadata,
-    /// What it is doing, by task.
+    /// The status of each task.
     pub task_status: BTreeMap<String, String>,
 }
 
-/// Something that takes long.
+/// The progress of a long-running operation.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 2, compat = 1)]
 pub struct ProgressEvent {
-    /// What, with a bar.
+    /// The description, with a progress bar.
     pub message: String,
-    /// How much of it is done, from 0 to 1.
+    /// The completed fraction, from 0 to 1.
     pub progress: f32,
     /// Whether `ceph -s` shows it.
     pub add_to_ceph_s: bool,

@@ -1,13 +1,13 @@
-//! What a newer release appended to a structure that we store and pass on again.
+//! Unknown trailing fields that a newer release appended to a structure that moncluster stores and forwards.
 //!
-//! Dropping it would be an error that nobody notices: an old-shape leader that rewrites a monmap would
-//! erase the cipher policy of a newer one.
+//! Dropping them would lose data silently: a leader with an older encoding that rewrites a monmap would erase the
+//! cipher policy of a newer one.
 
 use bytes::Bytes;
 
 use crate::encode::Reader;
 
-/// The part of an envelope after everything that we know, with the writer's version.
+/// The bytes of an envelope after all known fields, with the writer's version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tail {
     version: u8,
@@ -15,15 +15,15 @@ pub struct Tail {
 }
 
 impl Tail {
-    /// Takes what is left of an envelope whose writer has `version` and whose reader knows `known`.
+    /// Takes the rest of an envelope that was written in `version`, when the decoder supports `known`.
     pub(crate) fn take(version: u8, known: u8, input: &mut Reader<'_>) -> Self {
         let bytes = Bytes::copy_from_slice(input.take_rest());
         Self { version: if version > known { version } else { 0 }, bytes }
     }
 
-    /// The version to write: `ours`, or the newer one whose tail this is.
-    pub(crate) fn version(&self, ours: u8) -> u8 {
-        self.version.max(ours)
+    /// Returns the version to write: `known`, or the newer version that the tail came from.
+    pub(crate) fn version(&self, known: u8) -> u8 {
+        self.version.max(known)
     }
 
     /// Appends the bytes as they were read.
@@ -31,7 +31,7 @@ impl Tail {
         out.extend_from_slice(&self.bytes);
     }
 
-    /// Whether nothing unknown was there.
+    /// Returns whether there were no unknown fields.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()

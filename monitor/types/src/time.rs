@@ -18,7 +18,7 @@ pub struct UTime {
 }
 
 impl UTime {
-    /// The time a duration after the Unix epoch; saturates in 2106, where the format ends.
+    /// Converts a duration since the Unix epoch. Saturates in 2106, the limit of the format.
     #[must_use]
     pub fn from_duration(since_epoch: Duration) -> Self {
         match u32::try_from(since_epoch.as_secs()) {
@@ -27,13 +27,13 @@ impl UTime {
         }
     }
 
-    /// The duration since the Unix epoch.
+    /// Returns the duration since the Unix epoch.
     #[must_use]
     pub fn to_duration(self) -> Duration {
         Duration::from_secs(u64::from(self.sec)) + Duration::from_nanos(u64::from(self.nsec))
     }
 
-    /// Whether this is the all-zero time that Ceph uses for "not set".
+    /// Returns whether this is the all-zero time that Ceph uses for "not set".
     #[must_use]
     pub fn is_zero(self) -> bool {
         self == Self::default()

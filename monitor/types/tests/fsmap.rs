@@ -1,5 +1,5 @@
-//! Maps of file systems as monitors of 16, 18 and 20 stored them, decoded and encoded again. Beside each file stands what
-//! `ceph fs dump` printed of it, for the tests of the commands.
+//! Round trips of FSMaps that ceph-mon 16, 18 and 20 stored. Beside each file is its `ceph fs dump` output, for the
+//! command tests.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -24,7 +24,7 @@ fn all() -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 #[test]
-fn stock_maps_decode_and_encode_to_the_same_bytes() {
+fn ceph_maps_decode_and_encode_to_the_same_bytes() {
     let maps = all();
     assert!(maps.len() >= 20);
     for (path, bytes) in maps {
@@ -37,7 +37,7 @@ fn stock_maps_decode_and_encode_to_the_same_bytes() {
 }
 
 #[test]
-fn the_first_map_is_that_of_stock_monitors() {
+fn initial_map_matches_ceph_mon() {
     for (release, name) in [(Release::Reef, "18/first"), (Release::Tentacle, "20/first")] {
         let bytes = stored(name);
         assert!(FsMap::from_bytes(&bytes).unwrap().is_empty());
@@ -47,7 +47,7 @@ fn the_first_map_is_that_of_stock_monitors() {
 }
 
 #[test]
-fn daemons_are_found_by_what_they_do() {
+fn daemons_are_found_by_role() {
     let map = FsMap::from_bytes(&stored("20/30")).unwrap();
     let fs = &map.filesystems[&FsId(1)].mds_map;
     assert_eq!(fs.holder(MdsRank(0)).unwrap().state, MdsState::REJOIN);
@@ -58,9 +58,9 @@ fn daemons_are_found_by_what_they_do() {
     assert_eq!(map.named("cephfs").map(|(id, _)| id), Some(FsId(1)));
 }
 
-/// What stock monitors send to peers that know nothing of several addresses.
+/// Compares with what ceph-mon sends to peers that do not support address vectors.
 #[test]
-fn old_peers_get_what_they_can_read() {
+fn old_peers_get_single_address_encoding() {
     let map = FsMap::from_bytes(&stored("20/30")).unwrap();
     let new = Features::all(Release::Tentacle);
     assert_eq!(map.to_bytes_for(new), map.to_bytes());

@@ -1,11 +1,11 @@
-//! Bytes of live stock clusters (16.2.15, 18.2.7, 20.2.4): every value decodes, encodes to the same bytes,
-//! and is refused without a panic wherever it is cut short or has a byte flipped.
+//! Golden values from live Ceph clusters (16.2.15, 18.2.7, 20.2.4). Every value must decode and re-encode to the
+//! same bytes, and must not cause a panic when it is truncated or has a byte flipped.
 //!
-//! `testdata/<release>/<prefix>_<key>` holds the value of a store key (`~` stands for `/` in keys) of a
-//! cluster of three monitors, `testdata/<release>-single` those of one monitor after commands that leave
-//! rarer things behind: mutes, removed keys and entities, pending keys, locations, a second monitor;
-//! `mkfs_*` come from a fresh `ceph-mon --mkfs`, `mon_commands` from an election's VICTORY message.
-//! Host names, paths and CPU names in metadata were replaced by text of the same length.
+//! `testdata/<release>/<prefix>_<key>` holds the value of a store key (`~` stands for `/` in keys) from a cluster
+//! of three monitors. `testdata/<release>-single` holds those of one monitor after commands that produce rarer
+//! values: mutes, removed keys and entities, pending keys, locations, a second monitor. `mkfs_*` come from a fresh
+//! `ceph-mon --mkfs`, and `mon_commands` from an election's VICTORY message. Host names, paths and CPU names in
+//! metadata were replaced by text of the same length.
 
 #![expect(clippy::unwrap_used, reason = "a test's helper may fail the test")]
 
@@ -52,7 +52,7 @@ fn decoded<T: Decode>(release: Release, name: &str) -> T {
     T::from_bytes(&vector(release, name)).unwrap_or_else(|e| panic!("{release} {name}: {e}"))
 }
 
-/// Every stored value of a release: name, and what is in it.
+/// Returns the name and bytes of every stored value of a release.
 fn stored(release: Release) -> Vec<(String, Bytes)> {
     let folders = [folder(release, ""), folder(release, "-single")];
     let mut values: Vec<_> = folders
@@ -65,7 +65,8 @@ fn stored(release: Release) -> Vec<(String, Bytes)> {
     values
 }
 
-/// Decode, encode, compare; then cut and flip. Gives `false` for a value that is not of this part.
+/// Checks a value's round trip, then truncations and bit flips. Returns `false` for a key that this test does not
+/// cover.
 fn check(what: &str, prefix: &str, key: &str, bytes: &[u8]) -> bool {
     match (prefix, key) {
         (_, "first_committed" | "last_committed" | "full_latest") => return false,
@@ -127,7 +128,7 @@ fn identity<T: Decode + Encode + PartialEq + Debug>(what: &str, bytes: &[u8]) {
     }
 }
 
-/// Every byte of small values; of large ones the ends and every so many between them.
+/// Returns the offsets to test: all in small values, and in large ones both ends and a sample between them.
 fn positions(length: usize) -> impl Iterator<Item = usize> {
     let step = (length / 150).max(1);
     (0..length).filter(move |at| at % step == 0 || *at < 80 || *at + 80 >= length)
@@ -191,7 +192,7 @@ fn monmaps_of_all_releases() {
 }
 
 #[test]
-fn feature_sets_grow_as_stock_ones_do() {
+fn feature_sets_match_ceph_mon() {
     for release in RELEASES {
         assert_eq!(decoded::<CompatSet>(release, "mkfs_feature_set"), CompatSet::initial());
         let grown: CompatSet = decoded(release, "monitor_feature_set");
@@ -241,7 +242,7 @@ fn auth_full_is_the_sum_of_the_changes_before_it() {
 }
 
 #[test]
-fn rarer_values_mean_what_was_commanded() {
+fn rarer_values_reflect_their_commands() {
     let single = |release, name: &str| read(&folder(release, "-single").join(name));
     for release in RELEASES {
         let map = MonMap::from_bytes(&single(release, "monmap_4")).unwrap();
@@ -270,7 +271,7 @@ fn rarer_values_mean_what_was_commanded() {
 }
 
 #[test]
-fn logs_of_both_shapes() {
+fn both_log_encodings_decode() {
     let old: LogSummary = decoded(Release::Pacific, "logm_full_100");
     assert!(old.counters.is_none() && old.tails["cluster"].len() > 1);
     assert_eq!(old.version, 100);
@@ -286,7 +287,7 @@ fn logs_of_both_shapes() {
 }
 
 #[test]
-fn health_and_commands_mean_what_they_should() {
+fn health_and_commands_have_expected_content() {
     let QuorumChecks(by_rank) = decoded(Release::Pacific, "health_quorum");
     assert_eq!(by_rank.keys().copied().collect::<Vec<_>>(), [0, 1, 2]);
     assert!(by_rank.values().all(|checks| checks.status() == Severity::Warning));
@@ -299,7 +300,7 @@ fn health_and_commands_mean_what_they_should() {
 }
 
 #[test]
-fn manager_maps_and_digests_mean_what_they_should() {
+fn manager_maps_and_digests_have_expected_content() {
     for release in RELEASES {
         let first: MgrMap = decoded(release, "mgr_1");
         assert_eq!((first.epoch, first.active_gid, first.names().count()), (MapEpoch(1), 0, 0), "{release}");

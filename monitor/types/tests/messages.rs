@@ -1,8 +1,8 @@
-//! Messages as stock monitors and clients of 16, 18 and 20 sent them, decoded and encoded again; and, byte by
-//! byte after Ceph's layout, the few types that were not captured.
+//! Round trips of messages captured from Ceph monitors and clients of releases 16, 18 and 20. The few types that
+//! were not captured are checked byte by byte against Ceph's layout.
 //!
-//! `testdata/messages/<release>/t<type>[_op<n>]_<k>.json` holds the header, `.front`, `.middle` and `.data`
-//! beside it the segments; captured in crc mode between stock daemons.
+//! `testdata/messages/<release>/t<type>[_op<n>]_<k>.json` holds the header, and `.front`, `.middle` and `.data`
+//! beside it hold the segments. They were captured in CRC mode between unmodified Ceph daemons.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -52,7 +52,7 @@ fn sample(path: &Path) -> RawMessage {
     }
 }
 
-/// Types whose last field takes whatever is left, so that a shorter message is another valid one.
+/// Returns whether the type's last field takes all remaining bytes, so that a truncated message is still valid.
 fn ends_anywhere(message: &Message) -> bool {
     matches!(
         message,
@@ -68,7 +68,7 @@ fn ends_anywhere(message: &Message) -> bool {
 }
 
 #[test]
-fn stock_messages_decode_and_encode_to_the_same_bytes() {
+fn ceph_messages_decode_and_encode_to_the_same_bytes() {
     let mut kinds = BTreeSet::new();
     for (path, raw) in samples() {
         let envelope = Envelope::decode(&raw).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -81,14 +81,14 @@ fn stock_messages_decode_and_encode_to_the_same_bytes() {
     assert!(expected.iter().all(|kind| kinds.contains(kind)), "captured types: {kinds:?}");
 }
 
-/// The bytes of a hex string; spaces separate fields.
+/// Decodes a hex string, in which spaces separate fields.
 fn hex(text: &str) -> Bytes {
     let digits: Vec<u8> = text.bytes().filter(|byte| *byte != b' ').collect();
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
     digits.chunks(2).map(byte).collect()
 }
 
-/// Type number, header version and compat, front.
+/// Checks a message's type number, header version, compat and front segment.
 #[track_caller]
 fn check_layout(message: impl Into<Message>, kind: u16, version: (u16, u16), front: &str) {
     let envelope = message.into().with_tid(7);
@@ -134,7 +134,7 @@ fn an_osd_asks_for_full_maps() {
     }
 }
 
-/// These samples are apart from the others, as they are too long to be cut at every byte.
+/// These samples are kept separately, because they are too long to truncate at every byte.
 #[test]
 fn ceph_mon_reports_options_counters_and_slow_ops() {
     let Message::MgrOpen(open) = captured("reports/open-20") else { panic!() };
@@ -186,7 +186,7 @@ fn layouts_of_types_that_were_not_captured() {
 }
 
 #[test]
-fn layouts_of_what_metadata_servers_say() {
+fn layouts_of_mds_messages() {
     let text = |text: &str| {
         let hex: String = text.bytes().map(|byte| format!("{byte:02x}")).collect();
         format!("{:02x}000000 {hex}", text.len())
@@ -223,15 +223,15 @@ fn layouts_of_what_metadata_servers_say() {
         text("a")
     );
     check_layout(beacon.clone(), 100, (8, 6), &boots);
-    let lives = MMDSBeacon { state: MdsState::ACTIVE, metadata: BTreeMap::new(), ..beacon };
+    let active = MMDSBeacon { state: MdsState::ACTIVE, metadata: BTreeMap::new(), ..beacon };
     let alive = boots.replace("fcffffff", "0d000000").replace(&metadata, "");
-    check_layout(lives, 100, (8, 6), &alive);
+    check_layout(active, 100, (8, 6), &alive);
     let targets = MMDSLoadTargets { paxos: prefix(), gid: Gid(4100), targets: [1, 2].into() };
     check_layout(targets, 0x20a, (1, 1), &format!("{PREFIX} 0410000000000000 02000000 01000000 02000000"));
 }
 
 #[test]
-fn layouts_of_our_own_messages() {
+fn layouts_of_moncluster_messages() {
     let envelope = |len: &str| format!("01 01 {len}000000");
     let read = ReadIndex { epoch: Epoch(6), op: ReadIndexOp::Index, round: 2, index: Version(9) };
     let front = format!("{} 06000000 02 0200000000000000 0900000000000000", envelope("15"));
@@ -291,7 +291,7 @@ fn bytes_appended_by_a_newer_release_are_skipped() {
 }
 
 #[test]
-fn a_message_for_newer_readers_is_refused() {
+fn message_with_newer_compat_is_rejected() {
     let (_, raw) = samples().swap_remove(0);
     let refused = Envelope::decode(&RawMessage { compat: 400, version: 401, ..raw });
     assert!(matches!(refused, Err(DecodeError::Incompatible { compat: 255, .. })), "{refused:?}");
@@ -300,7 +300,7 @@ fn a_message_for_newer_readers_is_refused() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
-    /// Damage turns captured messages into a wide range of values, and into nonsense.
+    /// Corruption turns captured messages into a wide range of valid and invalid values.
     #[test]
     fn damaged_messages_never_panic_and_what_decodes_round_trips(
         index in any::<prop::sample::Index>(),
@@ -326,7 +326,7 @@ proptest! {
     }
 }
 
-/// Every type number that is understood.
+/// The type numbers to test with arbitrary bytes.
 const KINDS: &[u16] = &[
     2, 4, 5, 6, 13, 14, 15, 16, 17, 18, 19, 20, 21, 41, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 58, 59, 60,
     62, 63, 64, 65, 66, 67, 68, 69, 97, 98, 100, 103, 140, 141, 0x20a, 0x608, 0x609, 0x703, 0x704, 0x705,

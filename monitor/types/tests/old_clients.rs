@@ -1,5 +1,5 @@
-//! What the oldest clients that stock monitors serve send: Linux, whose structures these bytes follow field by field
-//! (`include/linux/ceph/ceph_fs.h`, `net/ceph/mon_client.c`), and librados before it had today's fields.
+//! Messages from the oldest clients that ceph-mon serves: Linux, whose structures these bytes follow field by field
+//! (`include/linux/ceph/ceph_fs.h`, `net/ceph/mon_client.c`), and old versions of librados.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use mon_types::encode::DecodeError;
 use mon_types::message::{Envelope, Message, RawMessage};
 
-/// The bytes of a hex string; spaces separate fields.
+/// Decodes a hex string, in which spaces separate fields.
 fn hex(text: &str) -> Bytes {
     let digits: Vec<u8> = text.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
@@ -19,7 +19,7 @@ fn read(kind: u16, version: u16, front: &str) -> Result<Message, DecodeError> {
     Envelope::decode(&raw).map(|envelope| envelope.message)
 }
 
-/// `struct ceph_mon_request_header`, and a cluster.
+/// `struct ceph_mon_request_header`, and an fsid.
 const HEADER: &str = "0000000000000000 ffff 0000000000000000";
 const FSID: &str = "11111111222233334444555555555555";
 
@@ -42,7 +42,7 @@ fn linux_subscribes_without_a_host() {
 
 /// `struct ceph_mon_subscribe_item` of Linux before 4.6.
 #[test]
-fn the_first_version_tells_what_a_client_has() {
+fn subscribe_v1_carries_the_version_a_client_has() {
     let front = "02000000 06000000 6d6f6e6d6170 0000000000000000 0700000000000000 00
         06000000 6f73646d6170 0000000000000000 0000000000000000 01";
     let expected = vec!["monmap 8 0".to_owned(), "osdmap 0 1".to_owned()];
@@ -61,7 +61,7 @@ fn usage_of_a_pool_is_asked_for_since_version_2() {
     assert_eq!(pool(read(13, 1, &whole)), None);
     assert_eq!(pool(read(13, 0, &whole)), None);
     assert!(read(13, 2, &whole).is_err());
-    // Linux leaves the place for a pool there when it asks for none.
+    // Linux sends the pool field even when it requests no pool.
     assert_eq!(pool(read(13, 2, &format!("{whole} 00 ffffffffffffffff"))), None);
     assert_eq!(pool(read(13, 2, &format!("{whole} 01 0300000000000000"))), Some(3));
 }

@@ -1,5 +1,5 @@
-//! For every stored value: decode(encode(x)) = x, every cut of it is an error, and arbitrary bytes give a
-//! value or an error.
+//! Property tests for every stored value: decode(encode(x)) = x, every truncation is an error, and arbitrary bytes
+//! yield a value or an error.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -295,7 +295,7 @@ fn commands() -> impl Strategy<Value = CommandTable> {
     })
 }
 
-/// Whether a cut between two elements is a value of its own: these have no count.
+/// Whether truncation between two elements yields a valid value, as it does for types without a count.
 #[derive(PartialEq)]
 enum Ends {
     Fixed,
@@ -352,7 +352,7 @@ round_trips! {
     last_metadata: btree_map(any::<i32>(), btree_map(text(), text(), 0..3), 0..3).prop_map(LastMetadata), Ends::Fixed;
 }
 
-/// Decodes whatever the bytes are, and what a value among them encodes to.
+/// Decodes arbitrary bytes and, on success, checks that the re-encoded value decodes too.
 fn survive<T: Encode + Decode>(bytes: &[u8]) {
     if let Ok(value) = T::from_bytes(bytes) {
         let bytes = value.to_bytes();

@@ -62,7 +62,7 @@ impl EntityAddr {
 }
 
 impl AddrVec {
-    /// The first msgr1 address.
+    /// Returns the first msgr1 address.
     #[must_use]
     pub fn legacy(&self) -> Option<EntityAddr> {
         self.0.iter().find(|addr| addr.kind == AddrType::Legacy).copied()

@@ -55,7 +55,7 @@ impl AddrText {
         Some((Self { kind, socket, has_port: port.is_some(), nonce: nonce.unwrap_or(0) as u32 }, rest))
     }
 
-    /// The address; without a prefix it is msgr1 at port 6789, and msgr2 otherwise.
+    /// Returns the address. Without a prefix it is msgr1 at port 6789, and msgr2 otherwise.
     #[must_use]
     pub fn typed_by_port(self) -> EntityAddr {
         let by_port = if self.socket.port() == PORT_LEGACY { AddrType::Legacy } else { AddrType::Msgr2 };
@@ -72,7 +72,7 @@ fn bare_ip(text: &str) -> Option<(IpAddr, &str)> {
     Some((v6.parse::<Ipv6Addr>().ok()?.into(), rest))
 }
 
-/// The number after a mark, and the rest.
+/// Parses the number after `mark`, and returns it with the rest of the text.
 fn number(text: &str, mark: char) -> (Option<u64>, &str) {
     let Some(after) = text.strip_prefix(mark) else { return (None, text) };
     let (digits, rest) = leading(after, |c| c.is_ascii_digit());

@@ -1,11 +1,12 @@
-//! A command's arguments as the constraints of `allow command ... with` compare them.
+//! Conversion of command arguments to the text that `allow command ... with` constraints compare.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Every argument in text. What a command is to grant (`"caps": ["mon", "allow r"]`) is compared service by service, as
-/// `caps_mon`: the profiles for bootstrap keys say so what keys they may make.
+/// Returns every argument as text. The caps that a command grants (`"caps": ["mon", "allow r"]`) become one
+/// argument per service, such as `caps_mon`. The bootstrap profiles use these to restrict the keys that they may
+/// create.
 #[must_use]
 pub fn arguments<'a>(
     command: impl IntoIterator<Item = (impl AsRef<str>, &'a Value)>,
@@ -22,7 +23,7 @@ pub fn arguments<'a>(
             }
         }
         let Some(text) = text_of(value) else { continue };
-        // A key that a client calls `caps_mon` itself says nothing about what the command grants.
+        // A `caps_mon` argument from the client is ignored: it does not describe what the command grants.
         if !name.starts_with("caps_") {
             arguments.insert(name.to_owned(), text);
         }
@@ -30,7 +31,7 @@ pub fn arguments<'a>(
     arguments
 }
 
-/// A value as ceph-mon prints it for the comparison: `1` for true, `[a,b]` for a list.
+/// Formats a value as ceph-mon does for the comparison: `1` for true, `[a,b]` for a list.
 fn text_of(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -64,9 +65,9 @@ mod tests {
         })
     }
 
-    /// What the manual, ceph-deploy and ceph-volume ask for with these keys.
+    /// The commands that the Ceph manual, ceph-deploy and ceph-volume run with these keys.
     #[test]
-    fn bootstrap_keys_make_the_keys_of_their_daemons_and_no_others() {
+    fn bootstrap_keys_create_only_their_daemons_keys() {
         let rbd = ["mon", "profile rbd", "osd", "profile rbd pool=vms, profile rbd-read-only"];
         for (profile, entity, caps) in [
             ("bootstrap-mds", "mds.x", &["osd", "allow rwx", "mds", "allow", "mon", "allow profile mds"][..]),
@@ -84,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_says_what_a_command_grants_but_its_caps() {
+    fn client_supplied_caps_mon_argument_is_ignored() {
         let claimed = json!({"entity": "mgr.x", "caps_mon": "allow profile mgr", "caps": ["mon", "allow *"]});
         assert!(!allows("bootstrap-mgr", &claimed));
         let odd = json!({"entity": "mgr.x", "caps_mon": "allow profile mgr", "caps": ["mon"]});

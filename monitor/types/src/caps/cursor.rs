@@ -1,17 +1,17 @@
-//! Reading capability text from left to right.
+//! The cursor that the caps parsers share.
 
 use std::collections::BTreeMap;
 
 use super::{Access, BadCap, Constraint, Network};
 
-/// What is left of the text. A method that gives `None` may have taken a part; [`Cursor::attempt`] gives
-/// it back. There is no other way back: like stock, an alternative that went well is never reconsidered.
+/// The unparsed rest of the text. A method that returns `None` may have consumed input, which [`Cursor::attempt`]
+/// restores. There is no other backtracking: as in Ceph, an alternative that matched is never reconsidered.
 #[derive(Clone, Copy)]
 pub(super) struct Cursor<'a>(pub(super) &'a str);
 
 impl<'a> Cursor<'a> {
-    /// All grants of a text, separated by commas or semicolons. An error names the place that stock monitors name: the
-    /// separator before a grant that cannot be read, or the first grant, for some services with the spaces before it.
+    /// Parses all grants, separated by commas or semicolons. An error reports the same position as ceph-mon: the
+    /// separator before the invalid grant, or the first grant (for some services including the spaces before it).
     pub(super) fn list<T>(
         mut self,
         service: &'static str,
@@ -19,8 +19,8 @@ impl<'a> Cursor<'a> {
     ) -> Result<Vec<T>, BadCap> {
         let text = self.0;
         let bad = |rest: &str| BadCap { service, text: text.into(), rest: rest.into() };
-        // Those of monitors and managers take the same white space everywhere; the others any around the whole, but less
-        // around a separator.
+        // Monitor and manager caps accept the same whitespace everywhere. OSD and MDS caps accept any whitespace
+        // around the whole text, but fewer kinds around a separator.
         let strict = matches!(service, "osd" | "mds");
         let blanks = |cursor: &mut Self| {
             cursor.run(|c| c == ' ' || c == '\t' && service != "mds" || c == '\n' && !strict)
@@ -50,7 +50,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `with name=value ...`, pair by pair.
+    /// Parses `with name=value ...`.
     pub(super) fn arguments(
         &mut self,
         pair: impl Fn(&mut Self) -> Option<(String, Constraint)>,
@@ -61,7 +61,7 @@ impl<'a> Cursor<'a> {
         })
     }
 
-    /// One or more pairs, each after spaces.
+    /// Parses one or more pairs, each preceded by spaces.
     pub(super) fn pairs(
         &mut self,
         pair: impl Fn(&mut Self) -> Option<(String, Constraint)>,
@@ -74,7 +74,7 @@ impl<'a> Cursor<'a> {
         Some(pairs)
     }
 
-    /// `name=value`, `name prefix value` or `name regex value`.
+    /// Parses `name=value`, `name prefix value` or `name regex value`.
     pub(super) fn pair(&mut self) -> Option<(String, Constraint)> {
         let name = self.word()?;
         if self.literal("=").is_some() {
@@ -96,7 +96,7 @@ impl<'a> Cursor<'a> {
         })
     }
 
-    /// `*`, `all`, or some of `r`, `w`, `x` in this order.
+    /// Parses `*`, `all`, or some of `r`, `w`, `x` in this order.
     pub(super) fn access(&mut self) -> Option<Access> {
         if self.literal("*").or_else(|| self.literal("all")).is_some() {
             return Some(Access::ANY);
@@ -110,7 +110,7 @@ impl<'a> Cursor<'a> {
         (access != Access::NONE).then_some(access)
     }
 
-    /// `keyword=word` or `keyword word`.
+    /// Parses `keyword=word` or `keyword word`.
     pub(super) fn named(&mut self, keyword: &str) -> Option<String> {
         self.literal(keyword)?;
         self.equals_or_spaces()?;
@@ -121,7 +121,7 @@ impl<'a> Cursor<'a> {
         self.attempt(|cursor| cursor.quoted().filter(|word| !word.is_empty())).or_else(|| self.bare_word())
     }
 
-    /// Quoted text, which may be empty.
+    /// Parses quoted text, which may be empty.
     pub(super) fn quoted(&mut self) -> Option<String> {
         let quote = self.0.chars().next().filter(|c| matches!(c, '"' | '\''))?;
         let (text, rest) = self.0[1..].split_once(quote)?;
@@ -137,13 +137,13 @@ impl<'a> Cursor<'a> {
         self.run(|c| c.is_ascii_alphanumeric() || "_.-".contains(c)).map(Into::into)
     }
 
-    /// The word, and the spaces that must follow it.
+    /// Consumes `word` and the spaces that must follow it.
     pub(super) fn keyword(&mut self, word: &str) -> Option<()> {
         self.literal(word)?;
         self.spaces()
     }
 
-    /// The word, after spaces that must come before it.
+    /// Consumes `word` and the spaces that must precede it.
     pub(super) fn after_spaces(&mut self, word: &str) -> Option<()> {
         self.spaces()?;
         self.literal(word)
@@ -157,7 +157,7 @@ impl<'a> Cursor<'a> {
         self.white(false).map(|_| ())
     }
 
-    /// White space: what grants are made with, or all that C knows.
+    /// Consumes spaces, tabs and newlines. With `all`, consumes everything that C's `isspace` accepts.
     fn white(&mut self, all: bool) -> Option<&'a str> {
         self.run(|c| matches!(c, ' ' | '\n' | '\t') || all && matches!(c, '\r' | '\x0b' | '\x0c'))
     }
@@ -167,7 +167,7 @@ impl<'a> Cursor<'a> {
         Some(())
     }
 
-    /// The characters up to the first unwanted one, if there are any.
+    /// Consumes the characters that match `wanted`. Returns `None` if there are none.
     pub(super) fn run(&mut self, wanted: impl Fn(char) -> bool) -> Option<&'a str> {
         let end = self.0.find(|c| !wanted(c)).unwrap_or(self.0.len());
         let (head, rest) = self.0.split_at_checked(end)?;
@@ -175,7 +175,7 @@ impl<'a> Cursor<'a> {
         (!head.is_empty()).then_some(head)
     }
 
-    /// The text that was consumed since the cursor stood at `start`.
+    /// Returns the text consumed since the cursor was at `start`.
     pub(super) fn since(self, start: &'a str) -> &'a str {
         start.strip_suffix(self.0).unwrap_or_default()
     }

@@ -6,8 +6,8 @@ use super::{Access, MonCap, Scope, profile};
 use crate::entity::EntityName;
 
 impl MonCap {
-    /// The file systems that the holder may see, or `None` for all. As in Ceph, one grant without `fsname` lifts the
-    /// limit.
+    /// Returns the file systems that the entity may see, or `None` for all. As in Ceph, one grant without `fsname`
+    /// lifts the limit.
     #[must_use]
     pub fn confined_to_fs(&self) -> Option<Vec<&str>> {
         let names = self.grants().iter().map(|grant| match &grant.scope {
@@ -17,7 +17,8 @@ impl MonCap {
         names.collect::<Option<Vec<_>>>().filter(|names| !names.is_empty())
     }
 
-    /// Whether a grant allows changing the file system `name`. Ceph checks this in addition to the command's own caps.
+    /// Returns whether a grant allows changing the file system `name`. Ceph checks this in addition to the
+    /// command's own caps.
     #[must_use]
     pub fn allows_fs_write(&self, entity: &EntityName, addr: Option<IpAddr>, name: &str) -> bool {
         let writes_fs = |scope: &Scope| {

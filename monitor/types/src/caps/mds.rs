@@ -32,7 +32,7 @@ impl MdsGrant {
     /// Parses an MDS cap.
     ///
     /// # Errors
-    /// If an MDS could not parse it.
+    /// Fails if an MDS could not parse the text.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, BadCap> {
         match text {
             // The legacy cap from before the grammar.
@@ -41,7 +41,7 @@ impl MdsGrant {
         }
     }
 
-    /// Whether the grant allows writing.
+    /// Returns whether the grant allows writing.
     #[must_use]
     pub fn writes(&self) -> bool {
         self.access != "r"

@@ -36,12 +36,12 @@ impl OsdGrant {
     /// Parses an OSD cap.
     ///
     /// # Errors
-    /// If an OSD could not parse it.
+    /// Fails if an OSD could not parse the text.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, BadCap> {
         Cursor(text).list("osd", grant)
     }
 
-    /// Whether the grant allows creating and removing self-managed snapshots in a pool (`None` if the pool does not
+    /// Returns whether the grant allows creating and removing self-managed snapshots in a pool (`None` if the pool does not
     /// exist). As in Ceph's `OSDMonitor`, it must allow writing and either name that pool or have no limit at all. After
     /// Pacific, a grant that is limited only by namespace or object prefix counts for every pool. A tag never counts.
     #[must_use]

@@ -76,7 +76,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn spellings_that_stock_monitors_take() {
+    fn accepts_what_ceph_mon_accepts() {
         for (text, plain) in [
             ("allow rwx", "allow rwx"),
             ("allow r", "allow r"),
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn spellings_that_are_refused() {
+    fn invalid_caps_are_rejected() {
         for text in [
             "",
             "allow",
@@ -130,7 +130,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_gives_a_cap_or_an_error(text in "[ a-z=,;'\"/*0-9.]{0,60}") {
+        fn arbitrary_text_round_trips_or_fails(text in "[ a-z=,;'\"/*0-9.]{0,60}") {
             if let Ok(cap) = text.parse::<MonCap>() {
                 let again: MonCap = cap.to_string().parse().unwrap();
                 prop_assert_eq!(again.grants(), cap.grants());

@@ -1,4 +1,4 @@
-//! What the named profiles stand for.
+//! The grants of the named cap profiles.
 
 use std::collections::BTreeMap;
 
@@ -11,11 +11,11 @@ const W: Access = Access::WRITE;
 /// An instance's address with its nonce, so that a client can blocklist a peer but no whole host.
 const INSTANCE_ADDR: &str = "^[^/]+/[0-9]+$";
 
-/// OSD capabilities made of nothing but `profile rbd*`, each perhaps with a pool.
+/// Matches OSD caps that consist only of `profile rbd*` grants, each with an optional pool.
 const RBD_PROFILES: &str =
     r#"^([ ,]*profile(=|[ ]+)['"]?rbd[^ ,'"]*['"]?([ ]+pool(=|[ ]+)['"]?[^,'"]+['"]?)?)+$"#;
 
-/// The profile's grants for the entity that holds it; none for a name without meaning.
+/// Returns the profile's grants for `entity`. An unknown profile grants nothing.
 pub(super) fn expand(profile: &str, entity: &EntityName) -> Vec<Scope> {
     let mut scopes = named(profile);
     if matches!(profile, "mon" | "osd" | "mds" | "mgr") {
@@ -38,7 +38,7 @@ fn named(profile: &str) -> Vec<Scope> {
             service("pg", R | W),
             service("log", W),
             command("config set", &[("name", regex("osd_mclock_max_capacity_iops_(hdd|ssd)"))]),
-            // From 17 on an OSD also drops settings that its scheduler overrides.
+            // Since release 17, an OSD also removes settings that its scheduler overrides.
             command(
                 "config rm",
                 &[("name", regex("osd_max_backfills|osd_recovery_max_active.*|osd_mclock_scheduler_.*"))],
@@ -106,7 +106,7 @@ fn named(profile: &str) -> Vec<Scope> {
             command("config-key get", &[("key", prefix("cephfs/mirror/peer/"))]),
         ],
         "crash" => vec![service("mon", R)],
-        // Everything about keys, nothing but reading elsewhere.
+        // Full access to auth, and read access to the mon service.
         "role-definer" => vec![service("mon", R), service("auth", Access::ALL)],
         rbd if rbd.starts_with("rbd") => rbd_client(rbd),
         _ => Vec::new(),
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn profiles_without_meaning_are_empty() {
+    fn unknown_profiles_are_empty() {
         let entity = EntityName::mon();
         assert!(expand("", &entity).is_empty() && expand("OSD", &entity).is_empty());
         assert_eq!(expand("mon", &entity).len(), 7);

@@ -1,7 +1,7 @@
-//! Whether capability text makes sense to the daemons that will judge by it.
+//! Syntax checks for the caps of every daemon type.
 //!
-//! A monitor stores the capabilities for OSDs, metadata servers and managers and hands them out in tickets;
-//! it rejects text that those daemons could not parse. `osd` and `mds` have the grammars of those daemons.
+//! A monitor stores the caps for OSDs, MDSs and managers and issues them in tickets. It rejects text that those
+//! daemons could not parse. `osd` and `mds` have the grammars of those daemons.
 //!
 //! ```text
 //! mgr:  as mon, and "allow" "module" word ["with" pairs] ACCESS | "profile" word [pairs]
@@ -13,23 +13,23 @@ use std::str::FromStr;
 use super::cursor::Cursor;
 use super::{BadCap, Constraint, MdsGrant, MonCap, OsdGrant};
 
-/// Why text is no capability for a service.
+/// The error for caps that are invalid for a service.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CapError {
-    /// No daemon of that type judges by capabilities.
+    /// The service is not a daemon type that has caps.
     #[error("unknown cap type '{0}': use mon, osd, mds or mgr")]
     UnknownService(String),
-    /// Text that cannot be read.
+    /// A syntax error.
     #[error(transparent)]
     Bad(#[from] BadCap),
     /// A manager profile that does not exist.
     #[error("mgr capability names an unknown profile '{0}'")]
     UnknownProfile(String),
-    /// A manager profile that takes other arguments.
+    /// A manager profile with an unsupported argument.
     #[error("mgr profile '{profile}' takes no '{key}': use pool or namespace")]
     UnknownKey {
         profile: String,
-        /// What it does not take.
+        /// The unsupported argument.
         key: String,
     },
 }
@@ -37,7 +37,7 @@ pub enum CapError {
 /// Checks the capability text for a service (`mon`, `osd`, `mds` or `mgr`).
 ///
 /// # Errors
-/// [`CapError`] when a daemon of that service could not make sense of it.
+/// Returns [`CapError`] if a daemon of that service could not parse the text.
 pub fn check(service: &str, text: &str) -> Result<(), CapError> {
     match service {
         "mon" => MonCap::from_str(text).map(|_| ())?,
@@ -53,30 +53,31 @@ pub fn check(service: &str, text: &str) -> Result<(), CapError> {
     Ok(())
 }
 
-/// What becomes of an entity's caps that come in a keyring, of another cluster perhaps.
+/// The result of checking an entity's caps in an imported keyring, which may come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Import {
-    /// Every daemon can read its part.
+    /// All caps are valid.
     Good,
-    /// They are taken as they are, and health tells of these.
+    /// The caps are imported unchanged, and a health check reports these errors.
     Tolerated(Vec<CapError>),
-    /// There are none. A client's own keyring file is like that: taken, it would take its owner's rights away.
+    /// The entity has no caps, as in a client's own keyring file. Importing it would remove the entity's caps.
     Refused,
 }
 
-/// Judges the caps of one entity in a keyring, by service, as the `auth import` of stock monitors does.
+/// Checks the caps of one entity in a keyring, by service, as ceph-mon's `auth import` does.
 pub fn judge_import<'a>(caps: impl IntoIterator<Item = (&'a str, &'a str)>) -> Import {
-    let judged: Vec<_> = caps.into_iter().map(|(service, text)| check(service, text)).collect();
-    let none = judged.is_empty();
-    let errors: Vec<_> = judged.into_iter().filter_map(Result::err).collect();
+    let results: Vec<_> = caps.into_iter().map(|(service, text)| check(service, text)).collect();
+    let no_caps = results.is_empty();
+    let errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     match errors.is_empty() {
-        _ if none => Import::Refused,
+        _ if no_caps => Import::Refused,
         true => Import::Good,
         false => Import::Tolerated(errors),
     }
 }
 
-/// The profiles for images are for pools and namespaces of them; the others leave their arguments alone.
+/// Checks a manager profile. The RBD profiles accept only `pool` and `namespace`; the others ignore their
+/// arguments.
 fn check_mgr_profile(profile: String, keys: Vec<String>) -> Result<(), CapError> {
     match profile.as_str() {
         "read-only" | "read-write" | "crash" | "osd" | "mds" => Ok(()),
@@ -90,7 +91,7 @@ fn check_mgr_profile(profile: String, keys: Vec<String>) -> Result<(), CapError>
     }
 }
 
-/// Gives the profile and the names of its arguments, when the grant is one.
+/// Parses one manager grant. If it is a profile, returns its name and the names of its arguments.
 fn mgr_grant(cursor: &mut Cursor<'_>) -> Option<Option<(String, Vec<String>)>> {
     let blanket = |cursor: &mut Cursor<'_>| {
         cursor.keyword("allow")?;
@@ -131,7 +132,7 @@ fn mgr_grant(cursor: &mut Cursor<'_>) -> Option<Option<(String, Vec<String>)>> {
     Some(grant)
 }
 
-/// A pair whose equals sign may have spaces around it.
+/// Parses a pair whose equals sign may have spaces around it.
 fn mgr_pair(cursor: &mut Cursor<'_>) -> Option<(String, Constraint)> {
     let equal = |cursor: &mut Cursor<'_>| {
         let name = cursor.word()?;
@@ -147,11 +148,11 @@ fn mgr_pair(cursor: &mut Cursor<'_>) -> Option<(String, Constraint)> {
 mod tests {
     use super::*;
 
-    /// Each was put to the `auth get-or-create` of stock 16.2.15, 18.2.7 and 20.2.4: all three agree.
+    /// Each case was run through `auth get-or-create` on ceph-mon 16.2.15, 18.2.7 and 20.2.4. All three agree.
     const CASES: &str = include_str!("../../testdata/caps.txt");
 
     #[test]
-    fn stock_monitors_judge_alike() {
+    fn validity_matches_ceph_mon() {
         for line in CASES.lines().filter(|line| !line.starts_with('#')) {
             let mut parts = line.splitn(3, ' ');
             let (verdict, service, text) =
@@ -160,19 +161,20 @@ mod tests {
         }
     }
 
-    /// Made of pieces of the grammar, and judged by 20.2.4: service, text, and where it stopped reading (empty where it
-    /// did not say). 16.2.15 and 18.2.7 judge the same, but for arguments of MDSs that 16 does not take together.
+    /// Text generated from pieces of the grammar, with the result from ceph-mon 20.2.4: service, text, and where
+    /// parsing stopped (empty if not reported). 16.2.15 and 18.2.7 agree, except for MDS clauses that 16 does not
+    /// accept together.
     const GENERATED: &str = include_str!("../../testdata/caps-generated.jsonl");
 
     #[test]
-    fn generated_text_is_judged_as_by_stock_monitors() {
+    fn generated_text_parses_as_in_ceph_mon() {
         for line in GENERATED.lines() {
             let (service, text, stopped): (String, String, Option<String>) =
                 serde_json::from_str(line).unwrap();
-            let judged = check(&service, &text);
-            assert_eq!(judged.is_ok(), stopped.is_none(), "{line}: {judged:?}");
+            let result = check(&service, &text);
+            assert_eq!(result.is_ok(), stopped.is_none(), "{line}: {result:?}");
             if let (Err(CapError::Bad(bad)), Some(place)) =
-                (judged, stopped.filter(|place| !place.is_empty()))
+                (result, stopped.filter(|place| !place.is_empty()))
             {
                 assert_eq!(bad.rest, place, "{line}");
             }
@@ -180,14 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn caps_of_a_keyring_are_good_or_bad_or_none() {
+    fn import_distinguishes_valid_invalid_and_missing_caps() {
         let import = |caps: &[(&str, &str)]| judge_import(caps.iter().copied());
         assert_eq!(import(&[("mon", "allow *"), ("mds", "allow")]), Import::Good);
         assert_eq!(import(&[]), Import::Refused);
         let old = import(&[("mon", "allow r"), ("osd", "allow rwx auid 4"), ("nfs", "allow *")]);
         let Import::Tolerated(errors) = old else { panic!("{old:?}") };
         let texts: Vec<_> = errors.iter().map(ToString::to_string).collect();
-        assert!(texts[0].contains("from 'auid 4' on") && texts[1].contains("'nfs'"), "{texts:?}");
+        assert!(texts[0].contains("at 'auid 4'") && texts[1].contains("'nfs'"), "{texts:?}");
     }
 
     #[test]
@@ -195,7 +197,7 @@ mod tests {
         let message = |service, text| check(service, text).unwrap_err().to_string();
         assert!(message("nfs", "allow *").starts_with("unknown cap type 'nfs'"));
         assert!(
-            message("osd", "allow rw pool").contains("from 'pool' on"),
+            message("osd", "allow rw pool").contains("at 'pool'"),
             "{}",
             message("osd", "allow rw pool")
         );

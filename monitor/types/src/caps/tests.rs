@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn the_grant_that_is_not_parsed_is_what_parsing_gives() {
+fn allow_all_fast_path_matches_parser() {
     assert_eq!(cap(ALLOW_ALL).grants(), cap("allow  *").grants());
 }
 
@@ -35,7 +35,7 @@ fn allows_from(
 }
 
 #[test]
-fn blanket_grants_add_up_and_leave_out_config_key() {
+fn blanket_grants_accumulate_and_exclude_config_key() {
     assert!(allows("allow r", "mon", "", &[], "r"));
     assert!(!allows("allow r", "mon", "", &[], "rw"));
     assert!(allows("allow r, allow w", "mon", "", &[], "rw"));
@@ -57,7 +57,7 @@ fn command_arguments_must_be_present_and_match() {
 }
 
 #[test]
-fn networks_confine() {
+fn network_clause_restricts_peer_address() {
     let text = "allow * network 10.1.0.0/16";
     assert!(allows_from(text, "mon", "", &[], "rwx", Some("10.1.255.1")));
     assert!(!allows_from(text, "mon", "", &[], "r", Some("10.2.0.1")));
@@ -79,7 +79,7 @@ fn profile_osd_reaches_its_own_keys_only() {
 }
 
 #[test]
-fn profile_bootstrap_mds_makes_mds_keys_only() {
+fn profile_bootstrap_mds_creates_mds_keys_only() {
     let mut args = vec![
         ("entity", "mds.x"),
         ("caps_mon", "allow profile mds"),

@@ -2,8 +2,8 @@
 
 use super::{Decode, DecodeError};
 
-/// Deepest nesting of envelopes and sub-inputs that is followed. Ceph's deepest monitor structure
-/// (an OSDMap inside a transaction inside a Paxos message) uses under ten.
+/// The maximum nesting depth of envelopes and sub-readers. Ceph's deepest monitor structure (an OSDMap inside a
+/// transaction inside a Paxos message) has fewer than ten levels.
 pub const DEPTH_MAX: u8 = 32;
 
 /// A bounds-checked cursor over input bytes.
@@ -14,19 +14,21 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Starts at the first byte.
+    /// Creates a reader at the first byte.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, depth: 0 }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of bytes left.
     #[must_use]
     #[inline]
     pub fn remaining(&self) -> usize {
         self.bytes.len()
     }
 
+    /// Checks that the input is fully consumed.
+    ///
     /// # Errors
     /// [`DecodeError::Trailing`] when bytes are left.
     #[inline]
@@ -50,7 +52,7 @@ impl<'a> Reader<'a> {
         Ok(head)
     }
 
-    /// Takes everything that is left (an unknown tail that is kept).
+    /// Takes all remaining bytes, such as unknown trailing fields that must be preserved.
     pub fn take_rest(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.bytes)
     }
@@ -85,10 +87,10 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(self.slice()?).map_err(|_| DecodeError::NotUtf8)
     }
 
-    /// Reads a u32 element count, checked against the least size that the elements can have.
+    /// Reads a u32 element count and checks it against the minimum element size.
     ///
     /// # Errors
-    /// [`DecodeError::TooMany`] when they cannot fit in what is left.
+    /// [`DecodeError::TooMany`] when the elements cannot fit in the remaining input.
     pub fn count(&mut self, element_size_min: usize) -> Result<usize, DecodeError> {
         let count = u32::decode(self)?;
         self.check_count(u64::from(count), element_size_min)?;
@@ -119,7 +121,7 @@ impl<'a> Reader<'a> {
     /// content alone; what it leaves unread is skipped.
     ///
     /// # Errors
-    /// [`DecodeError::Incompatible`] when the writer's compat is above `known`, and what `body` returns.
+    /// [`DecodeError::Incompatible`] when the writer's compat is above `known`, and any error from `body`.
     pub fn envelope<T>(
         &mut self,
         what: &'static str,

@@ -1,4 +1,4 @@
-//! The byte forms themselves.
+//! Tests of the basic encodings.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn envelope_skips_what_a_newer_writer_appended() {
 }
 
 #[test]
-fn envelope_refuses_a_compat_above_ours() {
+fn envelope_rejects_newer_compat() {
     let error = Enveloped::from_bytes(&[9, 4, 0, 0, 0, 0]);
     assert_eq!(error, Err(DecodeError::Incompatible { what: "Enveloped", compat: 4, known: 3 }));
 }

@@ -1,4 +1,4 @@
-//! `MDSMap::mds_info_t`: what the map says of one metadata server.
+//! `MDSMap::mds_info_t`: the map's entry for one MDS.
 //!
 //! ```text
 //! mds_info: ENCODE(10 | 9, 4){ u64 gid | string name | i32 rank | i32 inc | i32 state | u64 state_seq | addrvec
@@ -17,55 +17,55 @@ use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::features::Features;
 use crate::time::UTime;
 
-/// A daemon's global id, which tells its processes apart.
+/// A daemon's global ID, which is unique to each process.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, serde::Serialize,
 )]
 #[serde(transparent)]
 pub struct Gid(pub u64);
 
-/// A part of a file system's metadata service, from 0; -1 for none.
+/// An MDS rank, starting at 0, or -1 for no rank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, serde::Serialize)]
 #[serde(transparent)]
 pub struct MdsRank(pub i32);
 
-/// What a daemon does. Numbers that are not known here are kept.
+/// The state of an MDS. Unknown values are preserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct MdsState(pub i32);
 
-/// One daemon.
+/// One MDS daemon.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MdsInfo {
-    /// Its global id.
+    /// The daemon's global ID.
     pub gid: Gid,
-    /// Its name.
+    /// The daemon's name.
     pub name: String,
-    /// The rank that it holds or follows.
+    /// The rank that the daemon holds, or follows in standby-replay.
     pub rank: MdsRank,
-    /// The map's epoch in which it got the rank.
+    /// The map epoch in which the daemon got the rank.
     pub incarnation: i32,
-    /// What it does.
+    /// The daemon's state.
     pub state: MdsState,
-    /// The number of the beacon that changed its state last.
+    /// The sequence number of the beacon that last changed the state.
     pub state_seq: u64,
-    /// Where it listens.
+    /// The daemon's addresses.
     pub addrs: AddrVec,
-    /// Since when it is silent; zero while it is not.
+    /// The time at which the daemon was marked laggy, or zero if it is not laggy.
     pub laggy_since: UTime,
-    /// The ranks that it hands directories over to.
+    /// The ranks that the daemon exports directories to.
     pub export_targets: BTreeSet<i32>,
-    /// Its features.
+    /// The daemon's feature bits.
     pub features: u64,
-    /// The file system that it rather works for.
+    /// The file system that the daemon prefers to join.
     pub join_fs: FsId,
-    /// A set of [`MdsInfo::FROZEN`] and what may come.
+    /// A bitmask of [`MdsInfo::FROZEN`] and any future flags.
     pub flags: u64,
-    /// What it understands.
+    /// The compat features that the daemon supports.
     pub compat: CompatSet,
 }
 
 impl MdsRank {
-    /// None.
+    /// No rank.
     pub const NONE: Self = Self(-1);
 }
 
@@ -82,38 +82,38 @@ impl fmt::Display for MdsRank {
 }
 
 impl MdsState {
-    /// It is going away.
+    /// The daemon is going away ("does not exist").
     pub const DNE: Self = Self(0);
-    /// It has left its rank in good order.
+    /// The daemon has stopped its rank cleanly.
     pub const STOPPED: Self = Self(-1);
-    /// It has started.
+    /// The daemon has just started.
     pub const BOOT: Self = Self(-4);
-    /// It waits for something to do.
+    /// The daemon is waiting for a rank.
     pub const STANDBY: Self = Self(-5);
-    /// It makes a new rank.
+    /// The daemon is creating a new rank.
     pub const CREATING: Self = Self(-6);
-    /// It starts a rank that was stopped.
+    /// The daemon is starting a stopped rank.
     pub const STARTING: Self = Self(-7);
-    /// It follows a rank's journal.
+    /// The daemon is following a rank's journal.
     pub const STANDBY_REPLAY: Self = Self(-8);
-    /// It reads the journal of a rank that failed.
+    /// The daemon is replaying the journal of a failed rank.
     pub const REPLAY: Self = Self(8);
-    /// It settles with other ranks what was under way.
+    /// The daemon is resolving unfinished operations with other ranks.
     pub const RESOLVE: Self = Self(9);
-    /// It waits for clients to come back.
+    /// The daemon is waiting for clients to reconnect.
     pub const RECONNECT: Self = Self(10);
-    /// It joins the other ranks' caches.
+    /// The daemon is rejoining the distributed cache.
     pub const REJOIN: Self = Self(11);
-    /// It repeats what clients had asked.
+    /// The daemon is replaying client requests.
     pub const CLIENTREPLAY: Self = Self(12);
-    /// It serves clients.
+    /// The daemon is serving clients.
     pub const ACTIVE: Self = Self(13);
-    /// It hands over what it has.
+    /// The daemon is exporting its metadata to other ranks.
     pub const STOPPING: Self = Self(14);
-    /// It found the metadata damaged.
+    /// The daemon found damaged metadata.
     pub const DAMAGED: Self = Self(15);
 
-    /// Ceph's name for it.
+    /// Returns Ceph's name for the state.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -136,13 +136,13 @@ impl MdsState {
         }
     }
 
-    /// Whether a daemon in this state answers for a rank: neither does one that stands by, nor one that follows.
+    /// Returns whether a daemon in this state holds a rank. Standby and standby-replay daemons do not.
     #[must_use]
     pub fn holds_rank(self) -> bool {
         self != Self::STANDBY && self != Self::STANDBY_REPLAY
     }
 
-    /// Whether a rank is on its way back to clients.
+    /// Returns whether this is a recovery state, from replay to clientreplay.
     #[must_use]
     pub fn is_recovering(self) -> bool {
         (Self::REPLAY.0..=Self::CLIENTREPLAY.0).contains(&self.0)
@@ -150,16 +150,16 @@ impl MdsState {
 }
 
 impl MdsInfo {
-    /// It neither takes over a rank nor loses its own.
+    /// The flag for a daemon that neither takes over a rank nor loses its own.
     pub const FROZEN: u64 = 1;
 
-    /// Whether it is silent.
+    /// Returns whether the daemon is marked laggy.
     #[must_use]
     pub fn is_laggy(&self) -> bool {
         !self.laggy_since.is_zero()
     }
 
-    /// Whether it was frozen.
+    /// Returns whether the daemon is frozen.
     #[must_use]
     pub fn is_frozen(&self) -> bool {
         self.flags & Self::FROZEN != 0
@@ -182,7 +182,7 @@ impl MdsInfo {
                 Form::OneAddress(reader) => self.addrs.encode_single_for(reader, out),
             }
             self.laggy_since.encode(out);
-            // The daemon that it stood by for, before file systems could be joined by name.
+            // Obsolete: the daemon that this one was a standby for, before file systems could be joined by name.
             MdsRank::NONE.encode(out);
             "".encode(out);
             self.export_targets.encode(out);
@@ -197,12 +197,13 @@ impl MdsInfo {
     }
 }
 
-/// How much of a map a peer can read.
+/// The encoding of the map that a peer can decode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
-    /// All of it.
+    /// The full encoding.
     Whole,
-    /// Daemons have one address, and neither flags nor features: Linux before 5.11. The features choose the address's encoding.
+    /// For Linux before 5.11: daemons have one address, and no flags or compat set. The features select the address
+    /// encoding.
     OneAddress(Features),
 }
 
@@ -216,7 +217,7 @@ impl Form {
     }
 }
 
-/// Writes daemons by global id.
+/// Encodes a map of daemons by global ID.
 pub(super) fn write_all(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>, form: Form) {
     (daemons.len() as u32).encode(out);
     for (gid, info) in daemons {
@@ -228,7 +229,7 @@ pub(super) fn write_all(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>, for
 const VERSION: u8 = 10;
 
 impl Decode for MdsInfo {
-    /// Takes v9, which the first monitors of 16 wrote, and newer.
+    /// Accepts v9, which early monitors of release 16 wrote, and newer.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MDSMap::mds_info_t", VERSION, |version, input| {
             if version < 9 {

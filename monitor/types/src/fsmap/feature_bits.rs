@@ -1,4 +1,4 @@
-//! `feature_bitset_t`: features of CephFS clients by number.
+//! `feature_bitset_t`: the feature bits of CephFS clients.
 //!
 //! ```text
 //! feature_bitset_t: u32 bytes | u64 words
@@ -6,18 +6,18 @@
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// A set of numbers.
+/// A bit set of any length.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeatureBits(Vec<u64>);
 
 impl FeatureBits {
-    /// Whether a number is in it.
+    /// Returns whether a bit is set.
     #[must_use]
     pub fn contains(&self, bit: usize) -> bool {
         self.0.get(bit / 64).is_some_and(|word| word >> (bit % 64) & 1 == 1)
     }
 
-    /// Puts a number in or takes it out.
+    /// Sets or clears a bit.
     pub fn set(&mut self, bit: usize, on: bool) {
         if on && self.0.len() <= bit / 64 {
             self.0.resize(bit / 64 + 1, 0);
@@ -34,7 +34,7 @@ impl FeatureBits {
         }
     }
 
-    /// The numbers, lowest first.
+    /// Returns the set bits, lowest first.
     pub fn iter(&self) -> impl Iterator<Item = usize> {
         (0..self.0.len() * 64).filter(|bit| self.contains(*bit))
     }
@@ -50,7 +50,7 @@ impl FromIterator<usize> for FeatureBits {
 
 impl Encode for FeatureBits {
     fn encode(&self, out: &mut Vec<u8>) {
-        // A few words: far below what a length can say.
+        // The set has only a few words, so the length cannot overflow.
         (self.0.len() as u32 * 8).encode(out);
         self.0.iter().for_each(|word| word.encode(out));
     }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_come_and_go() {
+    fn bits_are_set_and_cleared() {
         let mut bits: FeatureBits = [13, 70].into_iter().collect();
         assert_eq!(bits.iter().collect::<Vec<_>>(), [13, 70]);
         assert_eq!(bits.to_bytes().len(), 4 + 16);

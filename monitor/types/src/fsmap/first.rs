@@ -1,4 +1,4 @@
-//! The first map of a cluster, and what old ones lack.
+//! The initial FSMap, and defaults for what old maps lack.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::release::Release;
 use crate::tail::Tail;
 use crate::time::UTime;
 
-/// What an MDS has to understand to take part.
+/// The compat features that an MDS must support.
 const FEATURES: [(u64, &str); 11] = [
     (1, "base v0.20"),
     (2, "client writeable ranges"),
@@ -24,11 +24,11 @@ const FEATURES: [(u64, &str); 11] = [
     (12, "quiesce subvolumes"),
 ];
 
-/// What every reader of a map takes to be required.
+/// The feature that every decoder of a map treats as required.
 pub const INLINE_DATA: (u64, &str) = (7, "mds uses inline data");
 
 impl FsMap {
-    /// The first map of a cluster.
+    /// Creates the initial map of a cluster.
     #[must_use]
     pub fn first(release: Release, now: UTime) -> Self {
         let is_new = release >= Release::Squid;
@@ -50,8 +50,8 @@ impl FsMap {
         }
     }
 
-    /// Adds what every reader takes for granted: [`INLINE_DATA`], and that a daemon whose features nobody wrote down has
-    /// those of its file system.
+    /// Adds what every decoder assumes: [`INLINE_DATA`] is required, and a daemon without recorded compat features
+    /// has those of its file system.
     pub fn complete(&mut self) {
         let complete = |compat: &mut CompatSet| compat.incompat.insert(INLINE_DATA.0, INLINE_DATA.1);
         let default = self.default_compat.clone();

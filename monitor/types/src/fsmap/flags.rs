@@ -1,33 +1,33 @@
-//! What is switched on for a file system.
+//! File system flags.
 
 use std::fmt;
 
 use crate::encode::{Decode, Encode};
 
-/// A set of switches.
+/// The flags of a file system.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 pub struct FsFlags(pub u32);
 
 impl FsFlags {
     /// No daemon may take over a rank.
     pub const NOT_JOINABLE: Self = Self(1);
-    /// Clients may make snapshots.
+    /// Clients may create snapshots.
     pub const ALLOW_SNAPS: Self = Self(1 << 1);
-    /// They may with several ranks, too.
+    /// Clients may create snapshots with multiple ranks too.
     pub const ALLOW_MULTIMDS_SNAPS: Self = Self(1 << 4);
-    /// Daemons that stand by follow the ranks' journals.
+    /// Standby daemons follow the ranks' journals.
     pub const ALLOW_STANDBY_REPLAY: Self = Self(1 << 5);
-    /// Clients that come now are turned away.
+    /// New client sessions are rejected.
     pub const REFUSE_CLIENT_SESSION: Self = Self(1 << 6);
-    /// Daemons that belong to another file system do not help out here.
+    /// Standbys that belong to another file system are not used for this one.
     pub const REFUSE_STANDBY_FOR_ANOTHER_FS: Self = Self(1 << 7);
-    /// Ranks hand over directories by themselves.
+    /// Ranks balance directories automatically.
     pub const BALANCE_AUTOMATE: Self = Self(1 << 8);
 
-    /// What a new file system has.
+    /// The flags of a new file system.
     pub const INITIAL: Self = Self(Self::ALLOW_SNAPS.0 | Self::ALLOW_MULTIMDS_SNAPS.0);
 
-    /// The switches with their names, in the order in which they are listed.
+    /// The flags with their names, in listing order.
     pub const NAMES: [(Self, &'static str); 6] = [
         (Self::ALLOW_SNAPS, "allow_snaps"),
         (Self::ALLOW_MULTIMDS_SNAPS, "allow_multimds_snaps"),
@@ -37,13 +37,13 @@ impl FsFlags {
         (Self::BALANCE_AUTOMATE, "balance_automate"),
     ];
 
-    /// Whether everything in `other` is on.
+    /// Returns whether all flags in `other` are set.
     #[must_use]
     pub fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Switches on or off.
+    /// Sets or clears flags.
     pub fn set(&mut self, other: Self, on: bool) {
         if on {
             self.0 |= other.0;
@@ -54,7 +54,7 @@ impl FsFlags {
 }
 
 impl fmt::Display for FsFlags {
-    /// As a number in hexadecimal.
+    /// Formats the flags in hexadecimal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:x}", self.0)
     }

@@ -1,50 +1,49 @@
-//! `MDSHealth`: what a metadata server finds wrong, as its beacons say and the store keeps it.
+//! `MDSHealth`: the health metrics of an MDS, as sent in beacons and kept in the store.
 
 use std::collections::BTreeMap;
 
 use crate::encode::{Decode, Encode};
 
-/// Everything that one daemon finds wrong.
+/// All health metrics of one daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct MdsHealth {
-    /// One by one.
     pub metrics: Vec<MdsMetric>,
 }
 
-/// One thing that is wrong.
+/// One health problem.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct MdsMetric {
-    /// What kind of thing.
+    /// The type of problem.
     pub kind: MdsMetricKind,
-    /// How bad, as [`crate::health::Severity`] has it. What is not known is kept.
+    /// The severity, with the values of [`crate::health::Severity`]. Unknown values are preserved.
     pub severity: u8,
-    /// In words.
+    /// The human-readable description.
     pub message: String,
-    /// More about it, by name.
+    /// Details as key-value pairs.
     pub metadata: BTreeMap<String, String>,
 }
 
-/// The kind of a metric: a number that newer releases add to.
+/// The type of a metric. Newer releases add values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct MdsMetricKind(pub u16);
 
 impl MdsMetricKind {
-    /// The journal is not cut off fast enough.
+    /// The MDS is behind on trimming its journal.
     pub const TRIM: Self = Self(1);
-    /// The cache is larger than it may be.
+    /// The cache exceeds its limit.
     pub const CACHE_OVERSIZED: Self = Self(11);
 }
 
 impl MdsHealth {
-    /// Whether it says the same to people. Numbers beside the words may differ.
+    /// Returns whether both have the same types, severities and messages. The metadata may differ.
     #[must_use]
     pub fn says_the_same(&self, other: &Self) -> bool {
-        let said = |health: &Self| -> Vec<_> {
+        let messages = |health: &Self| -> Vec<_> {
             let metrics = health.metrics.iter();
             metrics.map(|metric| (metric.kind, metric.severity, metric.message.clone())).collect()
         };
-        said(self) == said(other)
+        messages(self) == messages(other)
     }
 }

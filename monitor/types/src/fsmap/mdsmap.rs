@@ -9,7 +9,7 @@
 //!         | i32 standby_count_wanted, old_max_mds | u8 min_compat_client | feature_bitset required_client_features
 //!         | ev17: string bal_rank_mask | ev18: u64 max_xattr_size | ev19: u64 qdb_leader, vec<u64> qdb_members }
 //! ```
-//! 16 writes ev 16, 18 writes 18, 20 writes 19.
+//! Release 16 writes ev 16, 18 writes 18, and 20 writes 19.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,14 +25,14 @@ use crate::osd::PoolId;
 use crate::release::Release;
 use crate::time::UTime;
 
-/// The map.
+/// The map of one file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MdsMap {
-    /// How much of what follows is written: `ev`.
+    /// The encoding version `ev`, which determines the fields that are written.
     pub version: u16,
-    /// The epoch of all file systems' map in which this one changed last.
+    /// The FSMap epoch in which this map last changed.
     pub epoch: MapEpoch,
-    /// What is switched on.
+    /// The file system's flags.
     pub flags: FsFlags,
     /// The epoch of the last failure; no release writes it any more.
     pub last_failure: u32,
@@ -40,67 +40,67 @@ pub struct MdsMap {
     pub root: MdsRank,
     /// Seconds after which a silent client loses its caps.
     pub session_timeout: u32,
-    /// Seconds after which it loses its session.
+    /// Seconds after which a silent client loses its session.
     pub session_autoclose: u32,
-    /// The size that no file may exceed.
+    /// The maximum file size in bytes.
     pub max_file_size: u64,
-    /// How many ranks there are to be.
+    /// The desired number of ranks.
     pub max_mds: i32,
-    /// Its daemons.
+    /// The file system's daemons.
     pub daemons: BTreeMap<Gid, MdsInfo>,
-    /// Where files go: the first is the default.
+    /// The data pools. The first is the default.
     pub data_pools: Vec<PoolId>,
-    /// Where the same content was to be stored once; none ever is.
+    /// The pool for content-addressed storage, which is never used.
     pub cas_pool: i64,
-    /// What daemons must understand.
+    /// The compat features that daemons must support.
     pub compat: CompatSet,
-    /// Where metadata go.
+    /// The metadata pool.
     pub metadata_pool: PoolId,
-    /// When it was made.
+    /// The creation time.
     pub created: UTime,
-    /// When it was changed last.
+    /// The time of the last change.
     pub modified: UTime,
-    /// The rank that keeps tables for all.
+    /// The rank that serves the shared tables.
     pub tableserver: MdsRank,
-    /// Ranks that are part of the service, whether a daemon holds them or not.
+    /// The ranks that are `in`, whether or not a daemon holds them.
     pub inside: BTreeSet<MdsRank>,
     /// Ranks with their daemons.
     pub up: BTreeMap<MdsRank, Gid>,
     /// Ranks that wait for a daemon.
     pub failed: BTreeSet<MdsRank>,
-    /// Ranks that were left in good order.
+    /// Ranks that were stopped cleanly.
     pub stopped: BTreeSet<MdsRank>,
     /// Ranks whose metadata are damaged.
     pub damaged: BTreeSet<MdsRank>,
-    /// The OSD map's epoch in which the last daemon that failed was blocklisted.
+    /// The OSD map epoch in which the last failed daemon was blocklisted.
     pub last_failure_osd_epoch: u32,
-    /// Features that were ever switched on.
+    /// Features that were ever enabled.
     pub ever_allowed: u8,
-    /// Features that an administrator switched on.
+    /// Features that an administrator enabled.
     pub explicitly_allowed: u8,
-    /// Whether small files lie in their inodes.
+    /// Whether small files are stored in their inodes.
     pub inline_data: bool,
     /// Always true for a file system.
     pub enabled: bool,
-    /// Its name.
+    /// The file system's name.
     pub fs_name: String,
     /// The object with the balancer's program.
     pub balancer: String,
-    /// How many daemons should stand by; -1 before anybody cared.
+    /// The desired number of standbys, or -1 if it was never set.
     pub standby_count_wanted: i32,
-    /// How many ranks there were before it was taken down.
+    /// The value of `max_mds` before the file system was taken down.
     pub old_max_mds: i32,
-    /// What clients must be able to do.
+    /// The features that clients must support.
     pub required_client_features: FeatureBits,
-    /// The ranks that the balancer looks at, in hexadecimal. From 18 on.
+    /// The mask of ranks that the balancer uses, in hexadecimal. Since release 18.
     pub balancer_ranks: String,
-    /// How large a file's extended attributes may be. From 18 on.
+    /// The maximum size of a file's extended attributes, in bytes. Since release 18.
     pub max_xattr_size: u64,
-    /// The daemon that leads the database of quiesced trees. From 20 on.
+    /// The leader of the quiesce database. Since release 20.
     pub quiesce_leader: Gid,
-    /// Those that take part in it. From 20 on.
+    /// The members of the quiesce database. Since release 20.
     pub quiesce_members: Vec<Gid>,
-    /// What newer releases appended.
+    /// The fields that newer releases appended.
     pub tail: Bytes,
 }
 
@@ -137,7 +137,7 @@ impl Default for MdsMap {
             explicitly_allowed: 0,
             inline_data: false,
             enabled: false,
-            // Stock daemons look for nothing here, but this is what an empty map says.
+            // Ceph daemons ignore this name, but an empty map has it.
             fs_name: "cephfs".into(),
             balancer: String::new(),
             standby_count_wanted: -1,
@@ -153,7 +153,7 @@ impl Default for MdsMap {
 }
 
 impl MdsMap {
-    /// How much a release writes.
+    /// Returns the encoding version `ev` that a release writes.
     #[must_use]
     pub fn version_of(release: Release) -> u16 {
         match release {
@@ -163,24 +163,24 @@ impl MdsMap {
         }
     }
 
-    /// The daemon that holds a rank.
+    /// Returns the daemon that holds a rank.
     #[must_use]
     pub fn holder(&self, rank: MdsRank) -> Option<&MdsInfo> {
         self.daemons.get(self.up.get(&rank)?)
     }
 
-    /// The daemon that follows a rank's journal.
+    /// Returns the standby-replay daemon of a rank.
     #[must_use]
     pub fn follower(&self, rank: MdsRank) -> Option<&MdsInfo> {
         self.daemons.values().find(|info| info.rank == rank && info.state == MdsState::STANDBY_REPLAY)
     }
 
-    /// Those that hold ranks, by rank.
+    /// Returns the daemons that hold ranks, in rank order.
     pub fn holders(&self) -> impl Iterator<Item = &MdsInfo> {
         self.up.values().filter_map(|gid| self.daemons.get(gid))
     }
 
-    /// Whether a rank is missing or on its way back.
+    /// Returns whether a rank is failed, damaged or recovering.
     #[must_use]
     pub fn is_degraded(&self) -> bool {
         !self.failed.is_empty()
@@ -188,13 +188,13 @@ impl MdsMap {
             || self.holders().any(|info| info.state.is_recovering())
     }
 
-    /// Whether daemons may take over ranks.
+    /// Returns whether daemons may take over ranks.
     #[must_use]
     pub fn is_joinable(&self) -> bool {
         !self.flags.contains(FsFlags::NOT_JOINABLE)
     }
 
-    /// The map as a peer with these features can read it.
+    /// Encodes the map for a peer with these features.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Bytes {
         self.to_bytes_as(Form::of(reader))
@@ -225,7 +225,7 @@ impl MdsMap {
         self.modified.encode(out);
         self.tableserver.encode(out);
         self.inside.encode(out);
-        // Incarnations were counted here once. Old readers take any that grow.
+        // Obsolete per-rank incarnations. Old decoders accept any increasing values.
         self.inside.iter().map(|rank| (*rank, self.epoch)).collect::<BTreeMap<_, _>>().encode(out);
         self.up.encode(out);
         self.failed.encode(out);
@@ -240,7 +240,7 @@ impl MdsMap {
         self.balancer.encode(out);
         self.standby_count_wanted.encode(out);
         self.old_max_mds.encode(out);
-        // The oldest release of clients, before their features were named one by one.
+        // `min_compat_client`, which `required_client_features` replaced.
         0u8.encode(out);
         self.required_client_features.encode(out);
         if self.version >= 17 {
@@ -264,7 +264,7 @@ impl Encode for MdsMap {
 }
 
 impl Decode for MdsMap {
-    /// Takes what 16 and its successors write.
+    /// Accepts the encodings of release 16 and later.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MDSMap", 5, |_, input| {
             let mut map = Self {

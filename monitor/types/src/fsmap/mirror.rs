@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 
-/// To whom a file system is mirrored.
+/// The mirroring settings of a file system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MirrorInfo {
-    /// Whether it is at all.
+    /// Whether mirroring is enabled.
     pub is_on: bool,
-    /// To whom, by the peer's UUID.
+    /// The peers by UUID.
     pub peers: BTreeMap<String, RemoteFs>,
 }
 
-/// One peer with its UUID, as the set has it.
+/// An entry of the encoded peer set.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct MirrorPeer {
-    /// Its UUID.
+    /// The peer's UUID.
     pub uuid: String,
-    /// Where it is.
+    /// The remote file system.
     pub remote: RemoteFs,
 }
 
@@ -27,11 +27,11 @@ pub struct MirrorPeer {
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct RemoteFs {
-    /// As whom to log in.
+    /// The client name to authenticate as.
     pub client_name: String,
     /// The cluster's name.
     pub cluster_name: String,
-    /// The file system's.
+    /// The file system's name.
     pub fs_name: String,
 }
 

@@ -8,21 +8,19 @@ use crate::id::MapEpoch;
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct FsMapUser {
-    /// The whole map's epoch.
+    /// The FSMap epoch.
     pub epoch: MapEpoch,
-    /// What clients mount that name no file system.
+    /// The file system that clients mount if they name none.
     pub default_fs: FsId,
     /// The file systems.
     pub filesystems: Vec<FsName>,
 }
 
-/// A file system's number and name.
+/// A file system's ID and name.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct FsName {
-    /// Its number.
     pub id: FsId,
-    /// Its name.
     pub name: String,
 }
 

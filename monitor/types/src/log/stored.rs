@@ -1,5 +1,5 @@
-//! Entries of the cluster log, read where they lie. Every command that changes something has one, and every member looks at
-//! each: to decode them into [`LogEntry`]s would take more than the rest of a commit.
+//! Zero-copy access to stored cluster log entries. Every command that changes something has an entry, and every
+//! member reads each one. Decoding them into [`LogEntry`]s would cost more than the rest of a commit.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,19 +13,19 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::entity::{EntityInstanceName, EntityType};
 use crate::time::UTime;
 
-/// A [`LogIncremental`] as the store has it, known to be well formed.
+/// A validated [`LogIncremental`] in its stored encoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredLog {
     bytes: Bytes,
-    /// One for each entry, so that they are read once.
+    /// The spans of each entry, so that it is parsed only once.
     spans: Arc<Vec<Spans>>,
     pruned_to: Option<BTreeMap<String, u64>>,
 }
 
-/// A [`LogEntry`] in a [`StoredLog`]. Its texts are UTF-8.
+/// A [`LogEntry`] in a [`StoredLog`]. Its text fields are valid UTF-8.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredEntry<'a> {
-    /// Type and id of its author.
+    /// The author's type and ID.
     pub name: (EntityType, &'a [u8]),
     pub key: LogEntryKey,
     pub priority: Priority,
@@ -34,7 +34,7 @@ pub struct StoredEntry<'a> {
     bytes: &'a [u8],
 }
 
-/// A [`StoredEntry`] with the places of its parts.
+/// The byte ranges of a [`StoredEntry`]'s fields.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Spans {
     name: (EntityType, Range<usize>),
@@ -46,8 +46,10 @@ struct Spans {
 }
 
 impl StoredLog {
+    /// Validates and indexes an encoded `logm/N` value.
+    ///
     /// # Errors
-    /// As [`LogIncremental::from_bytes`].
+    /// See [`LogIncremental::from_bytes`].
     pub fn new(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let is_keyed = input.version_byte("logm value", 2)? >= 2;
@@ -60,7 +62,7 @@ impl StoredLog {
         Ok(Self { bytes: bytes.clone(), spans: spans.into(), pruned_to })
     }
 
-    /// Oldest first.
+    /// Returns the entries, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = StoredEntry<'_>> + ExactSizeIterator {
         let part = |range: &Range<usize>| &self.bytes[range.clone()];
         self.spans.iter().map(move |Spans { name, key, priority, message, channel, bytes }| StoredEntry {
@@ -73,7 +75,7 @@ impl StoredLog {
         })
     }
 
-    /// Of entries.
+    /// Returns the number of entries.
     #[must_use]
     pub fn count(&self) -> usize {
         self.spans.len()
@@ -84,13 +86,13 @@ impl StoredLog {
         self.bytes.len()
     }
 
-    /// That of [`LogIncremental::Keyed`]; none in the form of 16.
+    /// Returns `pruned_to` of [`LogIncremental::Keyed`], or `None` in the encoding of release 16.
     #[must_use]
     pub fn pruned_to(&self) -> Option<&BTreeMap<String, u64>> {
         self.pruned_to.as_ref()
     }
 
-    /// The encoding of one of its entries, without a copy.
+    /// Returns the encoding of one of the entries, without copying.
     #[must_use]
     pub fn bytes_of(&self, entry: &StoredEntry<'_>) -> Bytes {
         self.bytes.slice_ref(entry.bytes)
@@ -105,7 +107,7 @@ impl From<Vec<LogEntry>> for StoredLog {
 }
 
 impl Spans {
-    /// Takes exactly what [`LogEntry::decode`] takes. The input reads `all` up to its end.
+    /// Accepts exactly what [`LogEntry::decode`] accepts. `input` must be a reader over a suffix of `all`.
     fn read(all: &[u8], input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let text = |input: &mut Reader<'_>| {
             let text = input.text()?;
@@ -127,7 +129,7 @@ impl Spans {
 }
 
 impl StoredEntry<'_> {
-    /// All of it.
+    /// Decodes the complete entry.
     #[must_use]
     #[expect(clippy::expect_used, clippy::missing_panics_doc, reason = "`read` has taken these bytes")]
     pub fn to_entry(&self) -> LogEntry {
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn it_takes_what_the_decoder_takes_also_cut_short_or_changed() {
+    fn agrees_with_decoder_on_truncated_and_corrupted_input() {
         for bytes in both_forms() {
             assert_eq!(StoredLog::new(&bytes).unwrap().count(), 2);
             assert_read_alike(&[&bytes[..], &[0]].concat().into());

@@ -9,28 +9,28 @@ use crate::id::GlobalId;
 /// A request to the authentication service.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MAuth {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
     /// `CEPH_AUTH_*`: 2 for cephx.
     pub protocol: u32,
-    /// What the protocol says.
+    /// The protocol-specific payload.
     pub auth_payload: Bytes,
-    /// The monmap that the sender has; 0 for none.
+    /// The sender's monmap epoch, or 0 if it has no monmap.
     pub monmap_epoch: u32,
 }
 
-/// The answer to a [`MAuth`].
+/// The reply to an [`MAuth`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MAuthReply {
     /// `CEPH_AUTH_*`.
     pub protocol: u32,
     /// 0, or a negative errno.
     pub result: i32,
-    /// The client's id.
+    /// The client's global ID.
     pub global_id: GlobalId,
-    /// What the protocol says.
+    /// The protocol-specific payload.
     pub result_bl: Bytes,
-    /// A reason in words.
+    /// The human-readable reason.
     pub result_msg: String,
 }
 
@@ -44,7 +44,7 @@ impl Encode for MAuth {
 }
 
 impl Decode for MAuth {
-    /// Old clients leave the monmap epoch out.
+    /// Old clients omit the monmap epoch.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             paxos: Decode::decode(input)?,

@@ -1,4 +1,4 @@
-//! `MMonCommand`, `MCommand` (from `ceph tell`) and their answers.
+//! `MMonCommand`, `MCommand` (from `ceph tell`) and their replies.
 //!
 //! Input (`-i FILE`) and output travel in the data segment, beside the encoded fields.
 
@@ -11,24 +11,24 @@ use crate::id::Fsid;
 /// A command to the quorum.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MMonCommand {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster that the sender means; all zero when it does not know.
+    /// The target cluster's fsid, or all zeros if the sender does not know it.
     pub fsid: Fsid,
     /// The command: one JSON text, in practice.
     pub cmd: Vec<String>,
-    /// What goes with it.
+    /// The command's input (`-i FILE`).
     pub input: Bytes,
 }
 
-/// The answer to a [`MMonCommand`].
+/// The reply to an [`MMonCommand`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MMonCommandAck {
-    /// The service prefix, with the version that the command produced.
+    /// The Paxos service header, with the version that the command produced.
     pub paxos: PaxosServiceMessage,
     /// 0, or a negative errno.
     pub code: i32,
-    /// One line for people.
+    /// The human-readable status line.
     pub message: String,
     /// The command, repeated.
     pub cmd: Vec<String>,
@@ -36,23 +36,23 @@ pub struct MMonCommandAck {
     pub output: Bytes,
 }
 
-/// A command to this very daemon.
+/// A command to the receiving daemon (`ceph tell`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MCommand {
-    /// The cluster that the sender means; all zero when it does not know.
+    /// The target cluster's fsid, or all zeros if the sender does not know it.
     pub fsid: Fsid,
     /// The command: one JSON text, in practice.
     pub cmd: Vec<String>,
-    /// What goes with it.
+    /// The command's input (`-i FILE`).
     pub input: Bytes,
 }
 
-/// The answer to a [`MCommand`].
+/// The reply to an [`MCommand`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MCommandReply {
     /// 0, or a negative errno.
     pub code: i32,
-    /// One line for people.
+    /// The human-readable status line.
     pub message: String,
     /// The command's output.
     pub output: Bytes,

@@ -12,13 +12,13 @@ pub struct MConfig {
     pub config: BTreeMap<String, String>,
 }
 
-/// Asks which options apply to an entity.
+/// A request for the options that apply to an entity.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MGetConfig {
     /// The entity whose options are wanted.
     pub name: EntityName,
-    /// The host it runs on.
+    /// The entity's host.
     pub host: String,
-    /// The class of its device, for OSDs.
+    /// The device class, for OSDs.
     pub device_class: String,
 }

@@ -1,4 +1,4 @@
-//! `MMonElection`: choosing a leader.
+//! `MMonElection`: leader election.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,9 +10,9 @@ use crate::features::MonFeatures;
 use crate::id::{Epoch, Fsid, Rank};
 
 wire_enum! {
-    /// What an election message says.
+    /// The operation of an election message.
     ElectionOp: i32, "election op" {
-        /// The sender wants to lead.
+        /// The sender proposes itself as leader.
         Propose = 1,
         /// The sender defers to the receiver.
         Ack = 2,
@@ -23,18 +23,18 @@ wire_enum! {
     }
 }
 
-/// A step of an election.
+/// An election message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MMonElection {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// What it says.
+    /// The operation.
     pub op: ElectionOp,
     /// The election epoch.
     pub epoch: Epoch,
     /// The sender's monmap, encoded.
     pub monmap: Bytes,
-    /// In a victory: who is in.
+    /// In a victory: the ranks in the quorum.
     pub quorum: BTreeSet<Rank>,
     /// The wire features: of the sender, or in a victory of the whole quorum.
     pub quorum_features: u64,
@@ -42,18 +42,18 @@ pub struct MMonElection {
     pub sharing: Bytes,
     /// The monitor features: of the sender, or in a victory of the whole quorum.
     pub mon_features: MonFeatures,
-    /// In an acknowledgement: what the sender says of itself.
+    /// In an acknowledgement: the sender's metadata.
     pub metadata: BTreeMap<String, String>,
     /// The sender's release.
     pub mon_release: u8,
     /// The sender's encoded `ConnectionTracker`.
     pub scoring: Bytes,
-    /// The election strategy; messages of another are dropped.
+    /// The election strategy. Messages with another strategy are dropped.
     pub strategy: u8,
 }
 
 impl MMonElection {
-    /// A message of this kind without the parts that only some kinds have.
+    /// Creates a message with the operation-specific fields empty.
     #[must_use]
     pub fn new(fsid: Fsid, op: ElectionOp, epoch: Epoch) -> Self {
         Self {
@@ -81,7 +81,7 @@ impl Encode for MMonElection {
         self.monmap.encode(out);
         self.quorum.encode(out);
         self.quorum_features.encode(out);
-        // Two versions of a field that is gone.
+        // Two obsolete version fields.
         0u64.encode(out);
         0u64.encode(out);
         self.sharing.encode(out);

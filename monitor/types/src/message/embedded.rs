@@ -1,4 +1,4 @@
-//! A message inside a message, in the form that msgr1 gave it.
+//! A message embedded in another message, in msgr1 encoding.
 //!
 //! ```text
 //! header 53: u64 seq | u64 tid | u16 type | u16 priority | u16 version | u32 front, middle, data length
@@ -7,8 +7,8 @@
 //! then       bl front | bl middle | bl data
 //! ```
 //!
-//! Ceph seeds these checksums with 0 and does not invert the result. We write them and, as Ceph does,
-//! check only the header's: the frame around it has checksums or authentication of its own.
+//! Ceph seeds these checksums with 0 and does not invert the result. moncluster writes them all and, like Ceph,
+//! verifies only the header's, because the enclosing frame has its own checksums or authentication.
 
 use bytes::Bytes;
 
@@ -17,12 +17,12 @@ use crate::checksum::ceph_crc32c;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::entity::EntityInstanceName;
 
-/// A message on behalf of somebody else.
+/// A message that is carried on behalf of another sender.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EmbeddedMessage {
-    /// Its number in the session that it came from.
+    /// The sequence number in the original session.
     pub seq: u64,
-    /// Its sender.
+    /// The original sender.
     pub source: EntityInstanceName,
     /// The message.
     pub raw: RawMessage,
@@ -35,10 +35,10 @@ impl EmbeddedMessage {
         Self { seq: 0, source, raw: message.to_raw() }
     }
 
-    /// What it says.
+    /// Decodes the embedded message.
     ///
     /// # Errors
-    /// As [`Envelope::decode`].
+    /// See [`Envelope::decode`].
     pub fn envelope(&self) -> Result<Envelope, DecodeError> {
         Envelope::decode(&self.raw)
     }

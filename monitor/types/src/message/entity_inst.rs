@@ -14,7 +14,7 @@ pub struct EntityInst {
 }
 
 impl Default for EntityInst {
-    /// The blank one.
+    /// Returns a blank name and address.
     fn default() -> Self {
         Self { name: EntityInstanceName { kind: 0, number: 0 }, addr: EntityAddr::default() }
     }

@@ -1,4 +1,4 @@
-//! `MForward` and `MRoute`: a client's request by way of a peon to the leader, and the answer back.
+//! `MForward` and `MRoute`: a client's request that a peon forwards to the leader, and the routed reply.
 
 use super::Payload;
 use super::embedded::EmbeddedMessage;
@@ -11,40 +11,40 @@ use crate::entity::EntityName;
 /// A client's request.
 #[derive(Debug, Clone, PartialEq, Eq, Encode)]
 pub struct MForward {
-    /// The peon's number for it.
+    /// The peon's ID for the request.
     pub tid: u64,
     /// The client's entity type (`EntityType` as a number).
     pub client_type: u8,
-    /// The addresses that the client shows.
+    /// The addresses that the client advertises.
     pub client_addrs: AddrVec,
-    /// Where its connection comes from.
+    /// The source address of the client's connection.
     pub client_socket_addr: EntityAddr,
-    /// What it may do.
+    /// The client's caps.
     pub client_caps: MonCap,
     /// The request.
     pub message: EmbeddedMessage,
-    /// The features of its connection.
+    /// The features of the client's connection.
     pub con_features: u64,
-    /// Its name.
+    /// The client's entity name.
     pub entity_name: EntityName,
 }
 
 /// The leader's answer to a [`MForward`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MRoute {
-    /// The peon's number; 0 when the message is for nobody's request.
+    /// The peon's ID for the request, or 0 if the message is not a reply to one.
     pub session_mon_tid: u64,
     /// Unused.
     pub dest: EntityInst,
-    /// What to send to the client; none when there is nothing to send and the request is done with.
+    /// The message for the client, or `None` if the request is complete without a reply.
     pub message: Option<EmbeddedMessage>,
     /// First OSD map epoch that the client must be sent, 0 for none.
     pub send_osdmap_first: u32,
 }
 
 impl MForward {
-    /// Our own, as `seq` of an embedded command, which no session counts up to: it may be answered in a
-    /// [`Bundle`](super::Bundle).
+    /// A moncluster extension: the `seq` of an embedded command whose reply may be sent in a
+    /// [`Bundle`](super::Bundle). No session's sequence number reaches this value.
     pub const TAKES_BUNDLES: u64 = u64::MAX;
 }
 
@@ -53,15 +53,15 @@ impl Payload for MForward {
     const VERSION: u16 = 4;
     const COMPAT: u16 = 4;
 
-    /// A request travels with the priority that its client gave it.
+    /// A forwarded request keeps the client's priority.
     fn priority(&self) -> Option<u16> {
         Some(self.message.raw.priority)
     }
 }
 
 impl Decode for MForward {
-    /// What a stock monitor forwards for itself (its own log entries) carries an entity name of type 0; it is
-    /// the monitor's.
+    /// When ceph-mon forwards a message of its own (its log entries), the entity name has type 0. That decodes as
+    /// `mon.`.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             tid: Decode::decode(input)?,

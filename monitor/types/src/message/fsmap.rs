@@ -9,7 +9,7 @@ use crate::id::Fsid;
 /// One file system's map, to its daemons and clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMDSMap {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The map's epoch.
     pub epoch: u32,
@@ -28,7 +28,7 @@ pub struct MFSMap {
     pub fsmap: Rest,
 }
 
-/// What clients need of the map of all file systems.
+/// The FSMap for clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MFSMapUser {
     /// The map's epoch.

@@ -4,11 +4,11 @@ use super::PaxosServiceMessage;
 use crate::encode::{Decode, Encode};
 use crate::health::HealthCheckMap;
 
-/// What a peon finds wrong with itself.
+/// A peon's own health checks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonHealthChecks {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The checks that are not met.
+    /// The failing checks.
     pub health_checks: HealthCheckMap,
 }

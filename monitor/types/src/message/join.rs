@@ -1,4 +1,4 @@
-//! `MMonJoin`: a monitor asks to be put into the monmap.
+//! `MMonJoin`: a monitor's request to be added to the monmap.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,16 @@ use crate::id::Fsid;
 /// A request to be added, or to be listed under other addresses.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonJoin {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The monitor's name, without `mon.`.
     pub name: String,
-    /// Its addresses.
+    /// The monitor's addresses.
     pub addrs: AddrVec,
-    /// Where the monitor is, for stretch clusters.
+    /// The monitor's CRUSH location, for stretch clusters.
     pub crush_loc: BTreeMap<String, String>,
-    /// Whether `crush_loc` replaces what the map has.
+    /// Whether `crush_loc` replaces the location in the monmap.
     pub force_loc: bool,
 }

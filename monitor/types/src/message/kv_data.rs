@@ -16,6 +16,6 @@ pub struct MKVData {
     pub prefix: String,
     /// Whether only changes are listed.
     pub incremental: bool,
-    /// Values by key; none for a removed key.
+    /// The values by key, or `None` for a removed key.
     pub data: BTreeMap<String, Option<Bytes>>,
 }

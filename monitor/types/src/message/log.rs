@@ -8,20 +8,20 @@ use crate::log::LogEntry;
 /// Entries for the cluster log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MLog {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The entries.
     pub entries: Vec<LogEntry>,
 }
 
-/// Tells the sender that its entries are committed.
+/// The acknowledgement that log entries are committed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MLogAck {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// The highest sequence number of the sender's that is in the log.
+    /// The highest sequence number of the author's entries that is in the log.
     pub last: Version,
     /// The channel that the entries went to.
     pub channel: String,

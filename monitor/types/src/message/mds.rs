@@ -1,4 +1,4 @@
-//! `MMDSBeacon` and `MMDSLoadTargets`: what metadata servers tell of themselves.
+//! `MMDSBeacon` and `MMDSLoadTargets`: reports from MDS daemons.
 //!
 //! ```text
 //! MDS_BEACON:   PaxosServiceMessage | fsid | u64 gid | i32 state | u64 seq | string name | i32 -1 | string ""
@@ -16,30 +16,30 @@ use crate::fsmap::{FsId, Gid, MdsHealth, MdsRank, MdsState};
 use crate::id::Fsid;
 use crate::metadata::Metadata;
 
-/// A metadata server's sign of life, and the monitor's answer to it.
+/// An MDS beacon, and the monitor's reply to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MMDSBeacon {
-    /// The service prefix, with the epoch of the map that the daemon goes by.
+    /// The Paxos service header, with the daemon's current map epoch.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// The daemon.
+    /// The daemon's global ID.
     pub gid: Gid,
-    /// What it does, or wants to do.
+    /// The daemon's current or requested state.
     pub state: MdsState,
-    /// Counts its beacons.
+    /// The beacon's sequence number.
     pub seq: u64,
-    /// Its name.
+    /// The daemon's name.
     pub name: String,
-    /// What it understands.
+    /// The compat features that the daemon supports.
     pub compat: CompatSet,
-    /// What it finds wrong.
+    /// The daemon's health metrics.
     pub health: MdsHealth,
-    /// What it tells of its host and version, when it boots.
+    /// The daemon's host and version metadata, sent at boot.
     pub metadata: Metadata,
-    /// Its features.
+    /// The daemon's feature bits.
     pub features: u64,
-    /// The name of the file system that it rather works for (`mds_join_fs`).
+    /// The name of the file system that the daemon prefers to join (`mds_join_fs`).
     pub join_fs: String,
 }
 
@@ -51,7 +51,7 @@ impl Encode for MMDSBeacon {
         self.state.encode(out);
         self.seq.encode(out);
         self.name.encode(out);
-        // The rank that a daemon stood by for, before file systems could be joined by name.
+        // Obsolete: the rank that the daemon was a standby for, before file systems could be joined by name.
         MdsRank::NONE.encode(out);
         "".encode(out);
         self.compat.encode(out);
@@ -71,7 +71,7 @@ impl Payload for MMDSBeacon {
     const VERSION: u16 = 8;
     const COMPAT: u16 = 6;
 
-    /// Nobody asks the daemon of 14 that sent version 7 for the file system that it joins.
+    /// Version 7, which an MDS of release 14 sends, has no `join_fs`.
     fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let beacon = Self::decode_common(input)?;
         Ok(if version >= 8 { Self { join_fs: Decode::decode(input)?, ..beacon } } else { beacon })
@@ -110,13 +110,13 @@ impl Decode for MMDSBeacon {
     }
 }
 
-/// The ranks that a daemon hands directories over to, so that they learn of its failure first.
+/// The ranks that a daemon exports directories to, so that they learn of its failure first.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MMDSLoadTargets {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The daemon.
+    /// The daemon's global ID.
     pub gid: Gid,
-    /// The ranks.
+    /// The export target ranks.
     pub targets: BTreeSet<i32>,
 }

@@ -1,4 +1,4 @@
-//! `MMgrBeacon`: a manager is alive, and what it has to offer.
+//! `MMgrBeacon`: a manager's liveness, modules and commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,32 +10,32 @@ use crate::id::Fsid;
 use crate::metadata::Metadata;
 use crate::mgrmap::{ModuleInfo, decode_clients};
 
-/// A manager's sign of life.
+/// A manager's beacon.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MMgrBeacon {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// Where it listens; nothing while it stands by.
+    /// The manager's addresses, empty while it is a standby.
     pub server_addrs: AddrVec,
-    /// Its global id.
+    /// The manager's global ID.
     pub gid: u64,
-    /// Whether it is active and has started everything.
+    /// Whether the manager is active and fully started.
     pub available: bool,
-    /// Its name.
+    /// The manager's name.
     pub name: String,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// What it serves, told once it is available.
+    /// The manager's commands, sent once it is available.
     pub command_descs: ManagerCommands,
-    /// What it tells of its host and version.
+    /// The manager's host and version metadata.
     pub metadata: Metadata,
-    /// What its modules serve, by name: URLs.
+    /// The URLs that modules serve, by module name.
     pub services: BTreeMap<String, String>,
-    /// Its modules.
+    /// The manager's modules.
     pub available_modules: Vec<ModuleInfo>,
-    /// Its features.
+    /// The manager's feature bits.
     pub features: u64,
-    /// The RADOS clients inside it: names, which may repeat, and addresses.
+    /// The manager's RADOS clients: names, which may repeat, and addresses.
     pub clients: Vec<(String, AddrVec)>,
 }
 
@@ -47,7 +47,7 @@ impl Encode for MMgrBeacon {
         self.available.encode(out);
         self.name.encode(out);
         self.fsid.encode(out);
-        // Monitors of 12 knew the modules' names alone.
+        // Monitors of release 12 knew only the module names.
         self.available_modules.iter().map(|module| &module.name).collect::<BTreeSet<_>>().encode(out);
         self.command_descs.encode(out);
         self.metadata.encode(out);

@@ -20,9 +20,9 @@ use crate::metadata::Metadata;
 /// Starts a daemon's reports. A manager that has no metadata of the daemon yet closes the connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMgrOpen {
-    /// Without the type: `a` for `mon.a`.
+    /// The daemon's name without its type: `a` for `mon.a`.
     pub daemon_name: String,
-    /// Empty for the type of the connection.
+    /// The service name. Empty means the connection's entity type.
     pub service_name: String,
     /// Metadata and status, from daemons of the service map only.
     pub service_daemon: Option<(Metadata, Metadata)>,
@@ -41,7 +41,7 @@ pub struct MMgrUpdate {
     pub update: Option<(Metadata, Metadata)>,
 }
 
-/// What the manager wants to have reported.
+/// The manager's settings for a daemon's reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMgrConfigure {
     /// Seconds between reports; 0 for none.
@@ -97,7 +97,7 @@ pub struct DaemonHealthMetric {
     /// [`Self::SLOW_OPS`], the only kind that monitors report.
     pub kind: u8,
     pub count: u32,
-    /// Age of the oldest op.
+    /// The age of the oldest op, in seconds.
     pub seconds: u32,
 }
 
@@ -115,7 +115,7 @@ pub struct DaemonConfig {
 }
 
 impl DaemonConfig {
-    /// Where a value comes from, in rising precedence.
+    /// The sources of a value, in increasing precedence.
     pub const SOURCES: [&str; 6] = ["default", "mon", "file", "env", "cmdline", "override"];
 }
 
@@ -127,7 +127,7 @@ pub struct MMgrCommand(pub MCommand);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MMgrCommandReply(pub MCommandReply);
 
-/// These have the layout of the `tell` messages under another type number.
+/// Implements messages that have the layout of the `tell` messages under another type number.
 macro_rules! like_tell {
     ($($outer:ty = $kind:literal;)*) => {$(
         impl Encode for $outer {

@@ -1,4 +1,5 @@
-//! `MMonMgrReport` and `MMgrDigest`: what the active manager tells the monitors every few seconds, and they it.
+//! `MMonMgrReport` and `MMgrDigest`: the reports that the active manager and the monitors exchange every few
+//! seconds.
 
 use std::collections::BTreeMap;
 
@@ -9,29 +10,29 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::health::HealthCheckMap;
 use crate::service_map::ProgressEvent;
 
-/// What the active manager knows of the cluster.
+/// The active manager's report on the cluster.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct MMonMgrReport {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// What it finds wrong.
+    /// The manager's health checks.
     pub health_checks: HealthCheckMap,
-    /// The encoded `ServiceMap`; empty where it has not changed.
+    /// The encoded `ServiceMap`, or empty if it has not changed.
     pub service_map: Bytes,
-    /// What takes long, by id.
+    /// Long-running operations, by ID.
     pub progress_events: BTreeMap<String, ProgressEvent>,
-    /// The sender's global id.
+    /// The sender's global ID.
     pub gid: u64,
     /// The encoded `PGMapDigest`. It travels in the data segment.
     pub digest: Bytes,
 }
 
-/// What the monitors tell the active manager of themselves.
+/// The monitors' status and health, for the active manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMgrDigest {
-    /// What `mon_status` of the sender says, in JSON.
+    /// The sender's `mon_status` output, in JSON.
     pub mon_status: Bytes,
-    /// What `health detail` says, in JSON.
+    /// The `health detail` output, in JSON.
     pub health: Bytes,
 }
 

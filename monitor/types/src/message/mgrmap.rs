@@ -1,9 +1,9 @@
-//! `MMgrMap` and `MServiceMap`: what the mgr maintains, as encoded.
+//! `MMgrMap` and `MServiceMap`: the encoded manager map and service map.
 
 use super::opaque::Rest;
 use crate::encode::{Decode, Encode};
 
-/// Which mgr is active and what it offers.
+/// The manager map: the active mgr and its services.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMgrMap {
     /// The encoded `MgrMap`.

@@ -1,4 +1,4 @@
-//! `MMonPing`: how monitors measure their connections.
+//! `MMonPing`: pings that measure the connections between monitors.
 
 use bytes::Bytes;
 
@@ -7,11 +7,11 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::time::UTime;
 
 wire_enum! {
-    /// What a ping says.
+    /// The operation of a ping message.
     MonPingOp: u8, "mon ping op" {
-        /// A question.
+        /// The request.
         Ping = 1,
-        /// The answer.
+        /// The reply.
         PingReply = 2,
     }
 }
@@ -19,9 +19,9 @@ wire_enum! {
 /// A ping between monitors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MMonPing {
-    /// What it says.
+    /// The operation.
     pub op: MonPingOp,
-    /// When the question was sent; repeated in the answer.
+    /// The time at which the ping was sent, echoed in the reply.
     pub stamp: UTime,
     /// The sender's encoded `ConnectionTracker`.
     pub tracker: Bytes,
@@ -32,7 +32,7 @@ impl Encode for MMonPing {
         self.op.encode(out);
         self.stamp.encode(out);
         self.tracker.encode(out);
-        // Padding up to a wanted size; none.
+        // Empty padding.
         0u32.encode(out);
     }
 }

@@ -1,4 +1,4 @@
-//! `MMonGetMap` and `MMonMap`: asking for the monmap and showing it.
+//! `MMonGetMap` and `MMonMap`: the monmap request and reply.
 
 use bytes::Bytes;
 

@@ -12,8 +12,8 @@ macro_rules! numbers {
     };
 }
 
-// Type number, header version / compat as Ceph sends them. Types that have more to say, such as what older versions
-// lack, have theirs beside them.
+// Type number, header version / compat as Ceph sends them. Types that need more, such as decoding of older
+// versions, implement `Payload` in their own module.
 numbers! {
     MPing = 2, 1/1;
     MMonMap = 4, 1/1;

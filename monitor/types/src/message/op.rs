@@ -1,6 +1,6 @@
 //! Small enumerations on the wire.
 
-/// Declares an enumeration with its wire numbers; other numbers are refused when decoding.
+/// Declares an enum with its wire values. Decoding rejects any other value.
 macro_rules! wire_enum {
     ($(#[$doc:meta])* $name:ident: $int:ty, $what:literal { $($(#[$item_doc:meta])* $item:ident = $number:literal,)* }) => {
         $(#[$doc])*

@@ -1,4 +1,4 @@
-//! Values that pass through messages without being looked into.
+//! Opaque values that messages carry without decoding them.
 
 use bytes::Bytes;
 
@@ -9,7 +9,7 @@ use crate::encode::{Decode, DecodeError, Encode, Reader, prefixed};
 pub struct Versioned {
     /// The writer's version.
     pub version: u8,
-    /// Oldest version whose reader understands it.
+    /// The oldest decoder version that can read the value.
     pub compat: u8,
     /// The envelope's content.
     pub body: Bytes,
@@ -20,10 +20,10 @@ pub struct Versioned {
 pub struct Rest(pub Bytes);
 
 impl Versioned {
-    /// A value as messages carry it that do not look into it.
+    /// Encodes a value into its opaque form.
     ///
     /// # Errors
-    /// When the value has no envelope.
+    /// Fails if the value's encoding has no envelope.
     pub fn of(value: &impl Encode) -> Result<Self, DecodeError> {
         Self::from_bytes(&value.to_bytes())
     }

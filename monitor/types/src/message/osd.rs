@@ -1,4 +1,4 @@
-//! What OSDs tell monitors, and what they are told, apart from maps.
+//! Messages between OSDs and monitors, other than maps.
 
 mod boot;
 mod placement;

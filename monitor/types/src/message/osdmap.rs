@@ -8,10 +8,10 @@ use super::PaxosServiceMessage;
 use crate::encode::{Decode, Encode};
 use crate::id::Fsid;
 
-/// Asks for ranges of OSD map epochs; a last of 0 means none of that kind.
+/// A request for ranges of OSD map epochs. A last epoch of 0 requests no maps of that kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetOSDMap {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
     /// First full map.
     pub full_first: u32,
@@ -26,13 +26,13 @@ pub struct MMonGetOSDMap {
 /// OSD maps by epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Decode)]
 pub struct MOSDMap {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// Encoded `OSDMap::Incremental`s.
     pub incremental_maps: BTreeMap<u32, Bytes>,
     /// Encoded full maps.
     pub maps: BTreeMap<u32, Bytes>,
-    /// The oldest epoch that the sender has; 0 when it does not say.
+    /// The oldest epoch that the sender has, or 0 if not reported.
     pub cluster_osdmap_trim_lower_bound: u32,
     /// The newest epoch that the sender has.
     pub newest_map: u32,
@@ -42,7 +42,7 @@ pub struct MOSDMap {
 
 impl Encode for MOSDMap {
     fn encode(&self, out: &mut Vec<u8>) {
-        // Megabytes, for each of thousands of OSDs: a buffer that grows would copy them again and again.
+        // This can be megabytes for each of thousands of OSDs, and a growing buffer would copy it repeatedly.
         let maps = self.incremental_maps.values().chain(self.maps.values());
         out.reserve(size_of::<Self>() + maps.map(|map| 8 + map.len()).sum::<usize>());
         self.fsid.encode(out);

@@ -1,7 +1,7 @@
-//! Messages that Ceph does not have, for quorums made of our monitors alone.
+//! moncluster's extension messages, for quorums without a ceph-mon.
 //!
-//! Their numbers lie in a range that Ceph does not use, and they are only sent to peers that have said
-//! that they take them: a stock monitor never sees one.
+//! Their type numbers are in a range that Ceph does not use. They are sent only to peers that advertise support for
+//! them, so a ceph-mon never receives one.
 
 use std::collections::BTreeSet;
 
@@ -12,31 +12,31 @@ use crate::feature_map::FeatureMap;
 use crate::id::{Epoch, Fsid, GlobalId, Pn, Rank, Version};
 
 wire_enum! {
-    /// What a read-index message says.
+    /// The operation of a read-index message.
     ReadIndexOp: u8, "read index op" {
-        /// A peon asks the leader up to where it must have applied before it may answer a read.
+        /// A peon's request for the version that it must have applied before it serves a read.
         Request = 1,
-        /// The leader's answer to the request.
+        /// The leader's reply.
         Index = 2,
     }
 }
 
-/// Reads without leases: the leader answers with its last committed version once a majority has
-/// confirmed, after the request, that it still leads.
+/// Reads without leases. The leader replies with its last committed version once a majority has confirmed, after
+/// the request, that it is still the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ReadIndex {
-    /// The election epoch; messages of another are dropped.
+    /// The election epoch. Messages from another epoch are dropped.
     pub epoch: Epoch,
-    /// What it says.
+    /// The operation.
     pub op: ReadIndexOp,
-    /// The asker's number for the question, repeated in the answer.
+    /// The requester's ID for the request, echoed in the reply.
     pub round: u64,
     /// In an `Index`: the version to reach before reading.
     pub index: Version,
 }
 
-/// The leader gives up its place; the receivers elect at once instead of waiting for silence.
+/// The leader steps down. The receivers start an election at once instead of waiting for a timeout.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct StepDown {
@@ -50,83 +50,84 @@ pub struct StepDown {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Follow {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The learner's name, without `mon.`.
     pub name: String,
-    /// What it has.
+    /// The learner's last committed version.
     pub last_committed: Version,
 }
 
-/// The leader's sign of life, which also tells how far the quorum is, and asks whether it still leads.
+/// The leader's heartbeat. It also carries the commit position, and asks peons to confirm the leadership.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Heartbeat {
     /// The election epoch.
     pub epoch: Epoch,
-    /// Counts up; repeated in the answer.
+    /// An increasing counter, echoed in the reply.
     pub round: u64,
     /// The leader's rank.
     pub leader: Rank,
     /// The proposal number that the leader's peons promised it.
     pub pn: Pn,
-    /// The members of the quorum now; a leader goes on without peons that died.
+    /// The current quorum. A leader continues without peons that died.
     pub quorum: BTreeSet<Rank>,
     /// The oldest version that the leader keeps.
     pub first_committed: Version,
-    /// The newest that is committed.
+    /// The newest committed version.
     pub last_committed: Version,
 }
 
-/// The answer to a [`Heartbeat`] whose proposal number is the highest that the sender has promised: as of
-/// this answer no later leader has the sender's promise.
+/// The reply to a [`Heartbeat`] whose proposal number is the highest that the sender has promised. At the time of
+/// the reply, no later leader has the sender's promise.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct HeartbeatAck {
     /// The election epoch.
     pub epoch: Epoch,
-    /// As in the heartbeat.
+    /// The heartbeat's round.
     pub round: u64,
-    /// What the sender has.
+    /// The sender's last committed version.
     pub last_committed: Version,
 }
 
-/// The leader's answers to forwarded commands that have no output. Sent for those alone that came with
-/// [`MForward::TAKES_BUNDLES`](super::MForward::TAKES_BUNDLES).
+/// A batch of the leader's replies to forwarded commands that have no output. It is used only for commands that
+/// were forwarded with [`MForward::TAKES_BUNDLES`](super::MForward::TAKES_BUNDLES).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Bundle {
-    /// In the order in which the commands were carried out.
+    /// The replies, in the order in which the commands were executed.
     pub answers: Vec<Bundled>,
 }
 
-/// One answer of a [`Bundle`].
+/// One reply in a [`Bundle`].
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Bundled {
-    /// The peon's number for the command.
+    /// The peon's ID for the command.
     pub session_mon_tid: u64,
     /// 0, or a negative errno.
     pub code: i32,
-    /// One line for people.
+    /// The human-readable status line.
     pub message: String,
 }
 
-/// A peon's sessions, counted by type and features. Beside ceph-mon, the lease acknowledgement carries them.
+/// A peon's sessions, counted by type and features. With a ceph-mon in the quorum, the lease acknowledgement
+/// carries them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct SessionFeatures {
-    /// The counts, with the peon itself.
+    /// The counts, including the peon itself.
     pub features: FeatureMap,
 }
 
 wire_enum! {
-    /// What a [`DaemonProbe`] says.
+    /// The operation of a [`DaemonProbe`].
     DaemonProbeOp: u8, "daemon probe op" {
         /// The daemon has a session with the sender: check that its address can be reached.
         Watch = 1,
-        /// That session has closed: check whether the daemon is still there.
+        /// The daemon's session with the sender has closed: check whether the daemon is still running.
         Lost = 2,
-        /// To the leader: the sender reached the daemon before, and it is not there any more.
+        /// To the leader: the sender reached the daemon before, and the daemon is now gone.
         Gone = 3,
     }
 }
@@ -135,21 +136,21 @@ wire_enum! {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct DaemonProbe {
-    /// The election epoch; messages of another are dropped.
+    /// The election epoch. Messages from another epoch are dropped.
     pub epoch: Epoch,
-    /// What it says.
+    /// The operation.
     pub op: DaemonProbeOp,
-    /// The daemon's global id.
+    /// The daemon's global ID.
     pub gid: GlobalId,
-    /// Its addresses in the map.
+    /// The daemon's addresses in the map.
     pub addrs: AddrVec,
 }
 
-/// The state of the sender's disk. The default is that of a healthy one.
+/// The state of the sender's disk. The default value means healthy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct DiskStatus {
-    /// How long a sync takes; 0 if that is too short to matter.
+    /// The sync latency in milliseconds, or 0 if it is negligible.
     pub sync_ms: u32,
     /// Whether syncs have been slow for a while.
     pub is_slow: bool,

@@ -1,4 +1,4 @@
-//! `MMonPaxos`: agreeing on the next value.
+//! `MMonPaxos`: the messages of the Paxos protocol.
 
 use std::collections::BTreeMap;
 
@@ -10,45 +10,45 @@ use crate::id::{Epoch, Pn, Version};
 use crate::time::UTime;
 
 wire_enum! {
-    /// What a Paxos message says.
+    /// The operation of a Paxos message.
     PaxosOp: i32, "paxos op" {
-        /// The leader asks what its peons have, under a new proposal number.
+        /// The leader requests its peons' state, under a new proposal number.
         Collect = 1,
-        /// The answer to it.
+        /// The reply to `Collect`.
         Last = 2,
         /// The leader proposes a value.
         Begin = 3,
-        /// A peon has it.
+        /// A peon has accepted the value.
         Accept = 4,
         /// The value is chosen.
         Commit = 5,
-        /// Peons may read until the stamp.
+        /// Peons may serve reads until `lease_timestamp`.
         Lease = 6,
-        /// The answer to it.
+        /// The reply to `Lease`.
         LeaseAck = 7,
     }
 }
 
-/// A step of Paxos.
+/// A Paxos message.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MMonPaxos {
-    /// The election epoch; messages of another are dropped.
+    /// The election epoch. Messages from another epoch are dropped.
     pub epoch: Epoch,
-    /// What it says.
+    /// The operation.
     pub op: PaxosOp,
     /// The oldest version that the sender keeps.
     pub first_committed: Version,
-    /// The newest that it knows to be committed.
+    /// The newest version that the sender knows to be committed.
     pub last_committed: Version,
     /// Unused by Ceph, 0. See [`MMonPaxos::TAKES_SHORT_COMMITS`].
     pub pn_from: u64,
     /// The proposal number.
     pub pn: Pn,
-    /// The number under which the sender's uncommitted value was accepted.
+    /// The proposal number under which the sender's uncommitted value was accepted.
     pub uncommitted_pn: Pn,
-    /// The wall-clock end of a lease.
+    /// The lease's expiry time, by wall clock.
     pub lease_timestamp: UTime,
-    /// When the message was sent.
+    /// The time at which the message was sent.
     pub sent_timestamp: UTime,
     /// Unused, 0.
     pub latest_version: Version,
@@ -61,10 +61,11 @@ pub struct MMonPaxos {
 }
 
 impl MMonPaxos {
-    /// Our own, as `pn_from` of an accept: a commit need not repeat the value that the sender has accepted under its number.
+    /// A moncluster extension, set as `pn_from` of an accept: the commit may omit the value that the sender has
+    /// accepted under that proposal number.
     pub const TAKES_SHORT_COMMITS: u64 = 1;
 
-    /// A message of this kind without values and stamps.
+    /// Creates a message without values or timestamps.
     #[must_use]
     pub fn new(epoch: Epoch, op: PaxosOp) -> Self {
         Self {

@@ -3,10 +3,10 @@
 use crate::encode::{Decode, Encode};
 use crate::id::Version;
 
-/// `PaxosServiceMessage`: the version that the sender has seen, and two fields that nobody uses any more.
+/// `PaxosServiceMessage`: the version that the sender has seen, and two obsolete fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub struct PaxosServiceMessage {
-    /// The service version that the reader must have reached before it answers; 0 for any.
+    /// The service version that the receiver must have reached before it replies, or 0 for any.
     pub version: Version,
     /// Always -1.
     pub session_mon: i16,
@@ -21,7 +21,7 @@ impl Default for PaxosServiceMessage {
 }
 
 impl PaxosServiceMessage {
-    /// The prefix of a message that shows or asks for a version.
+    /// Creates the header of a message that reports or requires `version`.
     #[must_use]
     pub fn at(version: Version) -> Self {
         Self { version, ..Self::default() }

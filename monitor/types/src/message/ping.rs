@@ -1,11 +1,11 @@
-//! `MPing`: `ceph ping mon.X`, the only question that is answered before authentication.
+//! `MPing`: `ceph ping mon.X`, the only request that is answered before authentication.
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// A ping, or its answer.
+/// A ping, or its reply.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MPing {
-    /// In the answer: health and state as JSON.
+    /// In the reply: health and state as JSON.
     pub report: Option<String>,
 }
 

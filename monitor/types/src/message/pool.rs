@@ -12,20 +12,20 @@ use crate::id::Fsid;
 /// Asks for statistics of pools.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MGetPoolStats {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The pools by name.
     pub pools: Vec<String>,
 }
 
-/// The answer to a [`MGetPoolStats`].
+/// The reply to an [`MGetPoolStats`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MGetPoolStatsReply {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// `pool_stat_t` by pool name.
     pub pool_stats: BTreeMap<String, Versioned>,
@@ -36,13 +36,13 @@ pub struct MGetPoolStatsReply {
 /// Creates, deletes or changes a pool, or its snapshots.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MPoolOp {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// The pool's id.
+    /// The pool ID.
     pub pool: u32,
-    /// Which operation (`POOL_OP_*`).
+    /// The operation (`POOL_OP_*`).
     pub op: u32,
     /// Unused, 0.
     pub auid: u64,
@@ -78,26 +78,26 @@ impl Payload for MPoolOp {
     }
 }
 
-/// The answer to a [`MPoolOp`].
+/// The reply to an [`MPoolOp`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MPoolOpReply {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// 0, or a negative errno.
     pub code: i32,
     /// The OSD map epoch that shows the result.
     pub epoch: u32,
-    /// What the operation returns (a snapshot id).
+    /// The operation's result (a snapshot ID).
     pub response: Option<Bytes>,
 }
 
 /// The MDS asks that deleted CephFS snapshots be trimmed; the monitor acknowledges with the same message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MRemoveSnaps {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// Snapshot ids by pool id.
+    /// Snapshot IDs by pool ID.
     pub snaps: BTreeMap<i32, Vec<u64>>,
 }

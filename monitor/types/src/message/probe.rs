@@ -1,4 +1,4 @@
-//! `MMonProbe`: finding out who is there and how far along.
+//! `MMonProbe`: discovery of peers and their Paxos versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,35 +10,35 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::{Fsid, Rank, Version};
 
 wire_enum! {
-    /// What a probe says.
+    /// The operation of a probe message.
     ProbeOp: i32, "probe op" {
-        /// A question.
+        /// The request.
         Probe = 1,
-        /// The answer.
+        /// The reply.
         Reply = 2,
-        /// The asker lacks features or is too old.
+        /// The prober lacks features or is too old.
         MissingFeatures = 6,
     }
 }
 
-/// A probe or the answer to one.
+/// A probe or its reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MMonProbe {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// What it says.
+    /// The operation.
     pub op: ProbeOp,
     /// The sender's name, without `mon.`.
     pub name: String,
-    /// The quorum that the sender is in; empty when it is in none.
+    /// The sender's quorum, or empty if it is not in one.
     pub quorum: BTreeSet<Rank>,
-    /// The sender's monmap, encoded; empty in a question.
+    /// The sender's encoded monmap. Empty in a request.
     pub monmap: Bytes,
     /// Whether the sender has ever been in a quorum.
     pub has_ever_joined: bool,
     /// The oldest Paxos version that the sender keeps.
     pub paxos_first_version: Version,
-    /// The newest.
+    /// The sender's newest Paxos version.
     pub paxos_last_version: Version,
     /// Features that the sender requires of its peers.
     pub required_features: u64,
@@ -46,13 +46,13 @@ pub struct MMonProbe {
     pub mon_release: u8,
     /// The leader of the sender's quorum.
     pub leader: Option<Rank>,
-    /// CRC-32C of committed values that the sender keeps, by version: whoever has others under the same numbers has another
-    /// past. Ours alone send it, in the data segment, which stock monitors leave unread.
+    /// The CRC-32C of committed values that the sender keeps, by version. A peer with other checksums for the same
+    /// versions has a divergent history. Only moncluster sends this, in the data segment, which ceph-mon ignores.
     pub past: BTreeMap<Version, u32>,
 }
 
 impl MMonProbe {
-    /// A probe of this kind with nothing known about quorum and versions yet.
+    /// Creates a probe with an empty quorum and no versions.
     #[must_use]
     pub fn new(fsid: Fsid, op: ProbeOp, name: impl Into<String>) -> Self {
         Self {
@@ -117,12 +117,12 @@ impl Payload for MMonProbe {
     }
 
     fn attach(&mut self, data: &Bytes) {
-        // What does not decode is of a later version, and says nothing to us.
+        // Data that does not decode is from a later version, and is ignored.
         self.past = Decode::from_bytes(data).unwrap_or_default();
     }
 }
 
-/// -1 as the i32 that the field is.
+/// The field is an i32 on the wire, where this is -1.
 const NO_LEADER: u32 = u32::MAX;
 
 #[cfg(test)]
@@ -130,9 +130,9 @@ mod tests {
     use super::*;
     use crate::message::Message;
 
-    /// The segments that a stock monitor reads are the same with checksums and without, and junk says nothing.
+    /// The segments that ceph-mon reads are the same with and without checksums, and invalid data is ignored.
     #[test]
-    fn checksums_of_the_past_travel_beside_what_stock_monitors_read() {
+    fn history_checksums_do_not_change_segments_that_ceph_mon_reads() {
         let plain = MMonProbe::new(Fsid::default(), ProbeOp::Reply, "a");
         let past = BTreeMap::from([(Version(7), 0xdead_beef), (Version(8), 1)]);
         let with_past = MMonProbe { past, ..plain.clone() };

@@ -7,7 +7,7 @@ use crate::encode::{Decode, Encode};
 use crate::id::Version;
 
 wire_enum! {
-    /// What a scrub message says.
+    /// The operation of a scrub message.
     ScrubOp: u8, "scrub op" {
         /// The leader asks for the next keys.
         Scrub = 1,
@@ -16,18 +16,18 @@ wire_enum! {
     }
 }
 
-/// A step of a scrub.
+/// A scrub message.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MMonScrub {
-    /// What it says.
+    /// The operation.
     pub op: ScrubOp,
     /// The Paxos version that is scrubbed.
     pub version: Version,
     /// The result so far.
     pub result: ScrubResult,
-    /// How many keys to look at.
+    /// The number of keys to scrub.
     pub num_keys: i32,
-    /// Prefix and key to go on from.
+    /// The prefix and key to continue from.
     pub key: (String, String),
 }
 

@@ -1,17 +1,17 @@
-//! `MStatfs`: how full the cluster, or a pool, is.
+//! `MStatfs`: the space usage of the cluster or of a pool.
 
 use super::{PaxosServiceMessage, Payload};
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::{Fsid, Version};
 
-/// Asks for usage.
+/// A request for usage statistics.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MStatfs {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// One pool only.
+    /// The pool to report on, or `None` for the whole cluster.
     pub data_pool: Option<i64>,
 }
 
@@ -28,10 +28,10 @@ impl Payload for MStatfs {
     }
 }
 
-/// The answer to a [`MStatfs`].
+/// The reply to an [`MStatfs`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MStatfsReply {
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
     /// The version of the statistics.
     pub version: Version,

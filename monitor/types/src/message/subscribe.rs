@@ -6,12 +6,12 @@ use super::Payload;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::{Fsid, Version};
 
-/// What a client wants to be told, by name (`monmap`, `config`, `osdmap`, `log-info`, `kv:prefix` ...).
+/// A client's subscriptions, by name (`monmap`, `config`, `osdmap`, `log-info`, `kv:prefix` ...).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonSubscribe {
     /// The subscriptions, each replacing an earlier one of the same name.
     pub what: BTreeMap<String, SubscribeItem>,
-    /// The client's host, for placing its configuration.
+    /// The client's host name, for selecting its configuration.
     pub hostname: String,
 }
 
@@ -25,10 +25,10 @@ pub struct SubscribeItem {
 }
 
 impl SubscribeItem {
-    /// The subscription ends with the first answer.
+    /// The subscription ends after the first reply.
     pub const ONETIME: u8 = 1;
 
-    /// Whether it ends with the first answer.
+    /// Returns whether the subscription ends after the first reply.
     #[must_use]
     pub fn is_onetime(self) -> bool {
         self.flags & Self::ONETIME != 0
@@ -39,8 +39,8 @@ impl Payload for MMonSubscribe {
     const KIND: u16 = 15;
     const VERSION: u16 = 3;
 
-    /// Version 2, which Linux sends, has no host. Version 1 says which map the client has instead of the first that it
-    /// lacks.
+    /// Version 2, which Linux sends, has no host name. Version 1 gives the last map that the client has instead of
+    /// the first that it lacks.
     fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         match version {
             0 | 1 => {
@@ -54,7 +54,7 @@ impl Payload for MMonSubscribe {
     }
 }
 
-/// A subscription as version 1 has it.
+/// A subscription in the encoding of version 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 struct OldItem {
     unused: u64,
@@ -69,11 +69,11 @@ impl From<OldItem> for SubscribeItem {
     }
 }
 
-/// Tells clients without stateful subscriptions when to renew them.
+/// Notifies clients without stateful subscriptions of the renewal interval.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonSubscribeAck {
     /// Seconds until the subscription lapses.
     pub interval: u32,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
 }

@@ -8,9 +8,9 @@ use crate::encode::{Decode, Encode};
 use crate::id::Version;
 
 wire_enum! {
-    /// What a sync message says.
+    /// The operation of a sync message.
     SyncOp: u32, "sync op" {
-        /// Asks for everything.
+        /// Requests a full sync.
         CookieFull = 1,
         /// Asks for the Paxos values after `last_committed`.
         CookieRecent = 2,
@@ -27,14 +27,14 @@ wire_enum! {
     }
 }
 
-/// A step of a store sync.
+/// A store sync message.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct MMonSync {
-    /// What it says.
+    /// The operation.
     pub op: SyncOp,
-    /// The provider's number for this sync.
+    /// The provider's ID for this sync.
     pub cookie: u64,
-    /// From the requester what it has; from the provider what the chunk leads to.
+    /// From the requester, its last committed version. From the provider, the version that the chunk leads to.
     pub last_committed: Version,
     /// Unused, empty.
     pub last_prefix: String,
@@ -47,7 +47,7 @@ pub struct MMonSync {
 }
 
 impl MMonSync {
-    /// A message of this kind without a chunk.
+    /// Creates a message without a chunk.
     #[must_use]
     pub fn new(op: SyncOp, cookie: u64) -> Self {
         Self {

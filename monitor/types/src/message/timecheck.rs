@@ -8,7 +8,7 @@ use crate::id::Rank;
 use crate::time::UTime;
 
 wire_enum! {
-    /// What a time check says.
+    /// The operation of a time check message.
     TimeCheckOp: i32, "timecheck op" {
         /// The leader asks for the time.
         Ping = 1,
@@ -19,10 +19,10 @@ wire_enum! {
     }
 }
 
-/// A step of a time check round.
+/// A message of a time check round.
 #[derive(Debug, Clone, PartialEq, Encode, Decode)]
 pub struct MTimeCheck2 {
-    /// What it says.
+    /// The operation.
     pub op: TimeCheckOp,
     /// The election epoch, as 64 bits here.
     pub epoch: u64,
@@ -30,8 +30,8 @@ pub struct MTimeCheck2 {
     pub round: u64,
     /// The peon's wall clock.
     pub timestamp: UTime,
-    /// Seconds that each monitor's clock is off.
+    /// The clock skew of each monitor, in seconds.
     pub skews: BTreeMap<Rank, f64>,
-    /// Round-trip seconds to each monitor.
+    /// The round-trip time to each monitor, in seconds.
     pub latencies: BTreeMap<Rank, f64>,
 }

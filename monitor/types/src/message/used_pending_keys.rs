@@ -1,4 +1,4 @@
-//! `MMonUsedPendingKeys`: entities have logged in with the key that is to replace their present one.
+//! `MMonUsedPendingKeys`: the pending keys that entities have authenticated with.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,11 @@ use crate::crypto_key::CryptoKey;
 use crate::encode::{Decode, Encode};
 use crate::entity::EntityName;
 
-/// What a peon saw, so that the leader makes the pending keys the present ones.
+/// A peon's report of used pending keys, so that the leader makes them the current keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonUsedPendingKeys {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The key that each entity proved.
+    /// The key that each entity authenticated with.
     pub keys: BTreeMap<EntityName, CryptoKey>,
 }

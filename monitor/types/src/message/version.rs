@@ -1,4 +1,4 @@
-//! `MMonGetVersion`: which versions of a map exist.
+//! `MMonGetVersion`: the range of versions that exist of a map.
 
 use crate::encode::{Decode, Encode};
 use crate::id::Version;
@@ -6,19 +6,19 @@ use crate::id::Version;
 /// Asks for a map's versions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetVersion {
-    /// Repeated in the answer.
+    /// The request ID, echoed in the reply.
     pub handle: u64,
     /// The map (`osdmap`, `monmap`, `mdsmap`, `fsmap`).
     pub what: String,
 }
 
-/// The answer to a [`MMonGetVersion`].
+/// The reply to an [`MMonGetVersion`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetVersionReply {
-    /// As asked.
+    /// The request's `handle`.
     pub handle: u64,
     /// The newest version.
     pub version: Version,
-    /// The oldest that is kept.
+    /// The oldest version that is kept.
     pub oldest_version: Version,
 }

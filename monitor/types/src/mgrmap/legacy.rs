@@ -14,7 +14,7 @@ use crate::encode::{Encode, envelope};
 use crate::features::Features;
 
 impl MgrMap {
-    /// The encoding for a client that cannot decode the current one; none for all others.
+    /// Returns the legacy encoding for a client that cannot decode the current one, or `None` for other clients.
     #[must_use]
     pub fn to_legacy_bytes_for(&self, reader: Features) -> Option<Bytes> {
         if reader.contains(Features::SERVER_NAUTILUS) {

@@ -7,7 +7,7 @@
 use crate::crypto_key::CryptoKind;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// Which key types the cluster uses.
+/// The key types that the cluster uses.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct CipherPolicy {
     /// The version of the auth service at which the service keys were last wiped.
@@ -25,28 +25,28 @@ pub struct CipherPolicy {
 pub struct Cipher(pub CryptoKind);
 
 impl CipherPolicy {
-    /// Both key types allowed, new keys such that every stock client can read them.
+    /// Returns a policy that allows both key types, and creates entity keys that every Ceph client can read.
     #[must_use]
     pub fn compatible() -> Self {
         let (aes, aes256k) = (Cipher(CryptoKind::Aes), Cipher(CryptoKind::Aes256k));
         Self { auth_epoch: 0, service: aes256k, allowed: vec![aes, aes256k], preferred: aes }
     }
 
-    /// Only aes256k, as a new 20.2.4 cluster has it.
+    /// Returns a policy that allows only aes256k, as in a new 20.2.4 cluster.
     #[must_use]
     pub fn strict() -> Self {
         let aes256k = Cipher(CryptoKind::Aes256k);
         Self { auth_epoch: 0, service: aes256k, allowed: vec![aes256k], preferred: aes256k }
     }
 
-    /// What a cluster that was upgraded from an older release starts with.
+    /// Returns the initial policy of a cluster that was upgraded from an older release.
     #[must_use]
     pub fn upgraded() -> Self {
         let (aes, aes256k) = (Cipher(CryptoKind::Aes), Cipher(CryptoKind::Aes256k));
         Self { auth_epoch: 0, service: aes, allowed: vec![aes, aes256k], preferred: aes }
     }
 
-    /// Whether an entity with a key of this type may log in.
+    /// Returns whether an entity with a key of this type may authenticate.
     #[must_use]
     pub fn allows(&self, kind: CryptoKind) -> bool {
         self.allowed.contains(&Cipher(kind))

@@ -16,7 +16,7 @@ use crate::entity::EntityType;
 use crate::features::Features;
 
 impl MonMap {
-    /// The newest encoding that a client with these features can decode.
+    /// Returns the newest encoding that a client with these features can decode.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Bytes {
         let mut out = Vec::new();

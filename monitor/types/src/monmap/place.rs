@@ -1,7 +1,7 @@
-//! Where a monitor can be: at one msgr2 address at least, since nothing else is served here.
+//! Validation of monitor addresses. A monitor needs at least one msgr2 address, because moncluster requires msgr2.
 //!
-//! A monitor that is listed where nobody can speak to it counts for the majority and never votes. So no address gets into
-//! a map but through [`MonMap::add`] and [`MonMap::set_addrs`], which ask here.
+//! A monitor that is listed at an unreachable address counts toward the majority but never votes. Addresses
+//! therefore enter a map only through [`MonMap::add`] and [`MonMap::set_addrs`], which validate them here.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -10,10 +10,10 @@ use super::{AddError, MonMap};
 use crate::addr::{AddrType, AddrVec, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 use crate::id::MapEpoch;
 
-/// Why nobody could speak to a monitor at its addresses.
+/// The reason that a monitor would be unreachable at its addresses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreachable {
-    /// No address at all, or msgr1 alone.
+    /// There is no address, or only msgr1.
     #[error(
         "{0} has no msgr2 address, which every monitor needs: use IP, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]"
     )]
@@ -21,19 +21,20 @@ pub enum Unreachable {
     /// A port of 0.
     #[error("a monitor cannot listen at {0}: give the port, such as {PORT_MSGR2}")]
     NoPort(EntityAddr),
-    /// An address that is no single host's.
+    /// The address is unspecified, multicast or broadcast.
     #[error("{0} is not the address of a host that others could reach")]
     NoHost(EntityAddr),
-    /// An address that says not which protocol it speaks.
+    /// The address is blank, or its type is neither msgr1 nor msgr2.
     #[error("{0} is not an address of a monitor: use v2:IP:PORT")]
     Kind(EntityAddr),
 }
 
 impl AddrVec {
-    /// The addresses as the monmap lists them: without nonces, which monitors do not have.
+    /// Validates the addresses and returns them as the monmap lists them: without nonces, which monitors do not
+    /// have.
     ///
     /// # Errors
-    /// [`Unreachable`] when a monitor cannot be there.
+    /// Returns [`Unreachable`] if a monitor cannot use these addresses.
     pub fn of_monitor(&self) -> Result<Self, Unreachable> {
         let listed = self.0.iter().map(|addr| {
             let (AddrType::Legacy | AddrType::Msgr2, Some(socket)) = (addr.kind, addr.socket) else {
@@ -54,8 +55,8 @@ impl AddrVec {
         }
     }
 
-    /// With msgr2 at its default port where msgr1 alone is listed at its own, as `ceph mon enable-msgr2` makes it; none when
-    /// there is nothing to add.
+    /// Adds msgr2 at its default port if only msgr1 is listed at its default port, as `ceph mon enable-msgr2` does.
+    /// Returns `None` if there is nothing to add.
     #[must_use]
     pub fn with_msgr2(&self) -> Option<Self> {
         let legacy = |addr: &EntityAddr| addr.socket.filter(|_| addr.kind == AddrType::Legacy);
@@ -68,17 +69,17 @@ impl AddrVec {
     }
 }
 
-/// Whether the address can be one host's.
+/// Returns whether the address can belong to a single host.
 fn is_host(ip: IpAddr) -> bool {
     let broadcast = matches!(ip, IpAddr::V4(ip) if ip.is_broadcast());
     !ip.is_unspecified() && !ip.is_multicast() && !broadcast
 }
 
 impl MonMap {
-    /// Lists a monitor at other addresses. `false` when there is no such monitor, or it is there already.
+    /// Changes a monitor's addresses. Returns `false` if the monitor does not exist or already has them.
     ///
     /// # Errors
-    /// [`AddError`] when another monitor is there, or nobody could reach it.
+    /// Returns [`AddError`] if another monitor has one of the addresses, or if the monitor would be unreachable.
     pub fn set_addrs(&mut self, name: &str, addrs: &AddrVec) -> Result<bool, AddError> {
         let addrs = self.place(name, addrs)?;
         match self.mons.get_mut(name) {
@@ -90,7 +91,7 @@ impl MonMap {
         }
     }
 
-    /// Lists msgr2 for every monitor that is listed with msgr1 alone, at its default port. Gives their names.
+    /// Adds msgr2 at its default port for every monitor that has only msgr1. Returns their names.
     pub fn enable_msgr2(&mut self) -> Vec<String> {
         let taken: BTreeSet<_> = self.mons.values().flat_map(|info| info.addrs.0.to_vec()).collect();
         let mut enabled = Vec::new();
@@ -104,9 +105,9 @@ impl MonMap {
         enabled
     }
 
-    /// The addresses under which a monitor may be listed.
+    /// Validates a monitor's addresses and returns them in the form to list.
     pub(super) fn place(&self, name: &str, addrs: &AddrVec) -> Result<AddrVec, AddError> {
-        // Before the first quorum a member may be known by its name alone, with an address that stands in for its own.
+        // Before the first quorum a member may be known only by name, with a placeholder address.
         let unknown = self.epoch == MapEpoch(0) && !addrs.0.is_empty() && addrs.is_blank();
         let addrs = match unknown {
             true => addrs.clone(),
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_could_speak_to_it_no_monitor_is_listed() {
+    fn unreachable_addresses_are_rejected() {
         for text in [
             "v1:10.0.0.1:3301",
             "v2:10.0.0.1:0",
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_monitor_moves_only_where_nobody_is() {
+    fn set_addrs_rejects_taken_address() {
         let mut map = MonMap::default();
         for (name, addr) in [("a", "v2:10.0.0.1:3300"), ("b", "v2:10.0.0.2:3300")] {
             map.add(MonInfo::new(name, addr.parse().unwrap())).unwrap();
@@ -190,9 +191,9 @@ mod tests {
         assert_eq!(map.set_addrs("c", &"10.0.0.3".parse().unwrap()), Ok(false));
     }
 
-    /// As `monmaptool --create --add NAME IP` makes a map, and as clusters from before Nautilus have it.
+    /// The map is like one from `monmaptool --create --add NAME IP`, or from a cluster older than Nautilus.
     #[test]
-    fn msgr2_is_enabled_for_those_who_lack_it() {
+    fn msgr2_is_enabled_for_msgr1_only_monitors() {
         let mut map = MonMap::default();
         for (name, addr) in [("a", "v2:10.0.0.1:3300"), ("b", "v2:10.0.0.2:3300"), ("c", "v2:10.0.0.2:3301")]
         {

@@ -1,22 +1,22 @@
-//! How a quorum chooses its leader.
+//! Election strategies.
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
 
-/// How leaders are chosen.
+/// The strategy by which a quorum elects its leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum ElectionStrategy {
-    /// The lowest rank.
+    /// The lowest rank leads.
     #[default]
     Classic = 1,
-    /// The lowest rank that is not disallowed.
+    /// The lowest rank that is not disallowed leads.
     Disallow = 2,
-    /// The best connected that is not disallowed.
+    /// The best-connected monitor that is not disallowed leads.
     Connectivity = 3,
 }
 
 impl ElectionStrategy {
-    /// The strategy with this number.
+    /// Returns the strategy with this wire value.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         Some(match number {
@@ -27,7 +27,7 @@ impl ElectionStrategy {
         })
     }
 
-    /// The word in commands.
+    /// Returns the name used in commands.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -13,7 +13,7 @@ use crate::encode::{Decode, DecodeError, Encode, Reader};
 
 macro_rules! object_sum {
     ($($(#[$doc:meta])* $field:ident: $int:ty,)*) => {
-        /// What is counted of objects.
+        /// Object counters: `object_stat_sum_t`.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
         #[denc(version = 20, compat = 14)]
         pub struct ObjectSum {
@@ -21,7 +21,7 @@ macro_rules! object_sum {
         }
 
         impl ObjectSum {
-            /// The same without what is below 0: OSDs may report less than before.
+            /// Returns a copy with negative counters clamped to 0. OSDs may report less than before.
             #[must_use]
             pub fn not_negative(&self) -> Self {
                 Self { $($field: self.$field.max(0),)* }
@@ -41,7 +41,7 @@ object_sum! {
     missing_on_primary: i64,
     /// Copies that are missing.
     degraded: i64,
-    /// Objects that nobody has found.
+    /// Unfound objects.
     unfound: i64,
     /// Reads.
     rd: i64,
@@ -61,54 +61,54 @@ object_sum! {
     shallow_scrub_errors: i64,
     /// Errors that deep scrubbing found.
     deep_scrub_errors: i64,
-    /// Objects of a cache that must be written back.
+    /// Dirty objects in a cache tier.
     dirty: i64,
-    /// Objects of a cache that stand for none.
+    /// Whiteouts in a cache tier.
     whiteouts: i64,
-    /// Objects with keys of their own.
+    /// Objects with omap data.
     omap: i64,
-    /// Objects that remember what was used.
+    /// Hit set archive objects.
     hit_set_archive: i64,
-    /// Copies in the wrong place.
+    /// Misplaced copies.
     misplaced: i64,
-    /// Bytes that remember what was used.
+    /// Bytes of hit set archives.
     bytes_hit_set_archive: i64,
-    /// Objects that a cache wrote back.
+    /// Objects that a cache tier flushed.
     flush: i64,
-    /// KiB that a cache wrote back.
+    /// KiB that a cache tier flushed.
     flush_kb: i64,
-    /// Objects that a cache dropped.
+    /// Objects that a cache tier evicted.
     evict: i64,
-    /// KiB that a cache dropped.
+    /// KiB that a cache tier evicted.
     evict_kb: i64,
-    /// Objects that a cache took in.
+    /// Objects promoted into a cache tier.
     promote: i64,
-    /// Placement groups that write back fast.
+    /// PGs in high flush mode.
     flush_mode_high: i32,
-    /// Placement groups that write back.
+    /// PGs in low flush mode.
     flush_mode_low: i32,
-    /// Placement groups that drop objects.
+    /// PGs in evict mode `some`.
     evict_mode_some: i32,
-    /// Placement groups that drop objects because they are full.
+    /// PGs in evict mode `full`.
     evict_mode_full: i32,
-    /// Objects that stay in a cache.
+    /// Objects pinned in a cache tier.
     pinned: i64,
     /// Objects that some OSD lacks.
     missing: i64,
-    /// Objects in an old form.
+    /// Objects with legacy snapsets.
     legacy_snapsets: i64,
-    /// Objects with too many keys.
+    /// Large omap objects.
     large_omap: i64,
-    /// Objects that point to others.
+    /// Manifest objects, which point to other objects.
     manifest: i64,
-    /// Bytes of keys.
+    /// Bytes of omap data.
     omap_bytes: i64,
     omap_keys: i64,
     /// Objects that were repaired.
     repaired: i64,
 }
 
-/// The sum, with what is left of sums by category.
+/// The object counters, with the obsolete count of per-category sums.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 2, compat = 2)]
 pub struct ObjectStats {
@@ -117,29 +117,29 @@ pub struct ObjectStats {
     pub categories: u32,
 }
 
-/// How full stores are.
+/// The space usage of object stores: `store_statfs_t`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct StoreStatfs {
-    /// Bytes.
+    /// Total bytes.
     pub total: u64,
     /// Free bytes.
     pub available: u64,
-    /// Bytes that the store keeps for itself.
+    /// Bytes that the store reserves internally.
     pub internally_reserved: u64,
-    /// Bytes that data takes.
+    /// Bytes allocated for data.
     pub allocated: i64,
     /// Bytes of data.
     pub data_stored: i64,
     /// Bytes of compressed data.
     pub data_compressed: i64,
-    /// Bytes that compressed data takes.
+    /// Bytes allocated for compressed data.
     pub data_compressed_allocated: i64,
-    /// Bytes that it would take otherwise.
+    /// Bytes of the compressed data before compression.
     pub data_compressed_original: i64,
-    /// Bytes that keys take.
+    /// Bytes allocated for omap.
     pub omap_allocated: i64,
-    /// Bytes that the store's own data takes.
+    /// Bytes of the store's internal metadata.
     pub internal_metadata: i64,
 }
 
@@ -147,24 +147,24 @@ pub struct StoreStatfs {
 #[denc(version = 7, compat = 5)]
 pub struct PoolStats {
     pub stats: ObjectStats,
-    /// Log entries.
+    /// PG log entries.
     pub log_size: i64,
-    /// Log entries on disk.
+    /// PG log entries on disk.
     pub ondisk_log_size: i64,
-    /// Copies of placement groups that should be.
+    /// PG replicas in up sets.
     pub up: i32,
-    /// Copies of placement groups that are.
+    /// PG replicas in acting sets.
     pub acting: i32,
-    /// What it takes on stores that tell pools apart.
+    /// The pool's usage on stores that report per pool.
     pub store_stats: StoreStatfs,
-    /// How many of these there are.
+    /// The number of stores that `store_stats` covers.
     pub num_store_stats: u32,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 14, compat = 2)]
 pub struct OsdStats {
-    /// KiB.
+    /// Total KiB.
     pub kb: i64,
     /// Used KiB.
     pub kb_used: i64,
@@ -172,77 +172,77 @@ pub struct OsdStats {
     pub kb_avail: i64,
     /// Snapshots that wait to be trimmed.
     pub snap_trim_queue_len: i32,
-    /// Placement groups that trim snapshots.
+    /// PGs that are trimming snapshots.
     pub num_snap_trimming: i32,
-    /// The OSDs that it exchanges heartbeats with.
+    /// The heartbeat peers.
     pub hb_peers: Vec<i32>,
     /// Unused, 0.
     pub hb_peers_out: u32,
     /// Ages of operations.
     pub op_queue_age_hist: Histogram,
-    /// How long its store takes.
+    /// The object store's latencies.
     pub perf: Milliseconds,
-    /// The epoch since which it is up.
+    /// The epoch in which the OSD came up.
     pub up_from: u32,
-    /// The number of its report.
+    /// The report's sequence number.
     pub seq: u64,
-    /// Placement groups.
+    /// The number of PGs.
     pub num_pgs: u32,
     /// KiB of data.
     pub kb_used_data: i64,
-    /// KiB of keys.
+    /// KiB of omap.
     pub kb_used_omap: i64,
-    /// KiB of the store's own data.
+    /// KiB of the store's metadata.
     pub kb_used_meta: i64,
-    /// How full it is.
+    /// The space usage.
     pub statfs: StoreStatfs,
-    /// What stores complain of, by OSD.
+    /// Object store alerts, by OSD.
     pub alerts: BTreeMap<i32, BTreeMap<String, String>>,
     /// Copies that were repaired.
     pub num_shards_repaired: i64,
     /// OSDs in this sum.
     pub num_osds: u32,
-    /// Those whose stores tell pools apart.
+    /// OSDs that report usage per pool.
     pub num_per_pool_osds: u32,
-    /// Those whose stores tell the keys of pools apart.
+    /// OSDs that report omap usage per pool.
     pub num_per_pool_omap_osds: u32,
     /// Heartbeat times by peer.
     pub hb_pingtime: BTreeMap<i32, PingTimes>,
 }
 
-/// Counts by powers of two.
+/// A histogram with power-of-two buckets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Histogram(pub Vec<i32>);
 
-/// Latencies of a store.
+/// The latencies of an object store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct Milliseconds {
-    /// Until it is on disk.
+    /// The commit latency in milliseconds.
     pub commit: u32,
-    /// Until it can be read.
+    /// The apply latency in milliseconds.
     pub apply: u32,
 }
 
-/// When a peer was heard last; averages, least, greatest and last times to it over both networks.
+/// The time of a peer's last heartbeat, then the average, minimum, maximum and last ping times on both networks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct PingTimes(pub [u32; 21]);
 
 impl StoreStatfs {
-    /// Bytes in use, with what stores keep for themselves.
+    /// Returns the used bytes, including internally reserved ones.
     #[must_use]
     pub fn used_raw(&self) -> u64 {
         self.total.saturating_sub(self.available)
     }
 
-    /// Bytes in use.
+    /// Returns the used bytes, excluding internally reserved ones.
     #[must_use]
     pub fn used(&self) -> u64 {
         self.used_raw().saturating_sub(self.internally_reserved)
     }
 
-    /// Which part is in use, from 0 to 1, as exactly as Ceph has it.
+    /// Returns the used fraction, from 0 to 1, with the same precision as Ceph.
     #[must_use]
     pub fn used_raw_ratio(&self) -> f32 {
         if self.total == 0 { 0.0 } else { self.used_raw() as f32 / self.total as f32 }

@@ -1,4 +1,4 @@
-//! `MOSDBoot`: an OSD has started and wants to be up.
+//! `MOSDBoot`: a starting OSD's request to be marked up.
 
 use std::collections::BTreeMap;
 
@@ -14,25 +14,25 @@ use crate::time::UTime;
 /// An OSD has started.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 pub struct MOSDBoot {
-    /// The service prefix, with the newest map that it has.
+    /// The Paxos service header, with the OSD's newest map epoch.
     pub paxos: PaxosServiceMessage,
-    /// What it read from its disk.
+    /// The superblock from the OSD's disk.
     pub superblock: Superblock,
-    /// Where it listens for heartbeats over the cluster's network.
+    /// The heartbeat addresses on the cluster network.
     pub heartbeat_back: AddrVec,
-    /// Where it listens for other OSDs.
+    /// The addresses for traffic from other OSDs.
     pub cluster: AddrVec,
-    /// When this process came up first; 0 when it never did.
+    /// The epoch in which this process first came up, or 0 if it never did.
     pub boot_epoch: MapEpoch,
-    /// Where it listens for heartbeats over the public network.
+    /// The heartbeat addresses on the public network.
     pub heartbeat_front: AddrVec,
-    /// What it tells of itself and its host.
+    /// Metadata about the OSD and its host.
     pub metadata: Metadata,
-    /// What it can do.
+    /// The OSD's feature bits.
     pub osd_features: u64,
 }
 
-/// `OSDSuperblock`: which OSD a disk is, and which maps it has.
+/// `OSDSuperblock`: an OSD's identity and the maps that it has.
 ///
 /// ```text
 /// ENCODE(10 | 11, 5){ fsid cluster | i32 whoami | u32 current_epoch, oldest_map, newest_map | f64 weight
@@ -40,40 +40,40 @@ pub struct MOSDBoot {
 ///   | map<i64 pool, u32> pool_last_map_marked_full | u32 purged_snaps_last | utime last_purged_snaps_scrub
 ///   | u32 trim_lower_bound | [11] u32 n, n * (u32 first, u32 count) maps }
 /// ```
-/// From 11 on (Ceph 20) the maps are runs, and the two numbers in their place 0.
+/// Since v11 (Ceph 20) the maps are stored as intervals, and `oldest_map` and `newest_map` are encoded as 0.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Superblock {
-    /// The cluster.
+    /// The cluster's fsid.
     pub cluster: Fsid,
-    /// Its number.
+    /// The OSD ID.
     pub whoami: OsdId,
-    /// The map that it worked with last.
+    /// The last map epoch that the OSD used.
     pub current_epoch: MapEpoch,
-    /// The oldest map that it has.
+    /// The oldest map epoch that the OSD has.
     pub oldest_map: MapEpoch,
-    /// The newest map that it has.
+    /// The newest map epoch that the OSD has.
     pub newest_map: MapEpoch,
-    /// Its weight; nobody looks at it.
+    /// The weight. Unused.
     pub weight: f64,
-    /// What its disk requires.
+    /// The features that the OSD's on-disk format requires.
     pub compat: CompatSet,
-    /// Until when all of its groups were clean.
+    /// The epoch through which all of the OSD's PGs were clean.
     pub clean_thru: MapEpoch,
-    /// When it started before it stopped cleanly.
+    /// The epoch in which the OSD started before its last clean shutdown.
     pub mounted: MapEpoch,
-    /// Which OSD it is: a number can pass to another one.
+    /// The OSD's UUID. Unlike the ID, it is not reused for another OSD.
     pub osd: Fsid,
-    /// When it last saw the cluster full.
+    /// The last epoch in which the OSD saw the cluster marked full.
     pub last_map_marked_full: MapEpoch,
-    /// When it last saw pools full.
+    /// The last epoch in which the OSD saw each pool marked full.
     pub pool_last_map_marked_full: BTreeMap<i64, MapEpoch>,
-    /// Up to which epoch it knows of purged snapshots.
+    /// The last epoch whose purged snapshots the OSD knows.
     pub purged_snaps_last: MapEpoch,
-    /// When it last looked for remains of them.
+    /// The time of the last scrub for leftovers of purged snapshots.
     pub last_purged_snaps_scrub: UTime,
-    /// The oldest map that it was told that monitors keep.
+    /// The oldest map epoch that the monitors keep, as last reported to the OSD.
     pub trim_lower_bound: MapEpoch,
-    /// The maps that it has, as first and count; none from one older than Ceph 20.
+    /// The epochs that the OSD has, as (first, count) intervals. `None` before Ceph 20.
     pub maps: Option<Vec<(u32, u32)>>,
 }
 

@@ -1,4 +1,4 @@
-//! Messages about placement groups.
+//! Messages about PGs.
 
 use std::collections::BTreeMap;
 
@@ -9,64 +9,64 @@ use crate::message::opaque::Versioned;
 use crate::osd::{OsdId, PgId};
 use crate::time::UTime;
 
-/// Asks for other OSDs to serve groups until those that should have the data.
+/// A request for temporary acting sets (`pg_temp`), which serve PGs until their mapped OSDs have the data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDPGTemp {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The map that the sender looked at.
+    /// The sender's map epoch.
     pub map_epoch: MapEpoch,
-    /// The OSDs that are to serve each group; an empty list takes the wish back.
+    /// The requested OSDs of each PG. An empty list removes the mapping.
     pub pg_temp: BTreeMap<PgId, Vec<OsdId>>,
-    /// Whether it holds though the map says the same.
+    /// Whether to apply the request even if the map already has the same mapping.
     pub forced: bool,
 }
 
-/// A group is made.
+/// A notification that a PG was created.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDPGCreated {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// Which.
+    /// The created PG.
     pub pg: PgId,
 }
 
-/// A group has stopped, so that it can be merged with another.
+/// A notification that a PG has stopped, so that it can be merged into another.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDPGReadyToMerge {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// Which.
+    /// The source PG of the merge.
     pub pg: PgId,
-    /// The last entry in its log: number and epoch.
+    /// The last entry in the source PG's log: version and epoch.
     pub source_version: (u64, MapEpoch),
-    /// The same of the group that takes it in.
+    /// The last entry in the target PG's log: version and epoch.
     pub target_version: (u64, MapEpoch),
-    /// When the group last started.
+    /// The epoch in which the PG last started.
     pub last_epoch_started: MapEpoch,
-    /// When it was last clean.
+    /// The epoch in which the PG was last clean.
     pub last_epoch_clean: MapEpoch,
-    /// Whether it did stop.
+    /// Whether the PG has stopped and is ready to merge.
     pub is_ready: bool,
 }
 
-/// `spg_t`: a group, or a shard of one in an erasure-coded pool.
+/// `spg_t`: a PG, or one shard of a PG in an erasure-coded pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct ShardPgId {
-    /// The group.
+    /// The PG.
     pub pg: PgId,
-    /// Which shard; -1 in replicated pools.
+    /// The shard, or -1 in replicated pools.
     pub shard: i8,
 }
 
-/// Tells an OSD to make groups.
+/// An instruction to an OSD to create PGs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDPGCreate2 {
-    /// The map that says so.
+    /// The map epoch of the instruction.
     pub epoch: MapEpoch,
-    /// The groups, with the epoch and time of their making.
+    /// The PGs, with their creation epoch and time.
     pub pgs: BTreeMap<ShardPgId, (MapEpoch, UTime)>,
-    /// What became of them since: `pg_history_t` and `PastIntervals`.
+    /// The history of each PG since its creation: `pg_history_t` and `PastIntervals`.
     pub pg_extra: BTreeMap<ShardPgId, (Versioned, Versioned)>,
 }

@@ -1,4 +1,4 @@
-//! What OSDs report of themselves and of each other.
+//! Reports from OSDs about themselves and their peers.
 
 use std::collections::BTreeMap;
 
@@ -9,129 +9,129 @@ use crate::message::PaxosServiceMessage;
 use crate::osd::{OsdId, PgId};
 use crate::time::UTime;
 
-/// Groups need to know that an OSD was up at an epoch.
+/// An OSD's request to raise its `up_thru`, the record for PGs that it was up at an epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDAlive {
-    /// The service prefix, with the newest map that the sender has.
+    /// The Paxos service header, with the sender's newest map epoch.
     pub paxos: PaxosServiceMessage,
-    /// Until when it has to have been up.
+    /// The requested `up_thru` epoch.
     pub want: MapEpoch,
 }
 
-/// A sign of life.
+/// An OSD's periodic beacon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDBeacon {
-    /// The service prefix, with the newest map that the sender has.
+    /// The Paxos service header, with the sender's newest map epoch.
     pub paxos: PaxosServiceMessage,
-    /// The groups that it leads.
+    /// The PGs that the OSD is primary for.
     pub pgs: Vec<PgId>,
-    /// Since when all of them are clean.
+    /// The minimum `last_epoch_clean` of those PGs.
     pub min_last_epoch_clean: MapEpoch,
-    /// When it last looked for remains of purged snapshots.
+    /// The time of the last scrub for leftovers of purged snapshots.
     pub last_purged_snaps_scrub: UTime,
-    /// Seconds until the next one.
+    /// Seconds until the next beacon.
     pub interval_secs: i32,
 }
 
-/// What a failure report says.
+/// The flags of a failure report.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 pub struct FailureFlags(pub u8);
 
 impl FailureFlags {
-    /// The target does not answer; without this the report is taken back.
+    /// The target does not respond. Without this flag, the message cancels an earlier report.
     pub const FAILED: Self = Self(1);
-    /// Nobody listens at its address any more: it is dead for sure.
+    /// Nothing listens at the target's address any more, so it is certainly dead.
     pub const IMMEDIATE: Self = Self(2);
 
-    /// Whether all bits of another are set.
+    /// Returns whether all bits of `other` are set.
     #[must_use]
     pub fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 }
 
-/// An OSD does not answer another one, or does again.
+/// A report that an OSD does not respond to a peer, or the cancellation of such a report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDFailure {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// The OSD that does not answer.
+    /// The OSD that does not respond.
     pub target: OsdId,
-    /// Where it was asked.
+    /// The target's addresses, as the reporter knows them.
     pub target_addrs: AddrVec,
-    /// The map that the reporter has.
+    /// The reporter's map epoch.
     pub epoch: MapEpoch,
-    /// What is said.
+    /// The kind of report.
     pub flags: FailureFlags,
-    /// For how many seconds.
+    /// The time for which the target has not responded, in seconds.
     pub failed_for_secs: i32,
 }
 
-/// An OSD stops and waits until everybody knows; also the answer.
+/// A stopping OSD's request to be marked down, and the acknowledgement that it waits for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDMarkMeDown {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// Who.
+    /// The OSD to mark down.
     pub target: OsdId,
-    /// Where it was.
+    /// The OSD's addresses.
     pub target_addrs: AddrVec,
-    /// The map that it has.
+    /// The OSD's map epoch.
     pub epoch: MapEpoch,
-    /// Whether it waits for an answer.
+    /// Whether the OSD waits for an acknowledgement.
     pub wants_answer: bool,
-    /// Whether it is certain that it serves nobody any more.
+    /// Whether the OSD has certainly stopped serving, and can be marked dead too.
     pub is_dead: bool,
 }
 
-/// An OSD that is down knows that it is dead.
+/// A down OSD's request to be marked dead.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDMarkMeDead {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The cluster.
+    /// The cluster's fsid.
     pub fsid: Fsid,
-    /// Who.
+    /// The OSD to mark dead.
     pub target: OsdId,
-    /// The map that it has.
+    /// The OSD's map epoch.
     pub epoch: MapEpoch,
 }
 
-/// How full an OSD is.
+/// An OSD's fullness state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDFull {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
-    /// The map whose ratios it went by.
+    /// The epoch of the map whose full ratios the OSD used.
     pub map_epoch: MapEpoch,
-    /// The bits of its state that say how full it is, as they should be.
+    /// The requested fullness bits of the OSD's state.
     pub state: u32,
 }
 
 /// Asks which snapshots were purged in a range of epochs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetPurgedSnaps {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
     /// The first epoch.
     pub start: MapEpoch,
-    /// The last.
+    /// The last epoch.
     pub last: MapEpoch,
 }
 
-/// The answer to a [`MMonGetPurgedSnaps`].
+/// The reply to an [`MMonGetPurgedSnaps`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MMonGetPurgedSnapsReply {
-    /// The service prefix.
+    /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
     /// The first epoch.
     pub start: MapEpoch,
-    /// The last that is told; the asker goes on from there.
+    /// The last epoch in this reply. The OSD continues from there.
     pub last: MapEpoch,
-    /// By epoch and pool: runs of snapshots, first and count.
+    /// The purged snapshots by epoch and pool, as (first, count) intervals.
     pub purged_snaps: BTreeMap<MapEpoch, BTreeMap<i64, BTreeMap<u64, u64>>>,
 }
