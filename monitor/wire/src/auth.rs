@@ -1,5 +1,5 @@
-//! Bodies of the frames that open a connection: HELLO and the authentication exchange. What the
-//! authentication methods say to each other is opaque here.
+//! Bodies of the frames that open a connection: HELLO and the authentication exchange. The payloads of the auth
+//! methods are opaque here.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use mon_types::encode::{Decode, Encode};
 pub struct AuthMethod(pub u32);
 
 impl AuthMethod {
-    /// Nobody proves anything.
+    /// No authentication.
     pub const NONE: Self = Self(1);
     pub const CEPHX: Self = Self(2);
 }
@@ -27,18 +27,18 @@ impl fmt::Debug for AuthMethod {
     }
 }
 
-/// How frames travel after authentication.
+/// The msgr2 connection mode, which applies after authentication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u32)]
 pub enum Mode {
-    /// In clear, with checksums.
+    /// Plaintext with checksums.
     Crc = 1,
     /// Encrypted with AES-128-GCM.
     Secure = 2,
 }
 
 impl Mode {
-    /// The mode with this number.
+    /// Returns the mode with this wire value.
     #[must_use]
     pub fn from_number(number: u32) -> Option<Self> {
         match number {
@@ -48,54 +48,54 @@ impl Mode {
         }
     }
 
-    /// The first of the peer's preferred modes that is allowed here, as the accepting side chooses.
+    /// Returns the first of the peer's preferred modes that is allowed. The accepting side makes this choice.
     #[must_use]
     pub fn choose(preferred: &[u32], allowed: &[Self]) -> Option<Self> {
         preferred.iter().filter_map(|&number| Self::from_number(number)).find(|mode| allowed.contains(mode))
     }
 }
 
-/// HELLO: who speaks, and how it sees the other's address.
+/// HELLO: the sender's entity type, and the receiver's address as the sender sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Hello {
-    /// The speaker's entity type, as its number.
+    /// The sender's entity type, as its wire value.
     pub kind: u8,
-    /// The address that the listener's connection comes from (or goes to).
+    /// The receiver's address, as the sender sees it.
     pub seen: EntityAddr,
 }
 
 /// AUTH_REQUEST, by the connecting side.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AuthRequest {
-    /// The method it wants.
+    /// The requested auth method.
     pub method: AuthMethod,
-    /// Numbers of the modes that it accepts, best first.
+    /// The wire values of the acceptable modes, in order of preference.
     pub preferred_modes: Vec<u32>,
-    /// The method's first words.
+    /// The method's initial payload.
     pub payload: Bytes,
 }
 
-/// AUTH_BAD_METHOD: refused. The connecting side may try another method on the same connection.
+/// AUTH_BAD_METHOD: a rejection. The connecting side may try another method on the same connection.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AuthBadMethod {
-    /// What was asked for.
+    /// The method that was requested.
     pub method: AuthMethod,
-    /// Why not: a negative errno.
+    /// The reason, as a negative errno.
     pub result: i32,
-    /// What would be accepted.
+    /// The allowed methods.
     pub methods: Vec<AuthMethod>,
-    /// Numbers of the modes that would be.
+    /// The wire values of the allowed modes.
     pub modes: Vec<u32>,
 }
 
 /// AUTH_DONE, by the accepting side.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct AuthDone {
-    /// The connecting side's cluster-wide id; 0 between monitors.
+    /// The connecting side's global ID, or 0 between monitors.
     pub global_id: u64,
-    /// Number of the mode chosen.
+    /// The wire value of the chosen mode.
     pub mode: u32,
-    /// The method's last words.
+    /// The method's final payload.
     pub payload: Bytes,
 }
 
@@ -104,8 +104,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_byte_by_byte() {
-        // As stock sends it to a client without cephx: method 1 is refused with EOPNOTSUPP.
+    fn auth_bad_method_layout() {
+        // As ceph-mon sends it to a client without cephx: method 1 is rejected with EOPNOTSUPP.
         let body = AuthBadMethod {
             method: AuthMethod::NONE,
             result: -95,

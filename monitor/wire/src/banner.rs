@@ -2,38 +2,38 @@
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 
-/// msgr2.1: frames with the epilogue and secure layout that `frame.rs` describes. Bit 2, compression, is
-/// not shown, so that nobody negotiates it.
+/// msgr2.1: frames with the epilogue and secure layout that `frame.rs` describes. Bit 2, compression, is not
+/// advertised, so that no peer negotiates it.
 pub(crate) const FEATURE_REVISION_1: u64 = 1;
 
 const MAGIC: &[u8; 8] = b"ceph v2\n";
 const HEAD_LEN: usize = MAGIC.len() + 2;
 
-/// A later protocol may append to the payload; this much is waited for, the excess ignored.
+/// The maximum payload length in bytes. A later protocol may append to the payload, and the excess is ignored.
 const PAYLOAD_LEN_MAX: usize = 256;
 
-/// Why a banner is refused.
+/// The error for an invalid banner.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BannerError {
-    /// Not msgr2 at all (or msgr1).
+    /// The peer uses msgr1 or some other protocol.
     #[error("peer does not speak msgr2: check that it uses the v2 port")]
     NotMsgr2,
     /// A payload that is too short or absurdly long.
     #[error("banner payload of {0} bytes")]
     PayloadLength(usize),
-    /// The payload is not what it should be.
+    /// The payload does not decode.
     #[error(transparent)]
     Payload(#[from] DecodeError),
-    /// The peer wants features that we lack, or lacks msgr2.1.
+    /// The peer requires unsupported features, or lacks msgr2.1.
     #[error("msgr2 features do not match: peer supports {supported:#x} and requires {required:#x}")]
     Features {
         supported: u64,
-        /// What it wants.
+        /// The features that the peer requires.
         required: u64,
     },
 }
 
-/// Our banner.
+/// Returns moncluster's banner.
 pub(crate) fn encode() -> Vec<u8> {
     let mut out = MAGIC.to_vec();
     16u16.encode(&mut out);
@@ -42,8 +42,8 @@ pub(crate) fn encode() -> Vec<u8> {
     out
 }
 
-/// Looks for a whole banner at the start of `input`: its length, or none when more bytes are needed.
-/// Wrong magic is noticed at its first byte, so that a stranger is not kept waiting.
+/// Returns the length of the banner at the start of `input`, or `None` if more bytes are needed. Wrong magic is
+/// detected at its first byte, so that a peer with another protocol fails fast.
 pub(crate) fn decode(input: &[u8]) -> Result<Option<usize>, BannerError> {
     let compared = input.len().min(MAGIC.len());
     if input[..compared] != MAGIC[..compared] {
@@ -78,12 +78,12 @@ mod tests {
     }
 
     #[test]
-    fn ours_is_the_documented_26_bytes() {
+    fn banner_is_the_documented_26_bytes() {
         assert_eq!(encode(), b"ceph v2\n\x10\0\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
     }
 
     #[test]
-    fn stock_banners_and_longer_ones_are_taken_whole() {
+    fn ceph_banners_and_longer_ones_are_accepted() {
         for good in [banner(1, 0, b""), banner(3, 1, b""), banner(7, 0, b"later")] {
             for cut in 0..good.len() {
                 assert_eq!(decode(&good[..cut]), Ok(None));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_are_refused() {
+    fn invalid_banners_are_rejected() {
         assert_eq!(decode(b"G"), Err(BannerError::NotMsgr2));
         assert_eq!(decode(b"ceph v027"), Err(BannerError::NotMsgr2));
         assert_eq!(decode(b"ceph v2\n\x02\0"), Err(BannerError::PayloadLength(2)));

@@ -1,7 +1,7 @@
-//! The planted bug of sessions, to prove that the simulator would notice.
+//! The planted bug in sessions, which proves that the simulator would detect it.
 //!
-//! It works only in builds with the feature `planted-bugs`, which nothing but the simulator asks for; elsewhere
-//! `replays` is the constant `false`.
+//! It works only in builds with the feature `planted-bugs`, which only the simulator enables. Elsewhere `replays`
+//! is the constant `false`.
 
 #[cfg(feature = "planted-bugs")]
 mod switch {

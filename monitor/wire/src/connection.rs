@@ -1,5 +1,5 @@
-//! One connection, from its first byte on: banner, HELLO, authentication, signatures, then the frames of a
-//! session, with keepalives and time limits.
+//! The state machine of one msgr2 connection: banner, HELLO, authentication, signatures, then session frames, with
+//! keepalives and timeouts.
 //!
 //! ```text
 //! connector                       acceptor
@@ -12,7 +12,7 @@
 //! (COMPRESSION_REQUEST      ->    COMPRESSION_DONE: off)
 //! idents, messages, ..     <->                                         Event::Frame
 //! ```
-//! Each event of the exchange hands the turn to the application; until it answers nothing more is read.
+//! After each event of the exchange, nothing more is read until the application responds.
 
 mod error;
 mod turn;
@@ -37,35 +37,36 @@ use crate::tag::Tag;
 
 pub use error::ConnectionError;
 
-/// What happened on a connection.
+/// An event on a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// Connector: the other side has shown itself. Answer with [`Connection::auth_request`].
+    /// Connector: the peer's HELLO arrived. Answer with [`Connection::auth_request`].
     Hello(Hello),
     /// Acceptor: answer with [`Connection::auth_reply_more`], [`Connection::auth_done`] or
     /// [`Connection::auth_bad_method`].
     AuthRequest(AuthRequest),
-    /// Acceptor: the next words of the method; answer as [`Event::AuthRequest`].
+    /// Acceptor: the method's next payload. Answer as for [`Event::AuthRequest`].
     AuthRequestMore(Bytes),
-    /// Connector: the next words of the method. Answer with [`Connection::auth_request_more`].
+    /// Connector: the method's next payload. Answer with [`Connection::auth_request_more`].
     AuthReplyMore(Bytes),
-    /// Connector: refused. Another [`Connection::auth_request`] may follow, or the end.
+    /// Connector: the request was rejected. Send another [`Connection::auth_request`], or close the connection.
     AuthBadMethod(AuthBadMethod),
-    /// Connector: agreed. When the payload proves the other side, [`Connection::auth_complete`].
+    /// Connector: the request was accepted. If the payload authenticates the peer, call
+    /// [`Connection::auth_complete`].
     AuthDone(AuthDone),
-    /// Both signatures fit: identification comes next.
+    /// Both signatures match. Identification comes next.
     Authenticated,
     Frame(SessionFrame),
-    /// The other side asked whether we live, and was answered.
+    /// The peer sent a keepalive, which was acknowledged.
     Alive,
 }
 
-/// Which side of a connection we are.
+/// The local side of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// We called.
+    /// This side initiated the connection.
     Connector,
-    /// We were called.
+    /// This side accepted the connection.
     Acceptor,
 }
 
@@ -73,11 +74,11 @@ pub enum Side {
 enum Phase {
     Banner,
     Hello,
-    /// The application has the turn.
+    /// Waiting for the application to respond to an event.
     Application,
-    /// Connector: a reply to our request is due. Acceptor: a (further) request.
+    /// Waiting for a reply (connector), or for a first or further request (acceptor).
     Auth,
-    /// AUTH_SIGNATURE is due.
+    /// Waiting for AUTH_SIGNATURE.
     Signature,
     Session,
 }
@@ -93,14 +94,14 @@ pub struct Connection {
     writer: FrameWriter,
     out: BytesMut,
     transcript: Option<Box<Transcript>>,
-    /// What the peer's signature must be.
+    /// The signature that the peer must send.
     signature_due: [u8; 32],
     modes_offered: Vec<u32>,
     first_request_seen: bool,
     peer_kind: u8,
     global_id: u64,
     mode: Option<Mode>,
-    /// The session stands: only silence ends the connection from now on.
+    /// Whether the session is established. From then on, only the idle timeout applies.
     established: bool,
     opened_at: Duration,
     received_at: Duration,
@@ -115,8 +116,8 @@ impl std::fmt::Debug for Connection {
 }
 
 impl Connection {
-    /// Starts a connection over a socket that was connected (`Connector`) or accepted (`Acceptor`) at
-    /// `now`; `remote` is the other end's address, which HELLO tells it.
+    /// Starts a connection over a socket that was connected (`Connector`) or accepted (`Acceptor`) at `now`.
+    /// `remote` is the peer's address, which is sent to it in HELLO.
     #[must_use]
     pub fn new(
         side: Side,
@@ -150,56 +151,56 @@ impl Connection {
         }
     }
 
-    /// When the socket was connected or accepted.
+    /// Returns the time at which the socket was connected or accepted.
     pub(crate) fn opened_at(&self) -> Duration {
         self.opened_at
     }
 
-    /// When the last bytes were received.
+    /// Returns the time at which bytes were last received.
     pub(crate) fn received_at(&self) -> Duration {
         self.received_at
     }
 
-    /// Which side we are.
+    /// Returns the local side.
     #[must_use]
     pub fn side(&self) -> Side {
         self.side
     }
 
-    /// The peer's entity type as its HELLO says; 0 before. It is a claim, not proven.
+    /// Returns the entity type in the peer's HELLO, or 0 before that. It is not authenticated.
     #[must_use]
     pub fn peer_kind(&self) -> u8 {
         self.peer_kind
     }
 
-    /// The global id that authentication gave the connector.
+    /// Returns the global ID that authentication assigned to the connector.
     #[must_use]
     pub fn global_id(&self) -> u64 {
         self.global_id
     }
 
-    /// The mode, once authentication chose it.
+    /// Returns the connection mode, once authentication has chosen it.
     #[must_use]
     pub fn mode(&self) -> Option<Mode> {
         self.mode
     }
 
-    /// The other end's address.
+    /// Returns the peer's address.
     #[must_use]
     pub fn remote(&self) -> EntityAddr {
         self.remote
     }
 
-    /// How many bytes were received that are no whole frame yet.
+    /// Returns the number of received bytes that do not form a complete frame yet.
     #[must_use]
     pub fn incomplete_bytes(&self) -> usize {
         self.reader.incomplete_bytes()
     }
 
-    /// Takes received bytes. Call [`Self::poll_event`] until it has nothing more before the next bytes.
+    /// Buffers received bytes. Drain [`Self::poll_event`] before passing in more.
     ///
     /// # Errors
-    /// Whatever ends the connection.
+    /// Any error is fatal to the connection.
     pub fn handle_bytes(&mut self, now: Duration, bytes: &[u8]) -> Result<(), ConnectionError> {
         self.received_at = now;
         self.asked_at = None;
@@ -211,10 +212,10 @@ impl Connection {
         Ok(())
     }
 
-    /// The next event among the bytes received so far.
+    /// Returns the next event from the bytes received so far.
     ///
     /// # Errors
-    /// Whatever ends the connection.
+    /// Any error is fatal to the connection.
     pub fn poll_event(&mut self) -> Result<Option<Event>, ConnectionError> {
         loop {
             let event = match self.phase {
@@ -226,8 +227,8 @@ impl Connection {
                         transcript.received.extend_from_slice(&banner);
                     }
                     self.phase = Phase::Hello;
-                    // The acceptor answers. Together with the banners its HELLO would reach stock's `ceph ping` before
-                    // that is ready for it, which ends the client.
+                    // The acceptor sends HELLO only in reply. Sent together with the banner, it would reach Ceph's
+                    // `ceph ping` before that is ready for it, and crash the client.
                     if self.side == Side::Connector {
                         self.say_hello()?;
                     }
@@ -244,12 +245,12 @@ impl Connection {
         }
     }
 
-    /// Bytes to write to the socket; call again until it has none.
+    /// Returns bytes to write to the socket. Call it until it returns `None`.
     pub fn poll_transmit(&mut self) -> Option<Bytes> {
         (!self.out.is_empty()).then(|| std::mem::take(&mut self.out).freeze())
     }
 
-    /// When [`Self::handle_timeout`] wants to be called.
+    /// Returns the time at which to call [`Self::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         let handshake = (!self.established).then(|| self.opened_at + self.limits.handshake_age_max);
@@ -261,10 +262,10 @@ impl Connection {
         [handshake, silence, keepalive].into_iter().flatten().min()
     }
 
-    /// Does what is due by now: asks a silent peer, or gives it up.
+    /// Handles expired timers: sends a keepalive to an idle peer, or times the connection out.
     ///
     /// # Errors
-    /// The handshake or the silence lasts too long.
+    /// Fails if the handshake timeout or the idle timeout has expired.
     pub fn handle_timeout(&mut self, now: Duration) -> Result<(), ConnectionError> {
         let age_max = self.limits.handshake_age_max;
         if !self.established && now >= self.opened_at + age_max {
@@ -286,7 +287,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Sends a frame of the session; the session's own state machine decides which.
+    /// Sends a session frame on behalf of the session's state machine.
     pub(crate) fn send(&mut self, frame: &SessionFrame) -> Result<(), ConnectionError> {
         Ok(frame.write(&mut self.writer, &mut self.out)?)
     }
@@ -300,12 +301,12 @@ impl Connection {
         Ok(write_message(&mut self.writer, seq, ack_seq, message, &mut self.out)?)
     }
 
-    /// Bytes that wait to be taken with `poll_transmit`.
+    /// Returns the number of bytes that are waiting for `poll_transmit`.
     pub(crate) fn out_len(&self) -> usize {
         self.out.len()
     }
 
-    /// The session stands: the handshake's time limit ends.
+    /// Marks the session as established, which cancels the handshake timeout.
     pub(crate) fn set_established(&mut self) {
         self.established = true;
     }
@@ -401,7 +402,7 @@ impl Connection {
                 Ok(Some(Event::Alive))
             }
             (Tag::Keepalive2Ack, _) => Ok(None),
-            // Our banner does not offer it; a peer that asks all the same is told "off".
+            // The banner does not offer compression. A peer that requests it anyway gets the reply "off".
             (Tag::CompressionRequest, Side::Acceptor) if !self.established => {
                 self.check_reading()?;
                 self.write(Tag::CompressionDone, &(false, 0u32))?;
@@ -412,7 +413,7 @@ impl Connection {
     }
 
     fn check_reading(&self) -> Result<(), ConnectionError> {
-        // What the session has queued is bounded elsewhere and taken piece by piece.
+        // The session's queue is bounded elsewhere, and is moved here in chunks.
         match self.out.len() > self.limits.control_bytes_max + crate::session::TRANSMIT_BYTES {
             true => Err(ConnectionError::NotReading(self.limits.control_bytes_max)),
             false => Ok(()),

@@ -5,8 +5,8 @@
 //!                     the connecting side receives with A and sends with B, the accepting side the reverse
 //! nonce:              fixed 4 B | le64 counter, one up after every block
 //! ```
-//! A nonce must never come twice under one key: before the counter is back where it began, the cipher
-//! refuses and the connection has to be made anew.
+//! A nonce must never repeat under one key. Before the counter wraps around to its initial value, the cipher
+//! returns an error and the connection must be re-established.
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,19 +28,19 @@ const SECRET_LEN: usize = 40;
 pub struct Secret(Vec<u8>);
 
 impl Secret {
-    /// Takes the bytes over.
+    /// Takes ownership of the bytes.
     #[must_use]
     pub fn new(bytes: Vec<u8>) -> Self {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// Returns the bytes.
     #[must_use]
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
 
-    /// Whether there is none, as under `AUTH_NONE`.
+    /// Returns whether the secret is empty, as under `AUTH_NONE`.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -59,23 +59,23 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Why a block could not be sealed or opened.
+/// An error from encrypting or decrypting a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CipherError {
-    /// The secret that authentication gave is too short.
+    /// The connection secret from authentication is too short.
     #[error("connection secret has {0} bytes, secure mode needs 40")]
     SecretTooShort(usize),
     /// Every nonce was used once.
     #[error("all nonces of this connection are used: reconnect")]
     NoncesUsedUp,
-    /// Tampered with, or the two sides do not share the key.
+    /// The block was tampered with, or the two sides have different keys.
     #[error("encrypted block does not authenticate")]
     NotAuthentic,
 }
 
 /// One direction of a secure connection.
 pub(crate) struct Cipher {
-    /// The same in both directions. On the heap, so that moves leave no copies.
+    /// The key, shared by both directions. It is on the heap, so that moves leave no copies.
     key: Arc<Key>,
     fixed: [u8; 4],
     counter: u64,
@@ -83,7 +83,7 @@ pub(crate) struct Cipher {
     used_up: bool,
 }
 
-/// "Less safe" as the nonces are ours to count.
+/// An AES-GCM key. ring calls it "less safe" because the caller manages the nonces.
 struct Key(LessSafeKey);
 
 /// Both directions, from one side's view.
@@ -143,7 +143,7 @@ impl Cipher {
         tag.as_ref().try_into().map_err(|_| CipherError::NotAuthentic)
     }
 
-    /// Decrypts `block`, which ends with its tag, in place; returns how long the plaintext is.
+    /// Decrypts `block`, which ends with its tag, in place. Returns the plaintext length.
     pub(crate) fn open(&mut self, block: &mut [u8]) -> Result<usize, CipherError> {
         let nonce = self.next_nonce()?;
         let text =
@@ -166,14 +166,14 @@ fn expand(key: &[u8]) -> Option<LessSafeKey> {
     UnboundKey::new(&AES_128_GCM, key).ok().map(LessSafeKey::new)
 }
 
-/// Every byte of a handshake, each way, until its signature is made.
+/// All bytes of a handshake in each direction, kept until the signature is computed.
 #[derive(Default)]
 pub(crate) struct Transcript {
     pub(crate) received: Vec<u8>,
     pub(crate) sent: Vec<u8>,
 }
 
-/// The body of `AUTH_SIGNATURE`: HMAC-SHA256 over one direction's bytes, zeros without a session key.
+/// Returns the body of `AUTH_SIGNATURE`: HMAC-SHA256 over one direction's bytes, or zeros without a session key.
 pub(crate) fn signature(session_key: &Secret, bytes: &[u8]) -> [u8; 32] {
     if session_key.is_empty() {
         return [0; 32];
@@ -185,7 +185,7 @@ pub(crate) fn signature(session_key: &Secret, bytes: &[u8]) -> [u8; 32] {
     mac.finalize().into_bytes().into()
 }
 
-/// Compares without telling by its duration where a difference is.
+/// Compares in constant time.
 pub(crate) fn equal(a: &[u8], b: &[u8]) -> bool {
     a.ct_eq(b).into()
 }
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_side_seals_the_other_opens_in_order() {
+    fn blocks_round_trip_in_order() {
         let (mut connector, mut acceptor) = pair();
         for text in [b"first block".to_vec(), b"second".to_vec()] {
             let mut block = text.clone();
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replayed_block_is_refused() {
+    fn replayed_block_is_rejected() {
         let (mut connector, mut acceptor) = pair();
         let mut block = b"once".to_vec();
         let tag = connector.tx.seal(&mut block).unwrap();
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn short_secrets_are_refused_and_secrets_are_not_printed() {
+    fn short_secrets_are_rejected_and_secrets_are_not_printed() {
         let short = Secret::new(vec![7; 39]);
         assert_eq!(CipherPair::new(&short, true).err(), Some(CipherError::SecretTooShort(39)));
         assert_eq!(format!("{short:?}"), "Secret(..)");

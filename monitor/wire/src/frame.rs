@@ -1,4 +1,4 @@
-//! Frames: how segments of bytes travel, in clear with checksums (crc mode) or encrypted (secure mode).
+//! msgr2 framing: segments in plaintext with checksums (CRC mode), or encrypted (secure mode).
 //!
 //! ```text
 //! preamble 32 B:  u8 tag | u8 segments | 4 * (le32 length, le16 alignment) | u8 flags | u8 0 | le32 crc of the 28 B
@@ -7,19 +7,19 @@
 //! secure mode:    [preamble | first 48 B of segment 0] tag | [rest of segment 0] tag | [segments 1..3 | epilogue] tag
 //!   every part zero-padded to 16 B, the first always 48; epilogue = u8 status | 15 B zero
 //! ```
-//! Trailing empty segments are not sent. The preamble's checksum starts from 0, the others from -1, none
-//! is inverted at the end. A status of aborted tells to forget the frame.
-//! Source: msgr2 protocol, "Frame format" (msgr2.1); checked against stock 16, 18 and 20.
+//! Trailing empty segments are not sent. The preamble's checksum starts from 0 and the others from -1. None is
+//! inverted at the end. A frame with the status "aborted" is discarded.
+//! Source: msgr2 protocol, "Frame format" (msgr2.1); checked against Ceph 16, 18 and 20.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::crypto::{Cipher, CipherError, TAG_LEN};
 use crate::tag::Tag;
 
-/// Most segments of a frame.
+/// The maximum number of segments in a frame.
 pub const SEGMENTS_MAX: usize = 4;
-/// A larger buffer goes with its frame, also if the next frame has begun: thousands of connections must not each keep room for
-/// their largest message.
+/// The largest read buffer, in bytes, that is kept after its frame. A larger one is released even if the next frame
+/// has begun: thousands of connections must not each keep room for their largest message.
 const BUFFER_KEPT_MAX: usize = 16 << 10;
 
 const PREAMBLE_LEN: usize = 32;
@@ -37,34 +37,34 @@ const ALIGNMENT: [u16; SEGMENTS_MAX] = [8, 8, 8, 4096];
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame {
     pub tag: Tag,
-    /// Its segments; those not sent are empty.
+    /// The segments. Those that were not sent are empty.
     pub segments: [Bytes; SEGMENTS_MAX],
 }
 
-/// Why bytes are not a frame.
+/// The error for an invalid frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// A tag that msgr2.1 does not have.
     #[error("unknown frame tag {0}")]
     UnknownTag(u8),
-    /// None, more than four, or a last one that is empty.
+    /// There are no segments or more than four, or the last one is empty.
     #[error("frame with a wrong number of segments: {0}")]
     Segments(u8),
-    /// Flags announce compression, which was never agreed to.
+    /// The flags indicate compression, which was not negotiated.
     #[error("frame flags {0:#x} were not negotiated")]
     Flags(u8),
-    /// More bytes than the limits allow.
+    /// The frame exceeds the size limit.
     #[error("frame of {bytes} bytes, at most {bytes_max} are accepted here")]
     TooLarge {
-        /// What the preamble says.
+        /// The size in the preamble, in bytes.
         bytes: u64,
-        /// What is allowed.
+        /// The limit in bytes.
         bytes_max: usize,
     },
-    /// Damaged on the way.
+    /// The frame was corrupted in transit.
     #[error("checksum mismatch in {0}")]
     Checksum(&'static str),
-    /// The epilogue says neither complete nor aborted.
+    /// The epilogue's status is neither complete nor aborted.
     #[error("unknown frame status {0:#x}")]
     Status(u8),
     /// Secure mode failed.
@@ -72,7 +72,7 @@ pub enum FrameError {
     Cipher(#[from] CipherError),
 }
 
-/// Ceph's CRC-32C: a seed, and no inversion at the end.
+/// Computes Ceph's CRC-32C, which takes a seed and has no final inversion.
 pub(crate) fn crc32c(seed: u32, bytes: &[u8]) -> u32 {
     !::crc32c::crc32c_append(!seed, bytes)
 }
@@ -137,7 +137,7 @@ impl Preamble {
         }
     }
 
-    /// Bytes of the frame that follow its first block.
+    /// Returns the number of bytes that follow the frame's first block.
     fn rest_len(&self, secure: bool) -> usize {
         let later = &self.lengths[1..self.count];
         if secure {
@@ -153,12 +153,12 @@ impl Preamble {
     }
 }
 
-/// Cuts a stream of bytes into frames.
+/// Splits a byte stream into frames.
 #[derive(Default)]
 pub(crate) struct FrameReader {
     buffer: BytesMut,
     cipher: Option<Cipher>,
-    /// The preamble being waited for to complete, and in secure mode the decrypted start of segment 0.
+    /// The preamble of the incomplete frame and, in secure mode, the decrypted start of segment 0.
     begun: Option<(Preamble, Bytes)>,
 }
 
@@ -167,22 +167,22 @@ impl FrameReader {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// How many bytes that is, the decrypted start of a frame included.
+    /// Returns the number of buffered bytes, including the decrypted start of a frame.
     pub(crate) fn incomplete_bytes(&self) -> usize {
         self.buffer.len() + self.begun.as_ref().map_or(0, |(_, start)| start.len())
     }
 
-    /// What was received and not yet returned as frames.
+    /// Returns the received bytes that were not yet returned as frames.
     pub(crate) fn pending(&mut self) -> &mut BytesMut {
         &mut self.buffer
     }
 
-    /// From the next frame on, expect secure mode.
+    /// Switches to secure mode, starting with the next frame.
     pub(crate) fn secure(&mut self, cipher: Cipher) {
         self.cipher = Some(cipher);
     }
 
-    /// The next whole frame; its raw bytes are appended to `transcript` if there is one.
+    /// Returns the next complete frame. Its raw bytes are appended to `transcript` if there is one.
     pub(crate) fn next(
         &mut self,
         bytes_max: usize,
@@ -202,7 +202,8 @@ impl FrameReader {
                 return Ok(None);
             }
             let rest = self.buffer.split_to(rest_len);
-            // An empty one goes, too. By the next message it would have left the processor's cache, where a new one is.
+            // An empty buffer is released too. By the next message it would have left the CPU cache, unlike a new
+            // one.
             if self.buffer.is_empty() || rest_len > BUFFER_KEPT_MAX.max(self.buffer.len()) {
                 self.buffer = BytesMut::from(&self.buffer[..]);
             }
@@ -246,12 +247,12 @@ impl FrameReader {
 
 type StatusAndSegments = (u8, [Bytes; SEGMENTS_MAX]);
 
-/// Compares a checksum. Peers with `ms_crc_data = false`, which guides to fast clusters recommend, send 0 and look at none.
+/// Verifies a checksum. Peers with `ms_crc_data = false`, which tuning guides recommend, send 0 and verify none.
 fn is_whole(segment: &[u8], checksum: u32) -> bool {
     checksum == 0 || crc32c(u32::MAX, segment) == checksum
 }
 
-/// Takes a crc-mode frame apart. `rest` has exactly the length that the preamble asks for.
+/// Splits and verifies a CRC-mode frame. `rest` has exactly the length that the preamble specifies.
 fn check(preamble: &Preamble, mut rest: Bytes) -> Result<StatusAndSegments, FrameError> {
     let mut segments = [const { Bytes::new() }; SEGMENTS_MAX];
     if preamble.lengths[0] > 0 {
@@ -313,12 +314,12 @@ pub(crate) struct FrameWriter {
 }
 
 impl FrameWriter {
-    /// From the next frame on, encrypt.
+    /// Switches to secure mode, starting with the next frame.
     pub(crate) fn secure(&mut self, cipher: Cipher) {
         self.cipher = Some(cipher);
     }
 
-    /// Appends a frame. Only the first segment may be empty when others follow it not.
+    /// Appends a frame. Trailing empty segments are omitted, but the first is always sent.
     pub(crate) fn write(
         &mut self,
         tag: Tag,
@@ -328,7 +329,7 @@ impl FrameWriter {
         let last = segments.iter().rposition(|s| !s.is_empty()).unwrap_or(0);
         let segments = &segments[..=last];
         let preamble = Preamble::encode(tag, segments);
-        // Or the last few bytes of a large frame would have all of it copied to a larger buffer.
+        // Reserves room up front, or the last few bytes of a large frame would reallocate all of it.
         let around = PREAMBLE_LEN + INLINE_LEN + EPILOGUE_SECURE_LEN + 3 * TAG_LEN;
         out.reserve(around + segments.iter().map(|segment| padded(segment.len())).sum::<usize>());
         match &mut self.cipher {

@@ -1,4 +1,4 @@
-//! How much a peer may take of us. Every number is data, so that configuration can change it.
+//! Per-peer resource limits and timeouts. They are values rather than constants, so that they can be configured.
 
 use std::time::Duration;
 
@@ -9,41 +9,42 @@ pub struct Limits {
     pub handshake_frame_bytes_max: usize,
     /// Most bytes, each way, from the banner to the end of authentication (they are kept for the signature).
     pub handshake_bytes_max: usize,
-    /// How long a connection may take from its first byte to a standing session.
+    /// The handshake timeout, from the first byte to an established session.
     pub handshake_age_max: Duration,
     /// Largest message (front, middle and data together) that is received. Clients send commands, beacons and
     /// CRUSH maps; monitors send Paxos values and store chunks, many in one message.
     pub message_bytes_max: usize,
-    /// How many bytes of messages may wait for a peer that does not read (or, in a lossless session, does not
-    /// acknowledge) before no more are taken. One message may exceed it: an OSDMap has to get through.
+    /// The most bytes of messages that may be queued for a peer that does not read (or, in a lossless session, does
+    /// not acknowledge). A single message may exceed it, because an OSDMap has to get through.
     pub queue_bytes_max: usize,
-    /// Most messages so queued.
+    /// The most messages that may be queued for such a peer.
     pub queue_messages_max: usize,
-    /// Most bytes of control frames waiting to be written, such as answers to keepalives.
+    /// The most bytes of control frames, such as keepalive replies, that may wait to be written.
     pub control_bytes_max: usize,
-    /// How long nothing may have been received before we ask with a keepalive; none: never ask.
+    /// The idle time after which a keepalive is sent. `None` disables keepalives.
     pub keepalive_after: Option<Duration>,
-    /// How long nothing may be received before the connection counts as dead; none: for ever.
+    /// The idle timeout, after which the connection counts as dead. `None` disables it.
     pub silence_max: Option<Duration>,
-    /// Most messages kept for a monitor with which no session stands. The oldest go first: after a long
-    /// absence nobody wants to hear the elections of yesterday.
+    /// The most messages kept for a monitor that has no established session. The oldest are dropped first, because
+    /// old election messages are useless after a long absence.
     pub unopened_messages_max: usize,
-    /// How long a broken lossless session is kept. After it what was sent but not acknowledged is void, and a
-    /// new session is made.
+    /// The time for which a disconnected lossless session is kept. After that, unacknowledged messages are
+    /// discarded and a new session is created.
     pub broken_age_max: Duration,
-    /// First wait between two connection attempts of a lossless session; doubles with each failure.
+    /// The initial backoff between connection attempts of a lossless session. It doubles with each failure.
     pub backoff_min: Duration,
-    /// Longest such wait.
+    /// The maximum backoff between connection attempts.
     pub backoff_max: Duration,
 
-    /// Connections, enforced by the listener: most that have not finished their handshake.
+    /// The most connections that have not finished their handshake. Enforced by the listener.
     pub unauthenticated_max: usize,
-    /// Enforced by the listener: most client sessions.
+    /// The most client sessions. Enforced by the listener.
     pub sessions_max: usize,
 }
 
 impl Limits {
-    /// Defaults for client sessions: they keep themselves alive (every 10 s), so nothing is asked of them.
+    /// Returns the defaults for client sessions. Clients send their own keepalives (every 10 s), so none are sent
+    /// to them.
     #[must_use]
     pub fn client() -> Self {
         Self {
@@ -65,7 +66,7 @@ impl Limits {
         }
     }
 
-    /// Defaults for sessions between monitors: silence is looked into after a second.
+    /// Returns the defaults for sessions between monitors, which send a keepalive after one idle second.
     #[must_use]
     pub fn peer() -> Self {
         Self {

@@ -7,9 +7,10 @@
 //!                                       <-      reply
 //! frames                                <->     frames
 //! ```
-//! Sessions are lossy: they end with their connection, and nothing is acknowledged or sent again. msgr1 has no authentication
-//! of its own. The client logs in with ordinary messages, and the limits of a handshake apply until the driver calls
-//! [`Session::set_authenticated`]. Otherwise a [`Session`] is driven like a msgr2 [`Session`](crate::Session).
+//! Sessions are lossy: they close with their connection, and nothing is acknowledged or resent. msgr1 has no
+//! authentication of its own. The client logs in with ordinary messages, and the handshake limits apply until the
+//! driver calls [`Session::set_authenticated`]. Otherwise a [`Session`] is driven like a msgr2
+//! [`Session`](crate::Session).
 
 mod connect;
 mod error;
@@ -33,7 +34,7 @@ use connect::{CONNECT_LEN, GREETING_LEN};
 pub use error::Msgr1Error;
 pub use frame::Frame;
 
-/// Largest message that is sent.
+/// The size limit for outgoing messages, in bytes.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 /// Bookkeeping bytes that each queued message is charged besides its payload.
 const MESSAGE_OVERHEAD: usize = 64;
@@ -78,7 +79,8 @@ impl std::fmt::Debug for Session {
 }
 
 impl Session {
-    /// A session for a connection from `remote`. Clients disconnect unless `public` is the address that they dialled.
+    /// Creates a session for a connection from `remote`. Clients disconnect unless `public` is the address that
+    /// they dialled.
     #[must_use]
     pub fn new(
         identity: Arc<Identity>,
@@ -109,25 +111,26 @@ impl Session {
         }
     }
 
-    /// The features that both sides have; known before the first message.
+    /// Returns the features that both sides have. They are known before the first message.
     #[must_use]
     pub fn features(&self) -> Features {
         self.features
     }
 
-    /// Whether the session is over. [`Self::poll_transmit`] may still have a connect reply that rejects the client.
+    /// Returns whether the session is closed. [`Self::poll_transmit`] may still have a connect reply that rejects
+    /// the client.
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.state == State::Closed
     }
 
-    /// Bytes that wait to be sent, or to become a complete frame.
+    /// Returns the number of bytes that wait to be sent, or to become a complete frame.
     #[must_use]
     pub fn buffered_bytes(&self) -> usize {
         self.input.len() + self.control.len() + self.queue_bytes
     }
 
-    /// The client has logged in: lifts the limits of the handshake and reports [`SessionEvent::Opened`].
+    /// Marks the client as authenticated: lifts the handshake limits and reports [`SessionEvent::Opened`].
     pub fn set_authenticated(&mut self, global_id: u64) {
         if self.state == State::Login {
             self.state = State::Open;
@@ -140,7 +143,7 @@ impl Session {
         }
     }
 
-    /// Takes received bytes; then call [`Self::poll_event`] until `None`.
+    /// Buffers received bytes. Then call [`Self::poll_event`] until it returns `None`.
     pub fn handle_bytes(&mut self, now: Duration, bytes: &[u8]) {
         match self.state {
             State::Closed => return,
@@ -156,12 +159,12 @@ impl Session {
         self.input.extend_from_slice(bytes);
     }
 
-    /// The socket was closed or failed.
+    /// Handles a socket that was closed or failed.
     pub fn handle_lost(&mut self, reason: impl Into<String>) {
         self.fail(ConnectionError::Socket(reason.into()));
     }
 
-    /// Ends the session without an event.
+    /// Closes the session without an event.
     pub fn close(&mut self) {
         self.state = State::Closed;
         self.input = BytesMut::new();
@@ -169,20 +172,20 @@ impl Session {
         self.queue_bytes = 0;
     }
 
-    /// When [`Self::handle_timeout`] wants to be called.
+    /// Returns the time at which to call [`Self::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.deadline().map(|(at, _)| at)
     }
 
-    /// Closes the session if its login or its silence has lasted too long.
+    /// Closes the session if the handshake timeout or the idle timeout has expired.
     pub fn handle_timeout(&mut self, now: Duration) {
         if let Some((_, error)) = self.deadline().filter(|(at, _)| now >= *at) {
             self.fail(error);
         }
     }
 
-    /// The next event. Messages before [`SessionEvent::Opened`] come from an unauthenticated client.
+    /// Returns the next event. Messages before [`SessionEvent::Opened`] come from an unauthenticated client.
     pub fn poll_event(&mut self) -> Option<SessionEvent> {
         while self.events.is_empty() {
             match self.advance() {
@@ -201,7 +204,7 @@ impl Session {
     /// Queues a message.
     ///
     /// # Errors
-    /// The queue is full or the message too large. Close the session then.
+    /// Fails if the queue is full or the message is too large. The caller must then close the session.
     pub fn send(&mut self, message: RawMessage) -> Result<(), SessionError> {
         let payload = message.payload_len();
         if payload > MESSAGE_BYTES_MAX {
@@ -218,7 +221,7 @@ impl Session {
         Ok(())
     }
 
-    /// Bytes to write to the socket, about 64 KiB at a time; call again when they are written.
+    /// Returns bytes to write to the socket, about 64 KiB at a time. Call it again when they are written.
     pub fn poll_transmit(&mut self) -> Option<Bytes> {
         let mut out = std::mem::take(&mut self.control);
         let source = (self.identity.kind as u8, self.identity.number.unwrap_or(-1));
@@ -258,7 +261,7 @@ impl Session {
         };
         let Some(frame) = Frame::decode(&mut self.input, self.features, bytes_max)? else { return Ok(false) };
         match frame {
-            // As in ceph-mon, a repeated number is dropped and a gap is accepted.
+            // As in ceph-mon, a repeated sequence number is dropped and a gap is accepted.
             Frame::Message { seq, message, .. } if seq > self.in_seq => {
                 self.in_seq = seq;
                 self.events.push_back(SessionEvent::Message(message));

@@ -1,19 +1,19 @@
-//! Sessions: what outlives a connection between two monitors, and what a client's connection carries.
+//! msgr2 sessions: lossless ones between monitors, which outlive connections, and lossy ones with clients.
 //!
 //! ```text
 //!            poll_dial          attach_outgoing              SERVER_IDENT, RECONNECT_OK
 //!   Idle ----------------> Dialing ------------> Identifying --------------------------> Open
 //!    ^  ^                     |                      |  RESET, RETRY, RETRY_GLOBAL:        |
-//!    |  +-- dial failed ------+                      |  say it again, differently          |
-//!    |                                               | WAIT: Waiting for the peer's call   |
+//!    |  +-- dial failed ------+                      |  resend an updated ident            |
+//!    |                                               | WAIT: Waiting for the peer to dial  |
 //!    +------------------- connection lost -----------+-------------------------------------+
-//!   any state of a peer session -- attach_incoming, if the rules let the call win --> Open
+//!   any state of a peer session -- attach_incoming, if the incoming side wins ------> Open
 //! ```
-//! A lossless session numbers its messages, keeps them until acknowledged, and after a reconnect sends
-//! again what the other side did not get; the receiver drops what it already has. Two cookies, one made by
-//! each side, tell whether both still mean the same session. How we call is in `session/outgoing.rs`, how calls
-//! are taken and who wins when they cross in `session/incoming.rs`. Source: msgr2 protocol, "Message flow
-//! handshake"; stock behaviour observed.
+//! A lossless session numbers its messages, keeps them until they are acknowledged, and after a reconnect resends
+//! those that the peer did not receive. The receiver drops duplicates. Two cookies, one from each side, show
+//! whether both still refer to the same session. `session/outgoing.rs` handles outgoing connections, and
+//! `session/incoming.rs` incoming ones and connection races. Source: msgr2 protocol, "Message flow handshake", and
+//! observed Ceph behaviour.
 
 mod error;
 mod identity;
@@ -43,52 +43,52 @@ pub use incoming::Incoming;
 
 /// About how many bytes [`Session::poll_transmit`] encodes at a time.
 pub const TRANSMIT_BYTES: usize = 64 << 10;
-/// So many bytes, or 256 messages, are acknowledged without waiting for something else to send.
+/// After this many bytes, or 256 messages, an ack is sent without waiting for other outgoing data.
 const UNACKNOWLEDGED_MAX: usize = 1 << 20;
 const MESSAGE_WEIGHT_MIN: usize = UNACKNOWLEDGED_MAX / 256;
 
-/// Largest message that is sent: what all segments together can have with 32-bit lengths, and sense.
+/// The size limit for outgoing messages, in bytes: a sane bound that keeps all segments within 32-bit lengths.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 
-/// What kind of session it is.
+/// The kind of session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Policy {
     /// Between monitors: lossless, either side connects.
     Peer,
-    /// We are a client of a monitor: lossy, ends with its connection.
+    /// The client side of a session with a monitor: lossy, closes with its connection.
     Client,
-    /// We serve a client: lossy, ends with its connection.
+    /// The server side of a session with a client: lossy, closes with its connection.
     Server,
 }
 
-/// What happened in a session.
+/// An event in a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SessionEvent {
-    /// It stands.
+    /// The session is established.
     Opened(OpenedPeer),
     /// A message, once and in order.
     Message(RawMessage),
-    /// A sign of life (keepalive).
+    /// A keepalive arrived.
     Alive,
-    /// Peer session: the connection is gone; the session goes on with another.
+    /// Peer session: the connection was lost. The session continues on the next one.
     Down(ConnectionError),
-    /// Lossy session: over.
+    /// Lossy session: the session is closed.
     Closed(ConnectionError),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// No connection; call at this time, if any.
+    /// There is no connection. Dial at `dial_at`, if set.
     Idle { dial_at: Option<Duration> },
     /// The driver is connecting and authenticating.
     Dialing,
-    /// Our ident is out.
+    /// The ident was sent, and the reply is pending.
     Identifying,
-    /// The peer said that it is calling us; call it again at this time.
+    /// The peer sent WAIT because it is dialling too. Dial again at `until`.
     Waiting { until: Duration },
     /// Messages flow.
     Open,
-    /// Lossy only: over.
+    /// Lossy sessions only: closed.
     Closed,
 }
 
@@ -98,7 +98,7 @@ pub struct Session {
     identity: Arc<Identity>,
     limits: Arc<Limits>,
     global_seq: GlobalSeq,
-    /// The peer's addresses as known or as it showed them.
+    /// The peer's addresses, as configured or as it advertised them.
     peer: AddrVec,
     state: State,
     connection: Option<Connection>,
@@ -108,19 +108,19 @@ pub struct Session {
     /// Weight of the messages that were received and not acknowledged.
     unacknowledged: usize,
     client_cookie: u64,
-    /// The client cookie for when the peer has lost the session.
+    /// The client cookie to use if the peer has lost the session.
     cookie_spare: u64,
     server_cookie: u64,
     peer_global_seq: u64,
-    /// When `peer_global_seq` was received.
+    /// The time at which `peer_global_seq` was received.
     peer_global_seq_at: Duration,
     connect_seq: u64,
-    /// The session was open since the last call of ours: the next one counts as a reconnect.
+    /// Whether the session was open since the last dial, so that the next dial counts as a reconnect.
     was_open: bool,
-    /// Call even when there is nothing to send.
+    /// Whether to dial even when there is nothing to send.
     persistent: bool,
     backoff: Duration,
-    /// Since when the session has had no working connection.
+    /// The time since which the session has had no working connection.
     broken_since: Option<Duration>,
     features: u64,
     peer_number: i64,
@@ -134,8 +134,8 @@ impl fmt::Debug for Session {
 }
 
 impl Session {
-    /// A session without a connection. `peer` holds the addresses to reach a monitor at; for
-    /// [`Policy::Server`] it may be empty, the ident fills it.
+    /// Creates a session without a connection. `peer` holds the monitor's addresses. For [`Policy::Server`] it may
+    /// be empty, and is filled from the ident.
     #[must_use]
     pub fn new(
         policy: Policy,
@@ -171,7 +171,7 @@ impl Session {
         }
     }
 
-    /// Peer sessions: whether to stay connected even when there is nothing to send.
+    /// Sets whether a peer session stays connected even when there is nothing to send.
     pub fn set_persistent(&mut self, now: Duration, persistent: bool) {
         self.persistent = persistent;
         if persistent && self.state == (State::Idle { dial_at: None }) {
@@ -179,37 +179,37 @@ impl Session {
         }
     }
 
-    /// Whether messages flow now.
+    /// Returns whether the session is open for messages.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.state == State::Open
     }
 
-    /// Whether a connection is attached. When a call makes this false, close the socket.
+    /// Returns whether a connection is attached. Close the socket when this becomes false.
     #[must_use]
     pub fn is_attached(&self) -> bool {
         self.connection.is_some()
     }
 
-    /// The peer's addresses.
+    /// Returns the peer's addresses.
     #[must_use]
     pub fn peer(&self) -> &AddrVec {
         &self.peer
     }
 
-    /// Messages and bytes that wait to be sent or acknowledged.
+    /// Returns the number of messages and bytes that wait to be sent or acknowledged.
     #[must_use]
     pub fn queued(&self) -> (usize, usize) {
         (self.queue.len(), self.queue.bytes())
     }
 
-    /// Whether a message waits to be written.
+    /// Returns whether a message waits to be written.
     #[must_use]
     pub fn has_unsent(&self) -> bool {
         self.queue.has_unsent()
     }
 
-    /// How many bytes were received that are no whole frame yet.
+    /// Returns the number of received bytes that do not form a complete frame yet.
     #[must_use]
     pub fn incomplete_bytes(&self) -> usize {
         self.connection.as_ref().map_or(0, Connection::incomplete_bytes)
@@ -218,8 +218,8 @@ impl Session {
     /// Queues a message.
     ///
     /// # Errors
-    /// The queue is full or the message too large; it was not taken. Close the session then: a gap would break
-    /// its promise.
+    /// Fails without queueing the message if the queue is full or the message is too large. The caller must then
+    /// close the session, because a gap would break the delivery guarantee.
     pub fn send(&mut self, now: Duration, message: RawMessage) -> Result<(), SessionError> {
         let payload = message.payload_len();
         if payload > MESSAGE_BYTES_MAX {
@@ -237,8 +237,8 @@ impl Session {
         Ok(())
     }
 
-    /// Peer sessions: whether to connect now. Answer with [`Self::attach_outgoing`] or
-    /// [`Self::handle_dial_failed`]; when an incoming connection was attached meanwhile, drop the attempt.
+    /// Returns whether a peer session should connect now. Respond with [`Self::attach_outgoing`] or
+    /// [`Self::handle_dial_failed`]. If an incoming connection was attached meanwhile, drop the attempt.
     pub fn poll_dial(&mut self, now: Duration) -> bool {
         match self.state {
             State::Idle { dial_at: Some(at) } | State::Waiting { until: at } if at <= now => {
@@ -252,7 +252,7 @@ impl Session {
         }
     }
 
-    /// The attempt failed before it was authenticated.
+    /// Handles a connection attempt that failed before it was authenticated.
     pub fn handle_dial_failed(&mut self, now: Duration) {
         if self.state == State::Dialing {
             self.back_off(now);
@@ -260,7 +260,7 @@ impl Session {
         }
     }
 
-    /// Takes received bytes of the attached connection; then [`Self::poll_event`] until `None`.
+    /// Buffers bytes from the attached connection. Then call [`Self::poll_event`] until it returns `None`.
     pub fn handle_bytes(&mut self, now: Duration, bytes: &[u8]) {
         let Some(connection) = &mut self.connection else { return };
         if let Err(error) = connection.handle_bytes(now, bytes) {
@@ -268,20 +268,20 @@ impl Session {
         }
     }
 
-    /// The attached connection's socket ended.
+    /// Handles the loss of the attached connection's socket.
     pub fn handle_lost(&mut self, now: Duration, reason: impl Into<String>) {
         if self.connection.is_some() {
             self.fail(Some(now), ConnectionError::Socket(reason.into()));
         }
     }
 
-    /// Closes the connection on purpose; a lossy session is over.
+    /// Closes the connection and the session.
     pub fn close(&mut self) {
         self.connection = None;
         self.state = State::Closed;
     }
 
-    /// When [`Self::handle_timeout`] or [`Self::poll_dial`] wants to be called.
+    /// Returns the time at which to call [`Self::handle_timeout`] or [`Self::poll_dial`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         match self.state {
@@ -292,7 +292,7 @@ impl Session {
         }
     }
 
-    /// Does what is due by now.
+    /// Handles the expired timers of the attached connection.
     pub fn handle_timeout(&mut self, now: Duration) {
         let Some(connection) = &mut self.connection else { return };
         if let Err(error) = connection.handle_timeout(now) {
@@ -300,7 +300,7 @@ impl Session {
         }
     }
 
-    /// The next event.
+    /// Returns the next event.
     pub fn poll_event(&mut self, now: Duration) -> Option<SessionEvent> {
         loop {
             if let Some(event) = self.events.pop_front() {
@@ -337,8 +337,8 @@ impl Session {
         }
     }
 
-    /// Bytes to write to the attached connection's socket, some 64 KiB at a time; call again when they are
-    /// written. What is not asked for stays in the queue and counts against its limits.
+    /// Returns bytes to write to the attached connection's socket, about 64 KiB at a time. Call it again when they
+    /// are written. Messages that are not polled stay in the queue and count against its limits.
     pub fn poll_transmit(&mut self, now: Duration) -> Option<Bytes> {
         if self.state == State::Open
             && let Err(error) = self.fill()
@@ -356,7 +356,8 @@ impl Session {
             connection.send_message(seq, self.in_seq, &message)?;
             self.unacknowledged = 0;
         }
-        // Every message acknowledges, and a keepalive follows any silence. A frame for each would double the packets.
+        // Every message carries an ack, and a keepalive follows any idle period. A separate ack per message would
+        // double the packets.
         if self.unacknowledged >= UNACKNOWLEDGED_MAX || (self.unacknowledged > 0 && connection.out_len() > 0)
         {
             self.unacknowledged = 0;
@@ -365,7 +366,7 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether it is new.
+    /// Records a received message and its ack. Returns `false` for a duplicate.
     fn note_message(&mut self, seq: u64, ack_seq: u64, message: &RawMessage) -> bool {
         self.queue.acknowledge(ack_seq);
         if self.policy == Policy::Peer {
@@ -413,12 +414,13 @@ impl Session {
         }
     }
 
-    /// The peer has lost the session (`full`), or never had it stand (then it knows our cookie all the same).
+    /// Resets the session after the peer has lost it (`full`), or never saw it established (the peer then still
+    /// knows the client cookie).
     fn reset(&mut self, full: bool) {
         if full {
             self.queue.forget_sent();
-            // The spare may be the old one itself, when the session is given up by us: then the next attempt
-            // brings another.
+            // The spare may equal the old cookie when this side abandons the session. The next attempt then
+            // supplies a new one.
             self.client_cookie = if self.client_cookie == self.cookie_spare { 0 } else { self.cookie_spare };
             self.peer_global_seq = 0;
         }
@@ -445,7 +447,8 @@ impl Session {
         }));
     }
 
-    /// As long as no session stands, nothing was promised: only the newest messages are kept.
+    /// Drops all but the newest messages while no session is established, because no delivery guarantee applies
+    /// yet.
     fn trim_unopened(&mut self) {
         if self.policy != Policy::Peer || self.state == State::Open || self.server_cookie != 0 {
             return;
@@ -455,7 +458,7 @@ impl Session {
         }
     }
 
-    /// A session that has been broken for too long is given up.
+    /// Resets a session that has been disconnected for longer than the reconnect timeout.
     fn forget_if_old(&mut self, now: Duration) {
         let Some(since) = self.broken_since else { return };
         if self.server_cookie != 0 && now >= since + self.limits.broken_age_max {
@@ -464,8 +467,8 @@ impl Session {
         }
     }
 
-    /// Drops the connection. Without a time the wait before the next call counts from the start of the
-    /// clock, that is: call at once.
+    /// Drops the connection. If `now` is `None`, the backoff counts from the start of the clock, so the next dial
+    /// is immediate.
     fn fail(&mut self, now: Option<Duration>, error: ConnectionError) {
         self.connection = None;
         self.queue.requeue();

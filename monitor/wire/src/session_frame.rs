@@ -1,4 +1,4 @@
-//! What sessions say to each other once authenticated: identification, messages, acknowledgements.
+//! The frames of an authenticated session: identification, messages and acknowledgements.
 
 use bytes::{Bytes, BytesMut};
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
@@ -13,45 +13,45 @@ use crate::tag::Tag;
 pub enum SessionFrame {
     /// Opens a session.
     ClientIdent(ClientIdent),
-    /// Agrees to one.
+    /// Accepts a session.
     ServerIdent(ServerIdent),
-    /// Refuses one: the bits that the connecting side lacks.
+    /// Rejects a session, with the feature bits that the connecting side lacks.
     MissingFeatures(u64),
-    /// Goes on with a session.
+    /// Resumes a session.
     Reconnect(Reconnect),
     /// There is no such session: open a new one.
     Reset {
-        /// Whether what was sent in the old one is void.
+        /// Whether the messages sent in the old session are discarded.
         full: bool,
     },
     /// The reconnect's `connect_seq` is behind this one: try again.
     Retry {
-        /// What the accepting side has.
+        /// The accepting side's `connect_seq`.
         connect_seq: u64,
     },
     /// The `global_seq` is behind this one: try again.
     RetryGlobal {
-        /// What the accepting side has.
+        /// The accepting side's `global_seq`.
         global_seq: u64,
     },
-    /// Agrees to a reconnect.
+    /// Accepts a reconnect.
     ReconnectOk {
         /// The last message that the accepting side has received.
         msg_seq: u64,
     },
-    /// The accepting side is connecting itself, and its attempt goes first.
+    /// The accepting side is connecting too, and its attempt wins.
     Wait,
     Message {
-        /// Its number in its direction of the session, from 1.
+        /// The sequence number in this direction of the session, starting at 1.
         seq: u64,
         /// The last message that the sender has received.
         ack_seq: u64,
-        /// The rest.
+        /// The remaining header fields and the payload.
         message: RawMessage,
     },
-    /// Everything up to this number has been received.
+    /// Acknowledges all messages up to a sequence number.
     Ack {
-        /// The number.
+        /// The last sequence number received.
         seq: u64,
     },
 }
@@ -72,16 +72,16 @@ pub(crate) struct MessageHeader {
     reserved: u16,
 }
 
-/// Bytes of a [`MessageHeader`].
+/// The length of a [`MessageHeader`] in bytes.
 pub(crate) const MESSAGE_HEADER_LEN: usize = 41;
 
-/// Reads a body. A longer one comes from a newer peer that appended to it.
+/// Decodes a frame body. Trailing bytes, which a newer peer may append, are ignored.
 pub(crate) fn body<T: Decode>(bytes: &Bytes) -> Result<T, DecodeError> {
     T::decode(&mut Reader::new(bytes))
 }
 
 impl SessionFrame {
-    /// The session's frame in a frame; gives it back when its tag belongs to another phase.
+    /// Decodes a session frame. Returns the frame as `Err` if its tag belongs to another phase.
     pub(crate) fn decode(frame: Frame) -> Result<Result<Self, Frame>, DecodeError> {
         let [first, front, middle, data] = &frame.segments;
         Ok(Ok(match frame.tag {

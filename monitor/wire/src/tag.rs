@@ -1,6 +1,6 @@
 //! Frame types of msgr2.1.
 
-/// What a frame is, the first byte of its preamble.
+/// The type of a frame: the first byte of its preamble.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 #[expect(
@@ -59,7 +59,7 @@ impl Tag {
         Self::CompressionDone,
     ];
 
-    /// The tag with this number.
+    /// Returns the tag with this wire value.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.get(usize::from(number).checked_sub(1)?).copied()

@@ -1,4 +1,4 @@
-//! Bytes from strangers: errors, never panics, and nothing grows.
+//! Hostile input must cause errors, never panics or unbounded memory growth.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 #[allow(dead_code, reason = "shared with other tests")]
@@ -44,8 +44,7 @@ fn session(policy: Policy) -> Session {
     )
 }
 
-/// Everything that both sides of a client's handshake and first message write, in order of their turns:
-/// (from the connector, bytes).
+/// A recording of both sides of a client's handshake and first message, in order: (from the connector, bytes).
 struct Recorded {
     turns: Vec<(bool, Bytes)>,
     client: Session,
@@ -104,9 +103,9 @@ fn record(mode: Mode) -> Recorded {
     Recorded { turns, client: client_session, server: server_session }
 }
 
-/// Plays the connector's bytes, changed by `change`, to a fresh acceptor; says whether it answered as recorded
-/// (its signature covers what it received, and the connector checks it), a session came to be and a message
-/// arrived, or the error.
+/// Replays the connector's bytes, modified by `change`, to a fresh acceptor. Returns whether the acceptor replied
+/// as recorded (its signature covers what it received, and the connector checks it), opened a session and delivered
+/// a message, or else the error.
 fn play(mode: Mode, recorded: &Recorded, change: impl Fn(&mut Vec<u8>)) -> Result<bool, ConnectionError> {
     let mut stream = Vec::new();
     for (_, bytes) in recorded.turns.iter().filter(|(from_client, _)| *from_client) {
@@ -153,7 +152,7 @@ fn play(mode: Mode, recorded: &Recorded, change: impl Fn(&mut Vec<u8>)) -> Resul
 }
 
 #[test]
-fn a_recorded_client_is_understood_and_cut_at_every_byte_it_is_waited_for() {
+fn recorded_client_is_accepted_and_truncation_waits_for_more() {
     for mode in [Mode::Crc, Mode::Secure] {
         let recorded = record(mode);
         assert_eq!(play(mode, &recorded, |_| {}), Ok(true));
@@ -164,14 +163,14 @@ fn a_recorded_client_is_understood_and_cut_at_every_byte_it_is_waited_for() {
     }
 }
 
-/// A stock client leaves a monitor that does not say that it is where it was called.
+/// A Ceph client disconnects from a monitor that does not advertise the address that it dialled.
 #[test]
-fn a_client_is_told_of_the_address_that_it_called() {
+fn server_advertises_the_dialled_address() {
     assert_eq!(record(Mode::Crc).client.peer().0[..], [EntityAddr::default(), address(0)]);
 }
 
 #[test]
-fn a_changed_byte_of_the_handshake_is_noticed_at_the_latest_by_the_signature() {
+fn any_changed_handshake_byte_is_detected() {
     for mode in [Mode::Crc, Mode::Secure] {
         let recorded = record(mode);
         let length: usize = recorded.turns.iter().filter(|(c, _)| *c).map(|(_, bytes)| bytes.len()).sum();
@@ -194,7 +193,8 @@ fn limits_hold_before_and_after_authentication() {
     while acceptor.poll_event().unwrap().is_some() {}
     let mut rejected = None;
     for _ in 0..100 {
-        // An endless frame: the preamble's length is checked, so this is a flood of unfinished banners' tail.
+        // Lengths in a preamble are checked, so an endless frame is impossible: flood with bytes after the banner
+        // instead.
         if let Err(error) = acceptor.handle_bytes(START, &[0; 4096]) {
             rejected = Some(error);
             break;
@@ -223,7 +223,7 @@ fn a_client_that_does_not_read_fills_its_queue_only() {
 }
 
 #[test]
-fn keepalives_without_reading_the_answers_end_the_connection() {
+fn unread_keepalive_replies_close_the_connection() {
     let Recorded { mut client, mut server, .. } = record(Mode::Crc);
     // A keepalive as the connection itself writes it, many times over.
     let mut asking =
@@ -254,7 +254,7 @@ fn keepalives_without_reading_the_answers_end_the_connection() {
 }
 
 #[test]
-fn a_peer_without_our_features_is_told_so() {
+fn feature_mismatch_is_rejected() {
     let recorded = record(Mode::Crc);
     drop(recorded);
     let ident = mon_wire::ident::ClientIdent {
@@ -289,7 +289,7 @@ proptest! {
         let mode = if secure { Mode::Secure } else { Mode::Crc };
         let recorded = record(mode);
         if connector {
-            // To a connector, instead of the acceptor's words.
+            // Send the garbage to a connector, in place of the acceptor's bytes.
             let mut victim = connection(Side::Connector);
             let turns: Vec<_> = recorded.turns.iter().filter(|(from_client, _)| !from_client).collect();
             let kept = keep.index(turns.len());

@@ -65,8 +65,8 @@ proptest! {
             pair.settle();
         }
         pair.finish();
-        // When both sides give up calls whose idents arrive all the same, late, both have accepted a session
-        // that the other does not know, and what was sent in it is void, as with stock. Both are told.
+        // If both sides abandon attempts whose idents still arrive late, each accepts a session that the other does
+        // not know. Messages sent in it are lost, as in Ceph. Both sides are notified.
         let reset = pair.nodes.iter().any(|node| node.opened.iter().filter(|resumed| !**resumed).count() > 1);
         for (sent, receiver) in sent.iter().zip([1, 0]) {
             let received = &pair.nodes[receiver].received;
@@ -77,7 +77,7 @@ proptest! {
 }
 
 #[test]
-fn both_calling_at_once_end_with_one_session() {
+fn simultaneous_dials_yield_one_session() {
     for mode in [Mode::Crc, Mode::Secure] {
         let mut pair = Pair::new(mode);
         for node in &mut pair.nodes {
@@ -108,7 +108,7 @@ fn a_cut_between_messages_resumes_the_session() {
 
 #[test]
 fn a_restarted_peer_gets_a_new_session_with_what_was_not_yet_sent() {
-    for caller in 0..2 {
+    for dialer in 0..2 {
         let mut pair = Pair::new(Mode::Crc);
         pair.nodes[0].session.send(pair.now, message(1)).unwrap();
         pair.nodes[1].session.send(pair.now, message(1)).unwrap();
@@ -116,9 +116,9 @@ fn a_restarted_peer_gets_a_new_session_with_what_was_not_yet_sent() {
         pair.restart(1);
         // The survivor notices: what it sends before it does is lost with the old process.
         pair.finish();
-        pair.nodes[caller].session.send(pair.now, message(2)).unwrap();
+        pair.nodes[dialer].session.send(pair.now, message(2)).unwrap();
         pair.finish();
-        assert_eq!(pair.nodes[1 - caller].received, [1, 2]);
+        assert_eq!(pair.nodes[1 - dialer].received, [1, 2]);
         assert_eq!(
             pair.nodes[0].opened.last(),
             Some(&false),
@@ -127,11 +127,11 @@ fn a_restarted_peer_gets_a_new_session_with_what_was_not_yet_sent() {
     }
 }
 
-/// Found by the simulator (wire, seed 391): b accepted a's call and said something. Its line broke, it called a itself, and
-/// a, which had no answer yet, told it that no session stood. Then the answer came after all, with what b had said, and b
-/// said it again in the next session.
+/// Found by the simulator (wire, seed 391): b accepted a's connection and sent a message. The link broke and b
+/// dialled a. Having no reply yet, a answered that there was no session. Then the reply arrived after all, with b's
+/// message, and b sent the message again in the next session.
 #[test]
-fn an_answer_that_comes_after_its_call_was_disowned_is_none() {
+fn late_server_ident_after_reset_is_ignored() {
     for steps in 0..24 {
         let mut pair = Pair::new(Mode::Crc);
         pair.nodes[0].session.set_persistent(pair.now, true);
@@ -157,7 +157,7 @@ fn an_answer_that_comes_after_its_call_was_disowned_is_none() {
 }
 
 #[test]
-fn a_silent_peer_is_asked_and_then_given_up() {
+fn idle_peer_gets_keepalive_then_times_out() {
     let mut pair = Pair::new(Mode::Crc);
     pair.nodes[0].session.send(pair.now, message(1)).unwrap();
     pair.finish();
@@ -171,7 +171,7 @@ fn a_silent_peer_is_asked_and_then_given_up() {
 }
 
 #[test]
-fn a_session_that_stays_broken_is_given_up_on_both_sides() {
+fn long_disconnect_resets_session_on_both_sides() {
     for (absence, resumed) in [(5, true), (40, false)] {
         let mut pair = Pair::new(Mode::Crc);
         pair.nodes[0].session.set_persistent(pair.now, true);
@@ -192,7 +192,7 @@ fn a_session_that_stays_broken_is_given_up_on_both_sides() {
 }
 
 #[test]
-fn for_a_monitor_that_was_never_there_only_the_newest_messages_wait() {
+fn unopened_session_keeps_only_newest_messages() {
     let mut pair = Pair::new(Mode::Crc);
     for number in 1..=300 {
         pair.nodes[0].session.send(pair.now, message(number)).unwrap();

@@ -35,7 +35,7 @@ fn connect(features: Features) -> Connect {
     Connect { features: features.0, host_type: 8, global_seq: 1, protocol: PROTOCOL, ..Connect::default() }
 }
 
-/// As Linux on its first connection: no address, only a nonce.
+/// Returns the bytes that Linux sends on its first connection: no address, only a nonce.
 fn opening(connect: Connect) -> Vec<u8> {
     let mut out = BANNER.to_vec();
     EntityAddr { nonce: 77, ..EntityAddr::default() }.encode_legacy(&mut out);
@@ -48,7 +48,7 @@ fn feed(session: &mut Session, bytes: &[u8]) -> Vec<SessionEvent> {
     std::iter::from_fn(|| session.poll_event()).collect()
 }
 
-/// A session whose client has not logged in.
+/// Returns a session whose client has not logged in.
 fn connected(features: Features) -> Session {
     let mut session = accept("10.0.0.9:40000");
     assert_eq!(feed(&mut session, &opening(connect(features))), []);
@@ -166,7 +166,7 @@ fn messages_pass_byte_by_byte_with_either_footer() {
 }
 
 #[test]
-fn a_repeated_number_is_dropped_and_a_gap_accepted() {
+fn repeated_seq_is_dropped_and_gap_accepted() {
     let bytes = [(1, 1), (1, 2), (5, 3)].map(|(seq, len)| framed(seq, message(len), LINUX_6_1)).concat();
     assert_eq!(feed(&mut open(), &bytes), [message(1), message(3)].map(SessionEvent::Message));
 }

@@ -10,7 +10,7 @@ use mon_wire::auth::Mode;
 use pair::{Pair, message};
 
 #[test]
-fn the_next_process_learns_the_present_rank() {
+fn restarted_peer_learns_current_rank() {
     for caller in 0..2 {
         let mut pair = Pair::new(Mode::Crc);
         pair.nodes[0].session.send(pair.now, message(1)).unwrap();

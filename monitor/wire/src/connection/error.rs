@@ -1,4 +1,4 @@
-//! Why connections end.
+//! Connection errors.
 
 use std::time::Duration;
 
@@ -9,60 +9,60 @@ use crate::crypto::CipherError;
 use crate::frame::FrameError;
 use crate::tag::Tag;
 
-/// Why a connection is over.
+/// An error that closes a connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectionError {
-    /// Not our protocol.
+    /// The peer's banner is invalid.
     #[error(transparent)]
     Banner(#[from] BannerError),
-    /// Damaged, too large or unknown frames.
+    /// A corrupt, oversized or unknown frame.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// A frame's body is not what its tag promises.
+    /// A frame's body is invalid for its tag.
     #[error("malformed {tag:?} frame: {error}")]
     Malformed {
-        /// The frame.
+        /// The frame's tag.
         tag: Tag,
-        /// What is wrong.
+        /// The cause.
         error: DecodeError,
     },
-    /// A frame that has no place here.
-    #[error("{0:?} frame out of place")]
+    /// A frame that is not valid in the current state.
+    #[error("unexpected {0:?} frame")]
     Unexpected(Tag),
-    /// The other side's signature does not fit what was said: somebody tampered, or the keys differ.
-    #[error("signature of the handshake does not fit: keys differ or somebody tampered with it")]
+    /// The peer's signature does not match the handshake: the keys differ, or the handshake was tampered with.
+    #[error("handshake signature mismatch: the keys differ or the handshake was tampered with")]
     BadSignature,
-    /// Secure mode cannot begin or go on.
+    /// A cipher error in secure mode.
     #[error(transparent)]
     Cipher(#[from] CipherError),
     /// AUTH_DONE names a mode that does not exist or was not offered.
     #[error("peer chose connection mode {0}, which was not offered")]
     Mode(u32),
-    /// More bytes than a handshake needs.
+    /// The handshake exceeds its size limit.
     #[error("handshake exceeds {0} bytes")]
     HandshakeTooLong(usize),
-    /// The session did not stand in time.
+    /// The handshake timeout expired.
     #[error("handshake not finished in {0:?}")]
     HandshakeTooSlow(Duration),
-    /// Nothing was heard for too long.
+    /// The idle timeout expired.
     #[error("peer silent for {0:?}")]
     Silent(Duration),
-    /// The peer makes us answer but does not read the answers.
-    #[error("peer does not read: more than {0} bytes of answers wait")]
+    /// The peer sends frames that need replies, but does not read the replies.
+    #[error("peer does not read: more than {0} bytes of replies are queued")]
     NotReading(usize),
-    /// Bytes were handed in although earlier ones still wait for the application.
+    /// More bytes arrived while too many earlier ones were still waiting for the application.
     #[error("peer sent ahead of the handshake")]
     Ahead,
-    /// The application called what the exchange has no place for.
-    #[error("call out of turn: the handshake is elsewhere")]
+    /// The application made a call that is not valid in the current handshake state.
+    #[error("call is not valid in the current handshake state")]
     OutOfTurn,
     /// The driver's socket failed or was closed.
     #[error("connection closed: {0}")]
     Socket(String),
-    /// A rule of msgr1 was broken.
+    /// A msgr1 protocol error.
     #[error(transparent)]
     Msgr1(#[from] crate::msgr1::Msgr1Error),
-    /// A session rule was broken; see the session's error.
+    /// A session error.
     #[error("{0}")]
     Session(#[from] crate::session::SessionError),
 }

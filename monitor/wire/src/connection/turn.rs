@@ -1,4 +1,4 @@
-//! What the application says when it has the turn in the authentication exchange.
+//! The application's calls in the authentication exchange.
 
 use bytes::Bytes;
 
@@ -11,11 +11,11 @@ use crate::crypto::{self, CipherPair, Secret};
 use crate::tag::Tag;
 
 impl Connection {
-    /// Connector, after [`Event::Hello`] or [`Event::AuthBadMethod`]: asks for a method, offering modes
-    /// best first.
+    /// Connector, after [`Event::Hello`] or [`Event::AuthBadMethod`]: requests a method, and offers `modes` in
+    /// order of preference.
     ///
     /// # Errors
-    /// Out of turn.
+    /// Fails if called in the wrong state.
     pub fn auth_request(
         &mut self,
         method: AuthMethod,
@@ -28,20 +28,20 @@ impl Connection {
         self.write(Tag::AuthRequest, &AuthRequest { method, preferred_modes, payload })
     }
 
-    /// Connector, after [`Event::AuthReplyMore`].
+    /// Connector, after [`Event::AuthReplyMore`]: sends the method's next payload.
     ///
     /// # Errors
-    /// Out of turn.
+    /// Fails if called in the wrong state.
     pub fn auth_request_more(&mut self, payload: &[u8]) -> Result<(), ConnectionError> {
         self.take_turn(Side::Connector, Phase::Auth)?;
         self.write(Tag::AuthRequestMore, &payload)
     }
 
-    /// Connector, after [`Event::AuthDone`]: the acceptor has proven itself; these are the keys that the
-    /// method agreed on (none under `AUTH_NONE`; no connection secret in crc mode).
+    /// Connector, after [`Event::AuthDone`] has authenticated the acceptor: installs the keys that the method
+    /// negotiated. `AUTH_NONE` has no keys, and CRC mode has no connection secret.
     ///
     /// # Errors
-    /// Out of turn, or a secret that secure mode cannot use.
+    /// Fails if called in the wrong state, or if secure mode cannot use the secret.
     pub fn auth_complete(
         &mut self,
         session_key: &Secret,
@@ -51,29 +51,29 @@ impl Connection {
         self.begin_mode(session_key, connection_secret)
     }
 
-    /// Acceptor: asks for more.
+    /// Acceptor: sends the method's next payload and waits for another request.
     ///
     /// # Errors
-    /// Out of turn.
+    /// Fails if called in the wrong state.
     pub fn auth_reply_more(&mut self, payload: &[u8]) -> Result<(), ConnectionError> {
         self.take_turn(Side::Acceptor, Phase::Auth)?;
         self.write(Tag::AuthReplyMore, &payload)
     }
 
-    /// Acceptor: refuses. The connector may ask again.
+    /// Acceptor: rejects the request. The connector may send another.
     ///
     /// # Errors
-    /// Out of turn.
+    /// Fails if called in the wrong state.
     pub fn auth_bad_method(&mut self, refusal: &AuthBadMethod) -> Result<(), ConnectionError> {
         self.take_turn(Side::Acceptor, Phase::Auth)?;
         self.first_request_seen = false;
         self.write(Tag::AuthBadMethod, refusal)
     }
 
-    /// Acceptor: agrees, with the method's last words and the keys it agreed on.
+    /// Acceptor: accepts the request, with the method's final payload and the negotiated keys.
     ///
     /// # Errors
-    /// Out of turn, or a secret that secure mode cannot use.
+    /// Fails if called in the wrong state, or if secure mode cannot use the secret.
     pub fn auth_done(
         &mut self,
         global_id: u64,
@@ -97,7 +97,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Ends the transcript, switches to the agreed mode and signs.
+    /// Closes the transcript, switches to the negotiated mode and sends the signature.
     fn begin_mode(
         &mut self,
         session_key: &Secret,
@@ -110,7 +110,7 @@ impl Connection {
             self.writer.secure(ciphers.tx);
         }
         self.signature_due = crypto::signature(session_key, &transcript.sent);
-        let ours = crypto::signature(session_key, &transcript.received);
-        Ok(self.writer.write(Tag::AuthSignature, [&ours, &[], &[], &[]], &mut self.out)?)
+        let signature_to_send = crypto::signature(session_key, &transcript.received);
+        Ok(self.writer.write(Tag::AuthSignature, [&signature_to_send, &[], &[], &[]], &mut self.out)?)
     }
 }

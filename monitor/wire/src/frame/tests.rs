@@ -34,7 +34,7 @@ fn an_ack_in_crc_mode_byte_by_byte() {
 }
 
 #[test]
-fn the_reader_keeps_no_room_for_a_frame_that_is_gone() {
+fn reader_releases_buffer_after_frame() {
     for (size, following, room_max) in [(100, 0, 0), (MAX / 2, 0, 0), (MAX / 2, 1, BUFFER_KEPT_MAX)] {
         let (mut writer, mut reader) = codecs(true);
         let mut bytes = written(&mut writer, Tag::Message, &[vec![1], vec![2; size], vec![], vec![]]);
@@ -46,7 +46,7 @@ fn the_reader_keeps_no_room_for_a_frame_that_is_gone() {
 }
 
 #[test]
-fn checksums_are_ceph_s() {
+fn checksums_match_ceph() {
     // The usual check value of CRC-32C is e3069283 with both inversions; Ceph leaves out the last.
     assert_eq!(crc32c(u32::MAX, b"123456789"), !0xe306_9283);
     assert_eq!(crc32c(0, b""), 0);
@@ -76,7 +76,7 @@ fn aborted_frames_are_skipped() {
 }
 
 #[test]
-fn lengths_are_refused_before_their_bytes_arrive() {
+fn oversized_frame_is_rejected_at_its_preamble() {
     for secure in [false, true] {
         let (mut writer, mut reader) = codecs(secure);
         let out = written(&mut writer, Tag::Message, &[vec![0; 10], vec![0; 91], vec![], vec![]]);
@@ -86,9 +86,9 @@ fn lengths_are_refused_before_their_bytes_arrive() {
     }
 }
 
-/// Stock clients of 16, 18 and 20 with `ms_crc_data = false` send 0 for every checksum but the preamble's.
+/// Ceph clients of 16, 18 and 20 with `ms_crc_data = false` send 0 for every checksum but the preamble's.
 #[test]
-fn segments_without_checksums_are_taken_and_damaged_ones_are_not() {
+fn zero_checksums_are_accepted_and_wrong_ones_rejected() {
     let (mut writer, _) = codecs(false);
     let whole = written(&mut writer, Tag::Message, &[vec![1; 10], vec![2; 5], vec![], vec![]]);
     let read = |first: [u8; 4], second: [u8; 4]| {
@@ -105,7 +105,7 @@ fn segments_without_checksums_are_taken_and_damaged_ones_are_not() {
 }
 
 #[test]
-fn an_empty_last_segment_too_many_segments_and_flags_are_refused() {
+fn invalid_segment_counts_and_flags_are_rejected() {
     let preamble = |segments: u8, flags: u8| {
         let mut bytes = vec![17, segments, 1, 0, 0, 0, 8, 0];
         bytes.resize(26, 0);
@@ -171,7 +171,7 @@ proptest! {
         reader.push(&stream);
         match reader.next(MAX, None) {
             Err(_) | Ok(None) => {}
-            // Outside the checksums of crc mode lie only the status's upper half and unused checksums.
+            // In CRC mode, only the status's upper half and the unused checksums are not covered by a checksum.
             Ok(Some(frame)) => {
                 prop_assert!(!secure);
                 prop_assert_eq!(frame.segments.map(|s| s.to_vec()), segments);

@@ -44,13 +44,13 @@ pub struct Connect {
     pub protocol: u32,
     /// The authorizer's method.
     pub authorizer_protocol: u32,
-    /// Bytes of the authorizer that follow.
+    /// The length in bytes of the authorizer that follows.
     pub authorizer_len: u32,
     /// Unused by the monitor.
     pub flags: u8,
 }
 
-/// The monitor's banner.
+/// Returns the monitor's banner.
 pub(super) fn greeting(public: SocketAddr, remote: SocketAddr) -> Vec<u8> {
     let mut out = BANNER.to_vec();
     for socket in [public, remote] {
@@ -59,7 +59,8 @@ pub(super) fn greeting(public: SocketAddr, remote: SocketAddr) -> Vec<u8> {
     out
 }
 
-/// The client's address, once its banner is complete. A client that does not know its IP yet has that of the socket.
+/// Returns the client's address once its banner is complete. If the client does not know its IP yet, the socket's
+/// is used.
 pub(super) fn decode_greeting(input: &[u8], remote: SocketAddr) -> Result<Option<EntityAddr>, Msgr1Error> {
     if input.starts_with(MSGR2_BANNER_START) {
         return Err(Msgr1Error::Msgr2Banner);
@@ -76,7 +77,7 @@ pub(super) fn decode_greeting(input: &[u8], remote: SocketAddr) -> Result<Option
 }
 
 impl Connect {
-    /// Appends the reply, which tells a rejected client the reason.
+    /// Appends the reply, which includes the reason if the client is rejected.
     pub(super) fn answer(&self, monitor: &Identity, out: &mut Vec<u8>) -> Result<(), Msgr1Error> {
         let missing = monitor.features_required & !self.features;
         let (tag, result) = if self.host_type == EntityType::Mon as u32 {

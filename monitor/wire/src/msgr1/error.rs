@@ -1,4 +1,4 @@
-//! Why a msgr1 connection is rejected or closed.
+//! msgr1 connection errors.
 
 use mon_types::encode::DecodeError;
 
@@ -8,13 +8,13 @@ pub enum Msgr1Error {
     /// The peer sent the banner of msgr2.
     #[error("peer speaks msgr2 on the msgr1 port; use the monitor's v2 address (port 3300 by default)")]
     Msgr2Banner,
-    /// The peer is no Ceph client.
+    /// The peer is not a Ceph client.
     #[error("invalid msgr1 banner")]
     Banner,
     /// The peer is a monitor.
     #[error("monitors must connect by msgr2; run `ceph mon enable-msgr2`")]
     Monitor,
-    /// The peer wants another version of the monitor client protocol.
+    /// The peer requests another version of the monitor client protocol.
     #[error("unsupported monitor client protocol {0}; upgrade the client")]
     Protocol(u32),
     /// The peer lacks required features.
@@ -22,7 +22,7 @@ pub enum Msgr1Error {
     Features {
         /// The peer's features.
         has: u64,
-        /// The required features that are not among them.
+        /// The required features that the peer lacks.
         missing: u64,
     },
     /// Only monitors send an authorizer to a monitor.
@@ -37,7 +37,7 @@ pub enum Msgr1Error {
     /// The checksum of this part of a message is wrong.
     #[error("bad checksum of a message's {0}")]
     Checksum(&'static str),
-    /// The footer says that the sender gave up on the message.
+    /// The footer marks the message as aborted by the sender.
     #[error("aborted message")]
     Aborted,
     /// A header announces more than the limit.

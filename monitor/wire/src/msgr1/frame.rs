@@ -1,4 +1,4 @@
-//! What follows the connect reply: a tag, and the bytes that it announces.
+//! msgr1 frames, which follow the connect reply: a tag and its body.
 //!
 //! ```text
 //! 7 message     header | front | middle | data | footer
@@ -24,7 +24,7 @@ const TAG_KEEPALIVE: u8 = 9;
 const TAG_KEEPALIVE2: u8 = 14;
 const TAG_KEEPALIVE2_ACK: u8 = 15;
 
-/// Without the checksum that follows it.
+/// The header length in bytes, without the checksum that follows it.
 const HEADER_LEN: usize = 49;
 const PAYLOAD_AT: usize = 1 + HEADER_LEN + 4;
 const FLAG_COMPLETE: u8 = 1;
@@ -35,20 +35,20 @@ const FLAG_NO_DATA_CRC: u8 = 2;
 pub enum Frame {
     /// A message.
     Message {
-        /// Its number in the connection, from 1.
+        /// The sequence number in the connection, starting at 1.
         seq: u64,
-        /// The sender's entity type and number, as it claims.
+        /// The sender's entity type and ID. They are not authenticated.
         source: (u8, i64),
-        /// Its content.
+        /// The message.
         message: RawMessage,
     },
-    /// The sender has received messages up to this number.
+    /// The sender has received messages up to this sequence number.
     Ack(u64),
-    /// A keepalive without an answer.
+    /// A keepalive that gets no reply.
     Keepalive,
     /// A keepalive with the sender's time.
     Keepalive2(u64),
-    /// The answer, with the same time.
+    /// The keepalive reply, with the same time.
     Keepalive2Ack(u64),
 }
 
@@ -84,10 +84,11 @@ impl Frame {
         }
     }
 
-    /// Removes the first frame from `input`; none until it is complete. Nothing is allocated for announced lengths.
+    /// Removes the first frame from `input`, or returns `None` if it is incomplete. Nothing is allocated for
+    /// announced lengths.
     ///
     /// # Errors
-    /// An unknown tag, a bad checksum, or a message of more than `bytes_max`.
+    /// Fails on an unknown tag, a bad checksum, or a message larger than `bytes_max`.
     pub fn decode(
         input: &mut BytesMut,
         features: Features,

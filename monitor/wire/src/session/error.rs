@@ -1,31 +1,31 @@
-//! Rules of sessions, as far as they can be broken.
+//! Session errors.
 
 use mon_types::addr::EntityAddr;
 
 use crate::session_frame::SessionFrame;
 
-/// A rule of sessions that was broken.
+/// A session protocol error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SessionError {
-    /// A frame that the session's state has no place for.
-    #[error("session frame out of place: {0}")]
+    /// A frame that is not valid in the session's state.
+    #[error("unexpected session frame: {0}")]
     Unexpected(&'static str),
-    /// The peer must have features that it lacks.
+    /// The peer lacks required features.
     #[error("peer lacks required features {0:#x}")]
     PeerLacks(u64),
-    /// The peer says that we lack features that it requires.
-    #[error("peer requires features that we lack: {0:#x}")]
+    /// The peer requires features that this side lacks.
+    #[error("peer requires unsupported features: {0:#x}")]
     WeLack(u64),
-    /// The peer wants another server.
-    #[error("peer is trying to reach {0}, which is not us: check its monmap")]
+    /// The peer's target address is not this monitor's.
+    #[error("peer is trying to reach {0}, which is not this monitor's address: check its monmap")]
     NotUs(EntityAddr),
     /// The peer's ident has no usable address.
-    #[error("peer shows no msgr2 address")]
+    #[error("peer advertises no msgr2 address")]
     NoAddress,
-    /// An attempt that a later one has overtaken.
+    /// A connection attempt that a later one has superseded.
     #[error("stale connection attempt {0}, {1} was seen")]
     Stale(u64, u64),
-    /// We give way to the peer's own call.
+    /// This side yields to the peer's own connection attempt.
     #[error("peer asked to wait for its own connection")]
     Wait,
     /// Another connection took this one's place.
@@ -39,7 +39,7 @@ pub enum SessionError {
     MessageTooLarge(usize),
 }
 
-/// For [`SessionError::Unexpected`].
+/// Returns a frame's name for [`SessionError::Unexpected`].
 pub(super) fn name(frame: &SessionFrame) -> &'static str {
     match frame {
         SessionFrame::ClientIdent(_) => "ClientIdent",

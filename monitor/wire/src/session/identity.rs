@@ -9,16 +9,16 @@ use mon_types::entity::EntityType;
 
 use super::Session;
 
-/// What we tell about ourselves when a session opens.
+/// The local identity that is advertised when a session opens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// What we are.
+    /// The local entity type.
     pub kind: EntityType,
-    /// Our addresses.
+    /// The local addresses.
     pub addrs: AddrVec,
-    /// Our rank; for a client none: the global id that authentication gives.
+    /// The monitor's rank, or `None` for a client, which uses the global ID from authentication.
     pub number: Option<i64>,
-    /// Features that we have.
+    /// The supported features.
     pub features_supported: u64,
     /// Features that the other side must have.
     pub features_required: u64,
@@ -33,39 +33,39 @@ impl Session {
     }
 }
 
-/// The attempt counter that all sessions of a process share. Start it at the wall clock's milliseconds, so that
-/// a restarted process does not look like a stale attempt of the one before.
+/// The connection attempt counter that all sessions of a process share. Start it at the wall clock's milliseconds,
+/// so that attempts of a restarted process do not look like stale ones of its predecessor.
 #[derive(Debug, Clone)]
 pub struct GlobalSeq(Arc<AtomicU64>);
 
 impl GlobalSeq {
-    /// Counts from here.
+    /// Creates a counter that starts at `first`.
     #[must_use]
     pub fn starting_at(first: u64) -> Self {
         Self(Arc::new(AtomicU64::new(first)))
     }
 
-    /// The next number, above all earlier ones and above `floor`.
+    /// Returns the next value, which is above all earlier ones and above `floor`.
     pub(super) fn next_above(&self, floor: u64) -> u64 {
-        // Saturating: a peer may claim the highest number, and then the session cannot be had with it.
+        // Saturates because a peer may claim the maximum. No session can then be established with that peer.
         let next = |last: u64| last.max(floor).saturating_add(1);
         let last = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(next(last)));
         next(last.unwrap_or_else(|last| last))
     }
 }
 
-/// How a peer's session is found: by its msgr2 address.
+/// The lookup key of a peer's session: its msgr2 address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionKey(EntityAddr);
 
 impl SessionKey {
-    /// The key for a peer with these addresses; none when there is no msgr2 address among them.
+    /// Returns the key for a peer with these addresses, or `None` if there is no msgr2 address among them.
     #[must_use]
     pub fn of(addrs: &AddrVec) -> Option<Self> {
         addrs.0.iter().find(|addr| addr.kind == AddrType::Msgr2 && addr.socket.is_some()).copied().map(Self)
     }
 
-    /// The address.
+    /// Returns the address.
     #[must_use]
     pub fn addr(&self) -> EntityAddr {
         self.0
@@ -81,12 +81,12 @@ impl fmt::Debug for SessionKey {
 /// The other end of a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenedPeer {
-    /// The addresses that it shows.
+    /// The addresses that the peer advertises.
     pub addrs: AddrVec,
-    /// Its rank or global id, as it says.
+    /// The rank or global ID that the peer advertises.
     pub number: i64,
     /// The features that both sides have.
     pub features: u64,
-    /// Whether this goes on with a session, nothing being lost, or is a new one.
+    /// Whether an existing session was resumed without loss. False for a new session.
     pub resumed: bool,
 }

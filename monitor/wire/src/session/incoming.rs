@@ -1,11 +1,10 @@
-//! Calls from outside: which of two crossing calls goes first, and whether both sides still mean the same
-//! session.
+//! Incoming connections: resolving connection races, and checking that both sides refer to the same session.
 //!
-//! The rules are stock's, because both sides must come to the same end. Of two calls that cross, the one
-//! from the lower address wins; the other is told to WAIT. Two deliberate differences, invisible to a stock
-//! peer: WAIT is only said while an ident of ours is really on its way (stock says it also when none is, and
-//! then both wait); and it is also said when the peer's ident carries the cookie that we know, where stock
-//! lets both calls replace each other.
+//! The rules are Ceph's, because both sides must reach the same result. When both sides connect at once, the
+//! connection from the lower address wins, and the other gets WAIT. There are two deliberate differences, invisible
+//! to a Ceph peer. WAIT is sent only while moncluster's own ident is in flight (Ceph also sends it when none is,
+//! and then both wait). WAIT is also sent when the peer's ident carries the known cookie, where Ceph lets the two
+//! connections replace each other.
 //!
 //! A third difference: a lower `global_seq` makes an ident stale only if the same process may have sent it. ceph-mon
 //! counts from 1, so after a restart, or in moncluster's place, it would be rejected until the old session times out.
@@ -19,15 +18,16 @@ use crate::connection::{Connection, ConnectionError};
 use crate::ident::{ClientIdent, FLAG_LOSSY, Reconnect, ServerIdent};
 use crate::session_frame::SessionFrame;
 
-/// What became of an incoming connection.
+/// The outcome of an incoming connection.
 #[derive(Debug)]
 #[must_use]
 pub enum Incoming {
-    /// It is the session's connection now; close the socket of an earlier one, give up a call of ours.
+    /// The connection now belongs to the session. Close the socket of an earlier one, and abandon any outgoing
+    /// attempt.
     Attached,
-    /// The peer was answered something else; write it, and go on polling the connection.
+    /// The peer got another reply. Write it, and keep polling the connection.
     Answered(Box<Connection>),
-    /// Refused: close it. When there is an answer it should be written first, as far as that goes.
+    /// The connection is rejected. Write any pending reply on a best-effort basis, then close it.
     Refused(Box<Connection>, SessionError),
 }
 
@@ -39,26 +39,26 @@ enum Verdict {
 }
 
 impl Session {
-    /// Judges an authenticated incoming connection by the ident frame that it brought. `cookie` is a random
-    /// number.
+    /// Decides on an authenticated incoming connection from its ident frame. `cookie` is a random number.
     ///
     /// # Errors
-    /// The connection cannot be used further (a cipher failure).
+    /// Fails if the connection is unusable because of a cipher failure.
     pub fn attach_incoming(
         &mut self,
         mut connection: Connection,
         ident: &SessionFrame,
         cookie: u64,
     ) -> Result<Incoming, ConnectionError> {
-        let verdict = match ident {
+        let decision = match ident {
             SessionFrame::ClientIdent(ident) => self.judge_ident(ident, connection.opened_at()),
             SessionFrame::Reconnect(reconnect) => self.judge_reconnect(reconnect),
             other => Verdict::Refuse(SessionError::Unexpected(super::name(other))),
         };
-        match verdict {
+        match decision {
             Verdict::Answer(frame) => {
                 if matches!(frame, SessionFrame::Reset { full: false }) && self.state == State::Identifying {
-                    // The SERVER_IDENT to our call may only be late, with messages behind it. The peer will say those again.
+                    // The SERVER_IDENT for the outgoing attempt may only be late, with messages behind it. The peer
+                    // will resend those.
                     self.fail(None, SessionError::Replaced.into());
                 }
                 connection.send(&frame)?;
@@ -70,10 +70,10 @@ impl Session {
                 Ok(Incoming::Refused(Box::new(connection), error))
             }
             Verdict::Attach { reset } => {
-                // A peer that goes on with the session merely changed connections; one that opens a new session
-                // has lost the old one.
-                let goes_on = matches!(ident, SessionFrame::Reconnect(_));
-                if self.connection.take().is_some() && self.state == State::Open && !goes_on {
+                // A peer that resumes the session has only changed connections. One that opens a new session has
+                // lost the old one.
+                let resumed = matches!(ident, SessionFrame::Reconnect(_));
+                if self.connection.take().is_some() && self.state == State::Open && !resumed {
                     self.events.push_back(SessionEvent::Down(SessionError::Replaced.into()));
                 }
                 self.queue.requeue();
@@ -90,7 +90,7 @@ impl Session {
                     return Err(error);
                 }
                 self.connection = Some(connection);
-                self.open(goes_on);
+                self.open(resumed);
                 Ok(Incoming::Attached)
             }
         }
@@ -109,7 +109,7 @@ impl Session {
             return Verdict::Refuse(SessionError::WeLack(lacking));
         }
         if self.policy != Policy::Peer {
-            // A client may reach us by a name or a translated address; whom it means is not our business.
+            // A client may connect through a name or a translated address, so its target address is not checked.
             return Verdict::Attach { reset: false };
         }
         if SessionKey::of(&ident.addrs).is_none() {
@@ -118,14 +118,14 @@ impl Session {
         if !self.identity.addrs.0.iter().any(|addr| addr.socket == ident.target.socket) {
             return Verdict::Refuse(SessionError::NotUs(ident.target));
         }
-        // The peer has completed a handshake after it sent the higher number, so this is no attempt that it gave up.
+        // The peer completed a handshake after it sent the higher number, so this is not an abandoned attempt.
         let is_new_process = ident.cookie != self.client_cookie && accepted_at > self.peer_global_seq_at;
         if self.peer_global_seq > ident.global_seq && !is_new_process {
             return Verdict::Refuse(SessionError::Stale(ident.global_seq, self.peer_global_seq));
         }
-        let stood = self.client_cookie != 0 && self.server_cookie != 0;
-        if stood && self.client_cookie != ident.cookie {
-            // The peer has forgotten the session, most likely it was restarted.
+        let was_established = self.client_cookie != 0 && self.server_cookie != 0;
+        if was_established && self.client_cookie != ident.cookie {
+            // The peer has lost the session, most likely through a restart.
             return Verdict::Attach { reset: true };
         }
         self.race(&ident.addrs)
@@ -139,7 +139,8 @@ impl Session {
             return Verdict::Answer(SessionFrame::Reset { full: true });
         }
         if self.server_cookie == 0 {
-            // The SERVER_IDENT to our call was lost: the session stands on their side only.
+            // The SERVER_IDENT for the outgoing attempt was lost, so only the peer considers the session
+            // established.
             return Verdict::Answer(SessionFrame::Reset { full: false });
         }
         if self.server_cookie != reconnect.server_cookie {
@@ -157,7 +158,7 @@ impl Session {
         Verdict::Attach { reset: false }
     }
 
-    /// Both sides may be calling: the lower address goes first.
+    /// Resolves a connection race: if both sides are connecting, the lower address wins.
     fn race(&self, peer: &AddrVec) -> Verdict {
         if self.state == State::Identifying && order(peer) > order(&self.identity.addrs) {
             return Verdict::Answer(SessionFrame::Wait);
@@ -180,11 +181,11 @@ impl Session {
         self.server_cookie = if lossless { cookie.max(1) } else { 0 };
         self.connect_seq = 0;
         self.in_seq = 0;
-        // Stock clients leave a monitor that does not say that it is where they called it: by the name of a Service, or through
-        // a translated address.
-        let called = Some(ident.target).filter(|called| !lossless && called.socket.is_some());
-        let called = called.filter(|called| !self.identity.addrs.0.contains(called));
-        let addrs = AddrVec(self.identity.addrs.0.iter().copied().chain(called).collect());
+        // Ceph clients disconnect from a monitor that does not advertise the address that they dialled, which may
+        // be a Service's or a translated one.
+        let dialled = Some(ident.target).filter(|dialled| !lossless && dialled.socket.is_some());
+        let dialled = dialled.filter(|dialled| !self.identity.addrs.0.contains(dialled));
+        let addrs = AddrVec(self.identity.addrs.0.iter().copied().chain(dialled).collect());
         connection.send(&SessionFrame::ServerIdent(ServerIdent {
             addrs,
             number: self.identity.number.unwrap_or(-1),
@@ -208,8 +209,8 @@ impl Session {
     }
 }
 
-/// The order of `entity_addr_t` on both sides: by type, nonce, then the bytes of the socket
-/// address (family, port, ..).
+/// Returns the sort key of `entity_addr_t` that both sides use: type, nonce, then the bytes of the socket address
+/// (family, port, ..).
 fn order(addrs: &AddrVec) -> Option<(u32, u32, Vec<u8>)> {
     let addr = SessionKey::of(addrs)?.addr();
     let mut bytes = Vec::new();

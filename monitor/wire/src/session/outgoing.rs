@@ -1,4 +1,4 @@
-//! Our calls: we identify, and say it again differently as long as the peer tells us to.
+//! Outgoing connections: sending the ident, and resending it whenever the peer asks for a retry or reset.
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use crate::ident::{ClientIdent, FLAG_LOSSY, Reconnect, ServerIdent};
 use crate::session_frame::SessionFrame;
 
 impl Session {
-    /// Attaches a connection that we made and authenticated, and identifies. `cookie` is a random number.
-    /// False: no longer wanted, drop it.
+    /// Attaches an authenticated outgoing connection and sends the ident. `cookie` is a random number. Returns
+    /// `false` if the connection is no longer needed, in which case the caller closes the socket.
     pub fn attach_outgoing(&mut self, mut connection: Connection, cookie: u64) -> bool {
         if self.state != State::Dialing {
             return false;
@@ -63,7 +63,7 @@ impl Session {
         }
     }
 
-    /// CLIENT_IDENT or SESSION_RECONNECT, by whether the session has stood before.
+    /// Sends SESSION_RECONNECT if the session was established before, and CLIENT_IDENT otherwise.
     fn identify(
         &mut self,
         connection: &mut Connection,

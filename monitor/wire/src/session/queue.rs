@@ -40,10 +40,10 @@ impl Queue {
         !self.unsent.is_empty()
     }
 
-    /// Takes the next message to write. Its number stays the same when it is sent again.
+    /// Takes the next message to write. Its sequence number stays the same when it is resent.
     pub(super) fn next(&mut self, keep: bool) -> Option<(u64, RawMessage)> {
         let (seq, message) = self.unsent.pop_front()?;
-        // Clients are many and mostly idle: their queues keep no room.
+        // Clients are many and mostly idle, so their empty queues keep no allocation.
         if !keep && self.unsent.is_empty() {
             self.unsent = VecDeque::new();
         }
@@ -59,28 +59,28 @@ impl Queue {
         Some((seq, message))
     }
 
-    /// The peer has everything up to `seq`.
+    /// Drops the messages up to `seq`, which the peer has acknowledged.
     pub(super) fn acknowledge(&mut self, seq: u64) {
         while let Some((_, message)) = self.unacked.pop_front_if(|(s, _)| *s <= seq) {
             self.bytes -= charge(&message);
         }
     }
 
-    /// The connection is gone: what was not acknowledged has to be sent again, in its old place.
+    /// Requeues the unacknowledged messages in their original order, after the connection was lost.
     pub(super) fn requeue(&mut self) {
         while let Some((seq, message)) = self.unacked.pop_back() {
             self.unsent.push_front((Some(seq), message));
         }
     }
 
-    /// After [`Self::requeue`], the peer tells what of it had arrived.
+    /// Drops the messages up to `seq` after [`Self::requeue`], because the peer reports that they had arrived.
     pub(super) fn acknowledge_requeued(&mut self, seq: u64) {
         while let Some((_, message)) = self.unsent.pop_front_if(|(s, _)| s.is_some_and(|s| s <= seq)) {
             self.bytes -= charge(&message);
         }
     }
 
-    /// The peer has forgotten the session: what was sent in it is void, what was not goes into the next.
+    /// Discards the sent messages after the peer has lost the session. Unsent ones go into the next session.
     pub(super) fn forget_sent(&mut self) {
         self.requeue();
         self.acknowledge_requeued(u64::MAX);

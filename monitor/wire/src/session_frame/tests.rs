@@ -17,8 +17,8 @@ fn addr() -> EntityAddr {
     EntityAddr::msgr2(([127, 0, 0, 1], 3300).into())
 }
 
-/// Every frame of a session with its tag and the bytes of its first segment, as the protocol's document and
-/// stock monitors have them.
+/// Returns every session frame with its tag and the bytes of its first segment, as in the protocol document and in
+/// ceph-mon.
 fn vectors() -> Vec<(SessionFrame, u8, &'static str)> {
     let addrs = AddrVec([addr()].into());
     vec![
@@ -105,7 +105,7 @@ fn frames_of_a_session_byte_by_byte() {
 }
 
 #[test]
-fn a_cut_body_is_an_error_at_every_byte() {
+fn truncated_body_is_an_error_at_every_byte() {
     for (frame, tag, first) in vectors() {
         let whole = Bytes::from(unhex(first));
         for cut in 0..whole.len() {
@@ -118,7 +118,7 @@ fn a_cut_body_is_an_error_at_every_byte() {
 }
 
 #[test]
-fn a_longer_body_of_a_later_release_is_read_as_far_as_we_know_it() {
+fn trailing_bytes_of_a_later_release_are_ignored() {
     let body = Bytes::from_static(b"\x0a\0\0\0\0\0\0\0later");
     let frame = Frame { tag: Tag::Ack, segments: [body, Bytes::new(), Bytes::new(), Bytes::new()] };
     assert_eq!(SessionFrame::decode(frame), Ok(Ok(SessionFrame::Ack { seq: 10 })));

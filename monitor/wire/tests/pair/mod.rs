@@ -30,17 +30,17 @@ pub(crate) fn message(number: u64) -> RawMessage {
     }
 }
 
-/// What stands at one end of a link.
+/// The state of one end of a link.
 enum End {
-    /// Not yet the session's.
+    /// A connection that is not attached to the session yet.
     Handshake(Box<Connection>),
     Attached,
-    /// Closed here; what arrives is thrown away.
+    /// Closed at this end. Arriving bytes are discarded.
     Gone,
 }
 
 struct Link {
-    /// The caller.
+    /// The node that dialled.
     connector: usize,
     ends: [End; 2],
     /// Bytes on their way to each node.
@@ -53,7 +53,7 @@ pub(crate) struct Node {
     pub(crate) session: Session,
     /// The session's link.
     attached: Option<usize>,
-    /// The link of our own call while it is made.
+    /// The link of this node's outgoing attempt, while it is in progress.
     calling: Option<usize>,
     pub(crate) received: Vec<u64>,
     pub(crate) opened: Vec<bool>,
@@ -106,7 +106,7 @@ impl Pair {
         Self { nodes: [node(0, 1), node(1, 1)], links: Vec::new(), now: Duration::ZERO, mode, cookie: 100 }
     }
 
-    /// Kills a process and starts it anew: its session is forgotten, its sockets close.
+    /// Restarts a process: its session state is lost and its sockets close.
     pub(crate) fn restart(&mut self, number: usize) {
         for link in 0..self.links.len() {
             self.close_end(link, number);
@@ -137,13 +137,13 @@ impl Pair {
         self.links[link].inbound[node].len()
     }
 
-    /// The bytes on their way to a node.
+    /// Returns the bytes in flight to a node.
     #[allow(dead_code, reason = "for the adversary in fuzz/targets")]
     pub(crate) fn inbound(&mut self, link: usize, node: usize) -> &mut VecDeque<u8> {
         &mut self.links[link].inbound[node]
     }
 
-    /// Breaks a link: of the bytes on their way only some arrive.
+    /// Breaks a link. Only `arrive` of the bytes in flight are still delivered.
     pub(crate) fn cut(&mut self, link: usize, arrive: [usize; 2]) {
         let link = &mut self.links[link];
         for (inbound, arrive) in link.inbound.iter_mut().zip(arrive) {
@@ -160,12 +160,12 @@ impl Pair {
         link.closed[1 - node] = true;
     }
 
-    /// Makes calls, writes what sessions want to write, until nothing changes without delivery or time.
+    /// Dials and flushes the sessions' output, until nothing changes without delivery or time.
     pub(crate) fn settle(&mut self) {
         for node in 0..2 {
             if self.nodes[node].session.poll_dial(self.now) {
                 let limits = Arc::new(Limits::peer());
-                let make = |side, other| {
+                let new_end = |side, other| {
                     let remote = address(other);
                     End::Handshake(Box::new(Connection::new(
                         side,
@@ -175,7 +175,7 @@ impl Pair {
                         self.now,
                     )))
                 };
-                let mut ends = [make(Side::Connector, 1 - node), make(Side::Acceptor, node)];
+                let mut ends = [new_end(Side::Connector, 1 - node), new_end(Side::Acceptor, node)];
                 if node == 1 {
                     ends.reverse();
                 }
@@ -224,7 +224,7 @@ impl Pair {
         }
     }
 
-    /// Moves time to the next moment that anybody waits for.
+    /// Advances time to the next deadline of either node.
     pub(crate) fn wait(&mut self) {
         let next = self.nodes.iter().filter_map(|n| n.session.poll_timeout()).min();
         self.now = self.now.max(next.unwrap_or_default());
@@ -256,7 +256,7 @@ impl Pair {
                 self.wait();
             }
         }
-        panic!("no end: {:?} and {:?}", self.nodes[0].session, self.nodes[1].session);
+        panic!("sessions did not settle: {:?} and {:?}", self.nodes[0].session, self.nodes[1].session);
     }
 
     fn handshake_failed(&mut self, link: usize, node: usize) {
@@ -316,7 +316,7 @@ impl Pair {
     fn drive_handshake(&mut self, link: usize, node: usize, mut connection: Box<Connection>) {
         let connector = self.links[link].connector == node;
         if connector && self.nodes[node].calling != Some(link) {
-            return self.close_end(link, node); // given up because an incoming connection was attached
+            return self.close_end(link, node); // abandoned because an incoming connection was attached
         }
         loop {
             let step = step(&mut connection, self.mode);
@@ -386,7 +386,7 @@ pub(crate) fn keys(mode: Mode) -> (Secret, Secret) {
     (Secret::new(vec![0x11; 16]), Secret::new(secret))
 }
 
-/// One step of a handshake whose method is a fixed exchange of words.
+/// Runs one step of a handshake whose auth method is a fixed exchange of payloads.
 pub(crate) fn step(connection: &mut Connection, mode: Mode) -> Step {
     let (session_key, connection_secret) = keys(mode);
     let Ok(event) = connection.poll_event() else { return Step::Failed };
@@ -423,7 +423,7 @@ pub(crate) fn step(connection: &mut Connection, mode: Mode) -> Step {
 }
 
 impl Pair {
-    /// Lets all calls of a node fail for so long.
+    /// Makes all dials of a node fail for `duration`.
     pub(crate) fn cannot_call(&mut self, node: usize, duration: Duration) {
         let end = self.now + duration;
         while self.now < end {
