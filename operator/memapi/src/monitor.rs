@@ -77,7 +77,7 @@ fn answer(
         return Ok((200, status(quorum, &pod, &name)));
     }
     if state.quorum.view.is_none() || state.quorum.muted.contains_key(&name) {
-        return Ok(problem(504, "no answer in time; the monitor may have no quorum"));
+        return Ok(problem(504, "request timed out; the monitor may have no quorum"));
     }
     if parts == ["v1", "command"] {
         return Ok(command(&mut state.quorum, body));

@@ -207,7 +207,7 @@ fn invalid_commands_are_rejected_immediately() {
     assert_eq!(world.ask(session, &json!({"prefix": "bogus"})).code, -22);
     assert_eq!(world.ask(session, &json!({"prefix": "osd pool create", "pool": ""})).code, -22);
     let reply = world.ask(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
-    let text = "'nvme-gw show' is not supported: gateways for NVMe are not known here";
+    let text = "'nvme-gw show' is not supported: NVMe-oF gateways are not implemented";
     assert_eq!((reply.code, reply.message.as_str()), (-95, text));
     assert_eq!(world.ask(session, &json!({"prefix": "config-key get"})).code, -2, "as in ceph-mon");
     assert_eq!(world.ask(session, &json!({"prefix": "config-key set"})).code, -22);
