@@ -11,10 +11,10 @@
 //! ```
 
 mod bootstrap;
-mod cause;
+mod election_cause;
 mod disks;
 mod election;
-mod history;
+mod divergence;
 mod learner;
 mod leaving;
 mod members;
@@ -48,7 +48,7 @@ use rand_chacha::ChaCha12Rng;
 use self::old_leases::OldLeases;
 use crate::config::{Config, Identity};
 use crate::consensus::election::Elector;
-use crate::consensus::history::Histories;
+use crate::consensus::divergence::Histories;
 use crate::consensus::members::Members;
 use crate::consensus::paxos::{Paxos, PaxosEvent};
 use crate::consensus::peer_liveness::Liveness;
@@ -64,7 +64,7 @@ pub use self::timecheck::ClockReport;
 pub use crate::quorum::Outcome;
 pub use crate::role::Role;
 pub(crate) use leaving::{Leaving, MapHandover};
-pub(crate) use step_down::{Stepping, Then};
+pub(crate) use step_down::{Stepping, AfterStepDown};
 
 /// The consensus state of a monitor.
 #[derive(Debug, Clone)]
@@ -108,16 +108,16 @@ pub struct Consensus {
     /// State for sending the monmap to other monitors that are being removed.
     pub(crate) handover: MapHandover,
     /// Whether clients of this monitor are waiting for replies from the leader.
-    pub(crate) answers_owed: bool,
+    pub(crate) replies_pending: bool,
     /// When this monitor left the quorum; `None` while it is in one.
-    pub(crate) outside_since: Option<Duration>,
+    pub(crate) out_of_quorum_since: Option<Duration>,
     /// Whether `quorum exit` is keeping this monitor out of the quorum.
     pub(crate) exited: bool,
     pub(crate) next_ping: Duration,
     pub(crate) active_since: Option<Duration>,
     pub(crate) reads: u64,
     pub(crate) outcomes: Vec<Outcome>,
-    pub(crate) cause: cause::Cause,
+    pub(crate) election_cause: election_cause::ElectionCause,
 }
 
 impl Consensus {
@@ -131,7 +131,7 @@ impl Consensus {
         let (monmap, known) = membership::load_monmap(&identity, &marks, store)?;
         // A store left incomplete by a sync has no usable log.
         let paxos = if marks.in_sync {
-            Paxos::blank(config.clone(), store)?
+            Paxos::load_promises_only(config.clone(), store)?
         } else {
             Paxos::load(config.clone(), store)?
         };
@@ -162,14 +162,14 @@ impl Consensus {
             stepping: None,
             leaving: None,
             handover: MapHandover::default(),
-            answers_owed: false,
-            outside_since: None,
+            replies_pending: false,
+            out_of_quorum_since: None,
             exited: false,
             next_ping: Duration::ZERO,
             active_since: None,
             reads: 0,
             outcomes: Vec::new(),
-            cause: cause::Cause::default(),
+            election_cause: election_cause::ElectionCause::default(),
             config,
             identity,
             members,
@@ -187,10 +187,10 @@ impl Consensus {
     /// # Errors
     /// When the monitor must halt.
     pub fn start(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        self.outside_since = Some(cx.now.mono);
+        self.out_of_quorum_since = Some(cx.now.mono);
         let is_learner = self.learners.contains_key(&self.identity.name);
         if self.joined && self.map_from_cluster && self.members.me().is_none() && !is_learner {
-            self.begin_to_leave(cx, "the newest monmap in the local store");
+            self.start_leaving(cx, "the newest monmap in the local store");
         }
         self.publish_peers(cx);
         self.bootstrap(cx, "started")
@@ -247,10 +247,10 @@ impl Consensus {
     /// When the monitor must halt.
     pub fn execute(&mut self, cx: &mut Cx<'_>, command: ConsensusCommand) -> Result<(), Halt> {
         match command {
-            ConsensusCommand::StepDown => self.step_down(cx, Then::TakePart)?,
-            ConsensusCommand::QuorumExit => self.step_down(cx, Then::StayOut)?,
+            ConsensusCommand::StepDown => self.step_down(cx, AfterStepDown::TakePart)?,
+            ConsensusCommand::QuorumExit => self.step_down(cx, AfterStepDown::StayOut)?,
             ConsensusCommand::QuorumEnter => {
-                self.forget_exit();
+                self.cancel_quorum_exit();
                 // If this monitor never exited, a bootstrap would only break its current quorum.
                 if std::mem::take(&mut self.exited) {
                     self.bootstrap(cx, "quorum enter requested")?;
@@ -277,7 +277,7 @@ impl Consensus {
     /// # Errors
     /// [`Halt::Terminated`], now or from a later call.
     pub fn terminate(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        self.step_down(cx, Then::Terminate)?;
+        self.step_down(cx, AfterStepDown::Terminate)?;
         self.run_until_idle(cx)
     }
 
@@ -375,7 +375,7 @@ impl Consensus {
 
     /// Returns the reason for the last quorum change.
     pub(crate) fn election_cause(&self) -> &str {
-        self.cause.text()
+        self.election_cause.text()
     }
 
     /// Returns how many committed values each member lacked at its last heartbeat. Empty except on a leader without
@@ -428,7 +428,7 @@ impl Consensus {
         match event {
             PaxosEvent::Committed(version) => {
                 self.outcomes.push(Outcome::Committed { version });
-                self.committed_while_scrubbing(cx)?;
+                self.advance_scrub_after_commit(cx)?;
                 self.continue_step_down(cx)
             }
             PaxosEvent::ReadReady(id) => {
@@ -436,16 +436,16 @@ impl Consensus {
                 Ok(())
             }
             // More events of a term may follow the event that ended it.
-            PaxosEvent::Bootstrap(_) | PaxosEvent::LeaderSilent | PaxosEvent::CountedOut
+            PaxosEvent::Bootstrap(_) | PaxosEvent::LeaderSilent | PaxosEvent::DroppedFromQuorum
                 if self.view.is_none() =>
             {
                 Ok(())
             }
             PaxosEvent::Bootstrap(why) => self.bootstrap(cx, &why),
-            PaxosEvent::CountedOut => self.bootstrap(cx, "the leader dropped this monitor from the quorum"),
+            PaxosEvent::DroppedFromQuorum => self.bootstrap(cx, "the leader dropped this monitor from the quorum"),
             PaxosEvent::LeaderSilent => self.leader_lost(cx, "the leader is silent"),
             PaxosEvent::PeonSilent(rank) => self.peon_lost(cx, rank),
-            PaxosEvent::QuorumIs(quorum) => {
+            PaxosEvent::QuorumChanged(quorum) => {
                 self.paxos.set_quorum(quorum.clone());
                 self.change_view(quorum);
                 Ok(())

@@ -241,7 +241,7 @@ fn run_until_idle(
         if !busy {
             operations.publish(cx, consensus);
             if consensus.is_leaving() {
-                consensus.owe_answers(operations.owes_answers())?;
+                consensus.set_replies_pending(operations.owes_answers())?;
             }
             return Ok(());
         }

@@ -12,9 +12,9 @@ impl Consensus {
             // readable again.
             return Ok(());
         }
-        self.cause.note(why);
+        self.election_cause.record(why);
         cx.out.log(Level::Info, format!("probing for other monitors: {why}"));
-        self.leave(cx);
+        self.leave_quorum(cx);
         self.elector.withdraw();
         self.sync = None;
         self.role = Role::Probing;
@@ -22,7 +22,7 @@ impl Consensus {
         self.probe.reset();
         if self.is_alone() {
             if self.marks.forced {
-                self.drop_forced_sync(cx, "this monitor is the only member");
+                self.cancel_forced_sync(cx, "this monitor is the only member");
             } else if !self.exited {
                 self.with_elector(cx, |elector, cx, input| elector.win_alone(cx, input));
                 return self.run_until_idle(cx);
@@ -39,16 +39,16 @@ impl Consensus {
     }
 
     /// Leaves the current quorum, if any.
-    pub(crate) fn leave(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn leave_quorum(&mut self, cx: &mut Cx<'_>) {
         self.paxos.stop();
         self.timecheck.stop();
         self.scrub.stop();
         self.following = None;
         self.active_since = None;
         if self.view.take().is_some() {
-            self.outside_since = Some(cx.now.mono);
+            self.out_of_quorum_since = Some(cx.now.mono);
             cx.out.log(Level::Debug, "left the quorum");
-            self.review_extra_peers(cx);
+            self.refresh_extra_peers(cx);
             self.outcomes.push(Outcome::QuorumLost);
         }
     }

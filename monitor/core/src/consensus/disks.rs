@@ -14,19 +14,19 @@ use mon_types::message::DiskStatus;
 
 use super::sync_times::SyncTimes;
 use crate::bug::{self, Bug};
-use crate::consensus::{Consensus, Role, Then};
+use crate::consensus::{Consensus, Role, AfterStepDown};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 use crate::quorum::QuorumView;
 
 /// Fsyncs shorter than this need no timeout extension.
-const NOTABLE: Duration = Duration::from_millis(100);
+const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
 /// Maximum consecutive fsyncs within one timeout: epoch and promise, on the leader and then on a peon.
 const SYNCS_PER_TIMEOUT: u32 = 4;
 /// Number of ping intervals for which a peer's disk status stays valid.
-const PINGS_VALID: u32 = 3;
+const STATUS_TTL_PINGS: u32 = 3;
 /// A slow leader hands over only to a peer whose disk is faster by this factor.
-const FASTER_BY: u32 = 4;
+const HANDOVER_SPEEDUP_MIN: u32 = 4;
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
 /// A slow disk without writes is measured again after this time.
 const REMEASURE_AFTER: Duration = Duration::from_secs(10);
@@ -82,7 +82,7 @@ impl Consensus {
     /// Returns the timeout extension for an fsync latency. A disk slower than `sync_time_max` counts as hung and
     /// gets none.
     fn slack_for(&self, sync: Duration) -> Duration {
-        let counts = (NOTABLE..=self.config.sync_time_max).contains(&sync);
+        let counts = (SLOW_SYNC_MIN..=self.config.sync_time_max).contains(&sync);
         if counts && !bug::is_on(Bug::SlowDisksTimeOut) { sync * SYNCS_PER_TIMEOUT } else { Duration::ZERO }
     }
 
@@ -97,7 +97,7 @@ impl Consensus {
             self.send_disk_status(cx, &info.addrs);
         }
         let own = &self.disks.own;
-        if self.view.is_some() && own.expected(now) >= NOTABLE && own.idle(now) >= REMEASURE_AFTER {
+        if self.view.is_some() && own.expected(now) >= SLOW_SYNC_MIN && own.idle(now) >= REMEASURE_AFTER {
             self.elector.write_scores(cx, true);
         }
         self.yield_to_better_disk(cx)
@@ -115,22 +115,22 @@ impl Consensus {
         let is_member = |view: &QuorumView| {
             view.all_ours && self.members.rank_of(peer).is_some_and(|rank| view.members.contains(&rank))
         };
-        let is_moncluster = liveness.is_certainly_ours(peer) || self.view.as_ref().is_some_and(is_member);
-        if !self.config.stock_rule && is_moncluster && liveness.is_reached(peer, now) {
+        let is_moncluster = liveness.is_confirmed_moncluster(peer) || self.view.as_ref().is_some_and(is_member);
+        if !self.config.stock_rule && is_moncluster && liveness.is_reachable(peer, now) {
             cx.out.send(peer, self.own_disk(now), None);
         }
     }
 
     pub(super) fn handle_disk_status(&mut self, cx: &Cx<'_>, from: &AddrVec, status: DiskStatus) {
         if self.members.rank_of(from).is_some() {
-            let expires = cx.now.mono + self.config.ping_interval * PINGS_VALID;
+            let expires = cx.now.mono + self.config.ping_interval * STATUS_TTL_PINGS;
             self.disks.peers.insert(from.clone(), (status, expires));
         }
     }
 
     fn own_disk(&self, now: Duration) -> DiskStatus {
         let sync = self.disks.own.expected(now);
-        let is_measured = sync >= NOTABLE && !self.config.sync_time_max.is_zero();
+        let is_measured = sync >= SLOW_SYNC_MIN && !self.config.sync_time_max.is_zero();
         DiskStatus {
             sync_ms: if is_measured { u32::try_from(sync.as_millis()).unwrap_or(u32::MAX) } else { 0 },
             is_slow: is_measured && self.slow_sync(now).is_some(),
@@ -151,7 +151,7 @@ impl Consensus {
     fn yield_to_better_disk(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let (now, own) = (cx.now.mono, self.own_disk(cx.now.mono));
         let is_better = |disk: DiskStatus| {
-            let is_faster = own.is_slow && sync_time(disk) * FASTER_BY <= sync_time(own);
+            let is_faster = own.is_slow && sync_time(disk) * HANDOVER_SPEEDUP_MIN <= sync_time(own);
             !disk.is_full && sync_time(disk) <= self.config.sync_time_max && (own.is_full || is_faster)
         };
         if !self.successors(now).any(|rank| is_better(self.disk_of(rank, now))) {
@@ -167,7 +167,7 @@ impl Consensus {
             false => format!("takes {} ms to sync", own.sync_ms),
         };
         cx.out.log(Level::Warn, format!("stepping down: the disk of this monitor {why}"));
-        self.step_down(cx, Then::TakePart)
+        self.step_down(cx, AfterStepDown::TakePart)
     }
 }
 

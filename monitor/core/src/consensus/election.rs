@@ -44,10 +44,10 @@ use crate::consensus::peer_liveness::Liveness;
 use crate::cx::Cx;
 use crate::effect::WriteId;
 
-use classic::Claim;
+use classic::Priority;
 use connectivity::Scores;
 use peer_info::Received;
-pub(crate) use peer_info::{PeerInfo, Standing};
+pub(crate) use peer_info::{PeerInfo, CandidateStatus};
 
 /// Store prefix of the epoch and the scores.
 const PREFIX: &str = "monitor";
@@ -81,7 +81,7 @@ pub(crate) enum ElectionEvent {
     /// A quorum has formed.
     Elected(Elected),
     /// The peer requires features that this monitor lacks.
-    Refused,
+    FeaturesRejected,
     /// This member acked after this monitor withdrew, and is waiting for a victory that will not come.
     LateAck(AddrVec),
 }
@@ -98,13 +98,13 @@ pub(crate) struct Elected {
     pub(crate) release_min: u8,
     /// Metadata of each member. Set only on the leader.
     pub(crate) metadata: BTreeMap<Rank, BTreeMap<String, String>>,
-    pub(crate) all_ours: bool,
+    pub(crate) all_moncluster: bool,
     /// As in [`QuorumView`](crate::quorum::QuorumView).
     pub(crate) all_read_packed: bool,
     /// Whether a monitor may still serve reads under a lease of an earlier quorum. Set only on the leader.
     pub(crate) leases: bool,
     /// Last committed version of each moncluster member. Set only on the leader.
-    pub(crate) lasts: BTreeMap<Rank, Version>,
+    pub(crate) last_committed_by_rank: BTreeMap<Rank, Version>,
 }
 
 /// State that an election reads but does not own.
@@ -118,9 +118,9 @@ pub(crate) struct ElectionInput<'a> {
     /// The current quorum, if any, its leader, and whether the leader has sent a message recently.
     pub(crate) quorum: Option<&'a BTreeSet<Rank>>,
     pub(crate) leader: Option<Rank>,
-    pub(crate) leader_lives: bool,
+    pub(crate) leader_alive: bool,
     /// Whether every quorum member is a moncluster monitor.
-    pub(crate) all_ours: bool,
+    pub(crate) all_moncluster: bool,
     /// Whether this monitor knows of leases from earlier quorums.
     pub(crate) leases: bool,
 }
@@ -135,8 +135,8 @@ impl ElectionInput<'_> {
     }
 
     /// Whether a live ceph-mon is known to take part.
-    fn has_stock(&self, now: Duration) -> bool {
-        let is_there = |addrs| self.liveness.is_stock(addrs) && !self.liveness.is_dead(addrs, now);
+    fn has_ceph_mon(&self, now: Duration) -> bool {
+        let is_there = |addrs| self.liveness.is_ceph_mon(addrs) && !self.liveness.is_dead(addrs, now);
         self.members.others().any(|(_, info)| is_there(&info.addrs))
     }
 
@@ -188,7 +188,7 @@ struct Candidacy {
     behind: BTreeSet<Rank>,
     /// Members to which this candidate has resent its proposal in reply to theirs.
     reminded: BTreeSet<Rank>,
-    until: Duration,
+    deadline: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -203,8 +203,8 @@ struct IgnoredProposal {
 #[derive(Debug, Clone, Copy)]
 struct Deferred {
     to: Rank,
-    standing: Standing,
-    until: Duration,
+    status: CandidateStatus,
+    deadline: Duration,
 }
 
 /// The contents of an election ack.
@@ -214,7 +214,7 @@ struct Voter {
     mon_features: MonFeatures,
     release: u8,
     metadata: BTreeMap<String, String>,
-    ours: bool,
+    is_moncluster: bool,
     reads_packed: bool,
     /// Whether the voter knows of leases from earlier quorums. A ceph-mon does not report this.
     leases: bool,
@@ -315,7 +315,7 @@ impl Elector {
             voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
-            until: cx.now.mono,
+            deadline: cx.now.mono,
         });
         self.declare_victory(cx, input);
     }
@@ -324,10 +324,10 @@ impl Elector {
     pub(crate) fn tick(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let now = cx.now.mono;
         if self.candidacy.is_some() {
-            self.maybe_won(cx, input);
+            self.maybe_declare_victory(cx, input);
         }
         if let Some(candidacy) = &self.candidacy
-            && now >= candidacy.until + self.slack
+            && now >= candidacy.deadline + self.slack
         {
             let count = candidacy.voters.len();
             self.fail(format!("{count} of {} monitors acknowledged this candidate", input.members.size()));
@@ -335,7 +335,7 @@ impl Elector {
         if let Some(deferred) = self.deferred {
             let dead =
                 input.members.addrs_of(deferred.to).is_none_or(|addrs| input.liveness.is_dead(addrs, now));
-            if dead || now >= deferred.until + self.slack * 2 {
+            if dead || now >= deferred.deadline + self.slack * 2 {
                 self.fail(format!("timed out waiting for a victory from rank {}", deferred.to));
             }
         }
@@ -343,8 +343,8 @@ impl Elector {
 
     /// Returns when `tick` is next due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let candidacy = self.candidacy.as_ref().map(|c| c.until + self.slack);
-        candidacy.into_iter().chain(self.deferred.map(|d| d.until + self.slack * 2)).min()
+        let candidacy = self.candidacy.as_ref().map(|c| c.deadline + self.slack);
+        candidacy.into_iter().chain(self.deferred.map(|d| d.deadline + self.slack * 2)).min()
     }
 
     /// Persists the scores if they have changed enough.
@@ -380,7 +380,7 @@ impl Elector {
     /// Sets the randomized exponential backoff before the next election start.
     fn back_off(&mut self, now: Duration) {
         let (shortest, longest) = self.config.election_backoff;
-        if self.elected_at.take().is_some_and(|since| now >= since + STANDS) {
+        if self.elected_at.take().is_some_and(|since| now >= since + BACKOFF_RESET_AFTER) {
             self.starts = 0;
         }
         let doubled = shortest.saturating_mul(1 << self.starts.min(16)).min(longest);
@@ -398,31 +398,31 @@ impl Elector {
         m.scoring = self.scores.tracker().to_bytes();
         m.strategy = input.strategy() as u8;
         m.metadata = input.identity.metadata.clone();
-        self.put_peer_info(now, input, &mut m, !input.has_stock(now));
+        self.put_peer_info(now, input, &mut m, !input.has_ceph_mon(now));
         m
     }
 
     fn put_peer_info(&self, now: Duration, input: &ElectionInput<'_>, m: &mut MMonElection, all_ours: bool) {
         if !self.config.stock_rule {
-            let standing = self.standing(now);
+            let standing = self.candidate_status(now);
             let (first, last, leases) = (input.first, input.last, input.leases);
-            PeerInfo { first, last, all_ours, standing, leases, reads_packed: true }.put(&mut m.metadata);
+            PeerInfo { first, last, all_moncluster: all_ours, status: standing, leases, reads_packed: true }.put(&mut m.metadata);
         }
     }
 
     /// Returns the status that this monitor advertises as a candidate.
-    fn standing(&self, now: Duration) -> Standing {
-        Standing { led: self.led, abstains: now < self.abstain_until }
+    fn candidate_status(&self, now: Duration) -> CandidateStatus {
+        CandidateStatus { led: self.led, abstains: now < self.abstain_until }
     }
 
-    fn claim(input: &ElectionInput<'_>, rank: Rank, standing: Standing) -> Claim {
-        let Standing { led, abstains } = standing;
-        Claim { barred: !may_lead(input, rank), abstains, new: !led, rank }
+    fn priority(input: &ElectionInput<'_>, rank: Rank, standing: CandidateStatus) -> Priority {
+        let CandidateStatus { led, abstains } = standing;
+        Priority { barred: !may_lead(input, rank), abstains, not_previous_leader: !led, rank }
     }
 
     /// Records, for the election that is starting, whether this monitor leads a moncluster-only quorum.
     fn note_leadership(&mut self, input: &ElectionInput<'_>) {
-        self.led |= input.all_ours && input.leader.is_some() && input.leader == input.me();
+        self.led |= input.all_moncluster && input.leader.is_some() && input.leader == input.me();
     }
 
     fn own_vote(&self, input: &ElectionInput<'_>) -> Voter {
@@ -431,7 +431,7 @@ impl Elector {
             mon_features: input.identity.mon_features,
             release: input.identity.release as u8,
             metadata: input.identity.metadata.clone(),
-            ours: !self.config.stock_rule,
+            is_moncluster: !self.config.stock_rule,
             reads_packed: true,
             leases: input.leases,
             last: input.last,
@@ -440,7 +440,7 @@ impl Elector {
 }
 
 /// How long a quorum must last for the election backoff to reset.
-const STANDS: Duration = Duration::from_secs(5);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(5);
 
 fn may_lead(input: &ElectionInput<'_>, rank: Rank) -> bool {
     let map = input.members.monmap();

@@ -52,7 +52,7 @@ impl Consensus {
             return;
         }
         // ceph-mon never sends heartbeats.
-        self.liveness.note_ours(from, true);
+        self.liveness.set_is_moncluster(from, true);
         if self.view.as_ref().is_some_and(|view| view.epoch == m.epoch) {
             return;
         }
@@ -71,13 +71,13 @@ impl Consensus {
             all_read_packed: false,
         };
         let following = self.following.clone();
-        self.leave(cx);
+        self.leave_quorum(cx);
         self.following = following;
         self.role = Role::Learner;
         let term = self.term(&view, Rule::Majority, m.quorum.clone());
         self.paxos.follow(cx, term);
         self.view = Some(view.clone());
-        self.outside_since = None;
+        self.out_of_quorum_since = None;
         self.outcomes.push(Outcome::QuorumFormed(view));
     }
 }

@@ -30,7 +30,7 @@ use crate::effect::{Halt, Level, WriteId};
 /// State of a monitor that has been removed from the monmap and is about to exit.
 #[derive(Debug, Clone)]
 pub(crate) struct Leaving {
-    until: Duration,
+    deadline: Duration,
     /// Members of the new map that have received it.
     informed: BTreeSet<Rank>,
 }
@@ -41,24 +41,24 @@ pub(crate) struct Leaving {
 pub(crate) struct MapHandover {
     write: Option<WriteId>,
     /// Peers that probed after that write began. The write may not cover later changes.
-    asked_since: BTreeSet<AddrVec>,
+    waiting_peers: BTreeSet<AddrVec>,
 }
 
 /// Maximum time for which a removed member keeps sending the new monmap.
-const LINGER: Duration = Duration::from_secs(5);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the remaining member of two waits for the other to return.
-const SURVIVOR_PATIENCE: Duration = Duration::from_secs(2);
+const SURVIVOR_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Consensus {
     /// Starts to leave after removal from the monmap. If already leaving, restarts the count of informed members.
-    pub(super) fn begin_to_leave(&mut self, cx: &mut Cx<'_>, source: &str) {
+    pub(super) fn start_leaving(&mut self, cx: &mut Cx<'_>, source: &str) {
         if let Some(leaving) = &mut self.leaving {
             // A member that had the previous monmap may not have this one.
             leaving.informed.clear();
             return;
         }
         cx.out.log(Level::Error, format!("{source} no longer contains this monitor"));
-        self.leaving = Some(Leaving { until: cx.now.mono + LINGER, informed: BTreeSet::new() });
+        self.leaving = Some(Leaving { deadline: cx.now.mono + LINGER_TIMEOUT, informed: BTreeSet::new() });
     }
 
     /// Records that a peer has the new monmap. Halts once enough of the remaining members have it.
@@ -70,28 +70,28 @@ impl Consensus {
 
     /// Sends the monmap and the last committed version to a removed member, after an fsync. That member exits once
     /// enough of the remaining members have both, so the reply must only report state that survives a power loss.
-    pub(crate) fn show_on_disk(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
-        self.handover.asked_since.insert(to.clone());
+    pub(crate) fn send_durable_probe_reply(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
+        self.handover.waiting_peers.insert(to.clone());
         match self.handover.write {
             Some(_) => Ok(()),
-            None => self.show_to_all_who_asked(cx),
+            None => self.reply_to_waiting_peers(cx),
         }
     }
 
     pub(super) fn handover_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), StoreError> {
         if self.handover.write.is_some_and(|write| id >= write) {
             self.handover.write = None;
-            if !self.handover.asked_since.is_empty() {
-                self.show_to_all_who_asked(cx)?;
+            if !self.handover.waiting_peers.is_empty() {
+                self.reply_to_waiting_peers(cx)?;
             }
         }
         Ok(())
     }
 
-    fn show_to_all_who_asked(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
+    fn reply_to_waiting_peers(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         let answer = self.probe_reply(cx, self.paxos.last_committed())?;
         self.handover.write = make_durable(cx);
-        for to in std::mem::take(&mut self.handover.asked_since) {
+        for to in std::mem::take(&mut self.handover.waiting_peers) {
             cx.out.send(&to, answer.clone(), self.handover.write);
         }
         Ok(())
@@ -107,15 +107,15 @@ impl Consensus {
     ///
     /// # Errors
     /// [`Halt::Removed`], if only those replies were delaying the exit.
-    pub fn owe_answers(&mut self, owed: bool) -> Result<(), Halt> {
-        self.answers_owed = owed;
+    pub fn set_replies_pending(&mut self, owed: bool) -> Result<(), Halt> {
+        self.replies_pending = owed;
         self.leave_if_done()
     }
 
     fn leave_if_done(&self) -> Result<(), Halt> {
         let enough = if bug::is_on(Bug::LeavesTooEarly) { 1 } else { self.members.majority() };
         match &self.leaving {
-            Some(leaving) if leaving.informed.len() >= enough && !self.answers_owed => Err(Halt::Removed),
+            Some(leaving) if leaving.informed.len() >= enough && !self.replies_pending => Err(Halt::Removed),
             Some(_) | None => Ok(()),
         }
     }
@@ -131,7 +131,7 @@ impl Consensus {
     /// serves a store sync, because the requester may have no other provider.
     #[must_use]
     pub fn leaving_deadline(&self) -> Option<Duration> {
-        self.leaving.as_ref().map(|leaving| leaving.until.max(self.provider.serves_until()))
+        self.leaving.as_ref().map(|leaving| leaving.deadline.max(self.provider.serves_until()))
     }
 
     /// Commits the value that removes or replaces the other member of two, if that member does not return.
@@ -152,7 +152,7 @@ impl Consensus {
     /// lease.
     pub(super) fn survivor_deadline(&self) -> Option<Duration> {
         let out = self.role == Role::Probing && !self.exited && !self.marks.must_sync();
-        let (Some(since), Some(me), true) = (self.outside_since, self.members.me(), out) else { return None };
+        let (Some(since), Some(me), true) = (self.out_of_quorum_since, self.members.me(), out) else { return None };
         if self.members.size() != 2 && !bug::is_on(Bug::SurvivorOfMany) || !self.paxos.is_on_disk() {
             return None;
         }
@@ -164,6 +164,6 @@ impl Consensus {
             return None;
         }
         let leases = self.config.lease_ack_timeout + self.config.lease;
-        Some(since + if self.liveness.is_ours(&other.addrs) { SURVIVOR_PATIENCE } else { leases })
+        Some(since + if self.liveness.is_moncluster(&other.addrs) { SURVIVOR_TIMEOUT } else { leases })
     }
 }

@@ -36,7 +36,7 @@ impl Members {
     ///
     /// # Errors
     /// When the monmap cannot be decoded.
-    pub(crate) fn other_map(&self, bytes: &Bytes) -> Result<Option<MonMap>, DecodeError> {
+    pub(crate) fn decode_if_different(&self, bytes: &Bytes) -> Result<Option<MonMap>, DecodeError> {
         if *bytes == self.encoded { Ok(None) } else { MonMap::from_bytes(bytes).map(Some) }
     }
 

@@ -104,14 +104,14 @@ impl Consensus {
         map: &MonMap,
         learners: &BTreeMap<String, AddrVec>,
     ) -> Result<(), Halt> {
-        self.review_latest_monmap(cx)?;
+        self.drop_saved_monmap_if_committed(cx)?;
         let learners_changed = self.learners != *learners;
         if learners_changed {
             self.learners = learners.clone();
         }
         if map.epoch > self.members.monmap().epoch || (map.epoch > MapEpoch(0) && !self.map_from_cluster) {
             let before = self.members.clone();
-            self.install(cx, map.clone(), true)?;
+            self.install_monmap(cx, map.clone(), true)?;
             self.react_to_map(cx, &before)?;
         } else if learners_changed {
             self.publish_peers(cx);
@@ -120,7 +120,7 @@ impl Consensus {
     }
 
     /// Drops the monmap saved from a peer once the store has that epoch or a newer one.
-    fn review_latest_monmap(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    fn drop_saved_monmap_if_committed(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(bytes) = self.marks.latest_monmap.as_ref().filter(|_| !self.marks.must_sync()) else {
             return Ok(());
         };
@@ -135,28 +135,28 @@ impl Consensus {
     }
 
     /// Adopts a peer's monmap: a newer one, or the first one seen of the cluster being joined.
-    pub(crate) fn adopt(&mut self, cx: &mut Cx<'_>, map: MonMap) -> Result<(), Halt> {
+    pub(crate) fn adopt_monmap(&mut self, cx: &mut Cx<'_>, map: MonMap) -> Result<(), Halt> {
         cx.out.log(Level::Info, format!("adopting monmap epoch {} from a peer", map.epoch));
         let mut write = Transaction::new();
-        self.marks.note_monmap(&mut write, map.to_bytes());
+        self.marks.save_monmap(&mut write, map.to_bytes());
         cx.out.persist(write, true);
-        self.install(cx, map, false)
+        self.install_monmap(cx, map, false)
     }
 
-    pub(crate) fn install(&mut self, cx: &mut Cx<'_>, map: MonMap, from_store: bool) -> Result<(), Halt> {
+    pub(crate) fn install_monmap(&mut self, cx: &mut Cx<'_>, map: MonMap, from_store: bool) -> Result<(), Halt> {
         check_release_step(&self.identity, self.config.follows_release, &map)?;
         check_release(&self.identity, &map)?;
         check_name(&self.identity, self.joined, &map)?;
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));
         self.map_from_cluster = true;
-        self.tell_if_moved(cx, &before);
+        self.warn_if_moved(cx, &before);
         // Regardless of its start options, a former voter is a learner only if the cluster lists it as one.
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {
             self.leaving = None;
         } else if self.joined && (before.me().is_some() || self.leaving.is_some()) {
             // One peer's monmap is enough, because a majority committed it.
             let source = if from_store { "the committed monmap" } else { "a peer's newer monmap" };
-            self.begin_to_leave(cx, source);
+            self.start_leaving(cx, source);
         }
         let moved = before.monmap().ranks != self.members.monmap().ranks;
         self.elector.scores.set_ranks(self.members.me(), self.members.size(), moved);
@@ -171,7 +171,7 @@ impl Consensus {
 
     /// Warns if the monmap has moved this monitor: it still listens on the old address, while peers connect to the
     /// new one.
-    fn tell_if_moved(&self, cx: &mut Cx<'_>, before: &Members) {
+    fn warn_if_moved(&self, cx: &mut Cx<'_>, before: &Members) {
         let (name, here) = (&self.identity.name, &self.identity.addrs);
         let place =
             |members: &Members| members.monmap().mons.get(name).and_then(|info| info.addrs.msgr2_socket());
@@ -216,7 +216,7 @@ impl Consensus {
 
     /// Updates the peer sessions after joining or leaving a quorum, or after a peer outside the monmap has
     /// disconnected.
-    pub(crate) fn review_extra_peers(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn refresh_extra_peers(&mut self, cx: &mut Cx<'_>) {
         if !self.extra_peers.is_empty() {
             self.publish_peers(cx);
         }
@@ -228,7 +228,7 @@ impl Consensus {
     /// election message may be a ceph-mon by now.
     pub(crate) fn publish_under_new_rank(&mut self, cx: &mut Cx<'_>) {
         self.publish_peers(cx);
-        for peer in self.peers().into_iter().filter(|peer| !self.liveness.is_certainly_ours(peer)) {
+        for peer in self.peers().into_iter().filter(|peer| !self.liveness.is_confirmed_moncluster(peer)) {
             cx.out.push(Effect::RenewPeer { peer });
         }
     }

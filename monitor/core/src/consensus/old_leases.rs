@@ -57,10 +57,10 @@ impl Consensus {
 
     /// Handles a refused connection to a peer. If it proves that the process has exited, the peer's lease no longer
     /// matters.
-    pub(crate) fn review_lease_holder(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
+    pub(crate) fn check_lease_holder_exited(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         match self.paxos.lease_wait_since() {
-            Some(since) if self.liveness.has_ended_since(peer, since) => {
-                self.paxos.lease_holder_ended(cx, peer)
+            Some(since) if self.liveness.has_exited_since(peer, since) => {
+                self.paxos.lease_holder_exited(cx, peer)
             }
             Some(_) | None => Ok(()),
         }

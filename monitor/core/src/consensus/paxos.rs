@@ -22,7 +22,7 @@ mod heartbeats;
 mod lease;
 mod lease_wait;
 pub(crate) mod log;
-mod punctuality;
+mod adaptive_timeout;
 mod read_index;
 mod requirement;
 mod term;
@@ -67,9 +67,9 @@ pub(crate) enum PaxosEvent {
     /// A moncluster peon has been silent for too long.
     PeonSilent(Rank),
     /// The leader has dropped this monitor from the quorum.
-    CountedOut,
+    DroppedFromQuorum,
     /// The leader announced a new set of quorum members.
-    QuorumIs(BTreeSet<Rank>),
+    QuorumChanged(BTreeSet<Rank>),
 }
 
 /// The state of Paxos at one member.
@@ -95,11 +95,11 @@ pub(crate) struct Paxos {
     heartbeats: Heartbeats,
     followers: Followers,
     /// Peons that have requested commits without the value since they last may have missed a message.
-    takes_short: BTreeSet<Rank>,
+    short_commit_peons: BTreeSet<Rank>,
     /// Changes to add to the first value of the term.
     first_value_extra: Option<Transaction>,
     /// Whether this leader has finished recovering the values of earlier terms, and so may serve reads.
-    settled: bool,
+    recovered: bool,
     events: Vec<PaxosEvent>,
 }
 
@@ -149,7 +149,7 @@ impl Paxos {
     }
 
     /// Loads only the promises, for a store left incomplete by a sync. They are still binding.
-    pub(crate) fn blank(config: Config, store: &dyn KvRead) -> Result<Self, StoreError> {
+    pub(crate) fn load_promises_only(config: Config, store: &dyn KvRead) -> Result<Self, StoreError> {
         Ok(Self::new(config, Log::load_promises(store)?))
     }
 
@@ -173,9 +173,9 @@ impl Paxos {
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),
             followers: Followers::default(),
-            takes_short: BTreeSet::new(),
+            short_commit_peons: BTreeSet::new(),
             first_value_extra: None,
-            settled: false,
+            recovered: false,
             events: Vec::new(),
         }
     }
@@ -194,7 +194,7 @@ impl Paxos {
 
     /// Returns the monmap in the uncommitted value, if it contains one.
     pub(crate) fn accepted_map(&self) -> Option<mon_types::monmap::MonMap> {
-        begin::map_in(&Transaction::from_bytes(&self.log.uncommitted()?.value).ok()?)
+        begin::find_monmap(&Transaction::from_bytes(&self.log.uncommitted()?.value).ok()?)
     }
 
     /// Whether all promises and accepts are on disk.
@@ -219,12 +219,12 @@ impl Paxos {
     }
 
     /// Returns the first version at which a peer's committed value differs from the local one.
-    pub(crate) fn first_other(
+    pub(crate) fn first_divergence(
         &self,
         store: &dyn KvRead,
         theirs: &BTreeMap<Version, Bytes>,
     ) -> Result<Option<Version>, StoreError> {
-        self.log.first_other(store, theirs)
+        self.log.first_divergence(store, theirs)
     }
 
     /// Stores committed values received from a peer.
@@ -250,7 +250,7 @@ impl Paxos {
         match &self.phase {
             Phase::Idle => "shutdown",
             Phase::Recovering(_) | Phase::AwaitingLeases(_) => "recovering",
-            Phase::Proposing(_) if !self.settled => "updating-previous",
+            Phase::Proposing(_) if !self.recovered => "updating-previous",
             Phase::Proposing(_) => "updating",
             Phase::Applying => "refresh",
             Phase::Active | Phase::Following => "active",
@@ -313,13 +313,13 @@ impl Paxos {
     pub(crate) fn stop(&mut self) {
         self.term = None;
         self.phase = Phase::Idle;
-        self.settled = false;
+        self.recovered = false;
         self.first_value_extra = None;
         self.lease = Lease::default();
         self.lease_holders = LeaseHolders::default();
         self.reads.clear();
         self.followers.clear();
-        self.takes_short.clear();
+        self.short_commit_peons.clear();
     }
 
     /// Handles a Paxos message of the current epoch.
@@ -329,7 +329,7 @@ impl Paxos {
         let leading = term.is_leader();
         let from_leader = rank == Some(term.leader) && !leading;
         if from_leader {
-            self.heartbeats.leader_heard(cx.now.mono);
+            self.heartbeats.record_leader_message(cx.now.mono);
         }
         match (m.op, rank) {
             (PaxosOp::Collect, _) if from_leader => self.handle_collect(cx, from, &m),
@@ -372,8 +372,8 @@ impl Paxos {
             None => Ok(()),
             Some((Rule::Majority, true)) => self.tick_leading(cx),
             Some((Rule::Majority, false)) => self.tick_following(cx),
-            Some((Rule::Stock, true)) => self.tick_lease_leading(cx),
-            Some((Rule::Stock, false)) => self.tick_lease_following(cx),
+            Some((Rule::CephMon, true)) => self.tick_lease_leading(cx),
+            Some((Rule::CephMon, false)) => self.tick_lease_following(cx),
         }
     }
 
@@ -381,7 +381,7 @@ impl Paxos {
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         match self.term.as_ref()?.rule {
             Rule::Majority => self.heartbeat_deadline(),
-            Rule::Stock => self.lease_deadline(),
+            Rule::CephMon => self.lease_deadline(),
         }
         .into_iter()
         .chain(self.lease_wait_deadline())

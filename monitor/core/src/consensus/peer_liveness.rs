@@ -22,20 +22,20 @@ struct Peer {
     connected: bool,
     /// Whether the connection closed or was refused.
     down: bool,
-    heard: Option<Duration>,
+    last_seen: Option<Duration>,
     /// Whether the connection closed while the peer was active. A silent connection closes by timeout anyway.
-    broke_off: bool,
+    closed_while_active: bool,
     /// When the peer's host last refused a connection.
     refused_at: Option<Duration>,
     /// Whether the peer, as leader or peon, missed its heartbeat timeout.
     suspect: bool,
     /// Whether a message is already queued in the session, waiting for a connection.
-    knocked: bool,
+    has_queued: bool,
     /// Whether the peer's last election message contained moncluster peer info.
-    ours: Option<bool>,
+    is_moncluster: Option<bool>,
     /// Whether `is_moncluster` was learned on the current connection. Otherwise another program may run at that
     /// address now.
-    is_ours_current: bool,
+    is_kind_current: bool,
     /// The features of the session.
     features: Option<Features>,
 }
@@ -50,10 +50,10 @@ impl Liveness {
     }
 
     pub(crate) fn connected(&mut self, addrs: &AddrVec, now: Duration, features: Features) {
-        let (ours, features) = (self.peers.get(addrs).and_then(|peer| peer.ours), Some(features));
+        let (ours, features) = (self.peers.get(addrs).and_then(|peer| peer.is_moncluster), Some(features));
         self.peers.insert(
             addrs.clone(),
-            Peer { connected: true, heard: Some(now), ours, features, ..Peer::default() },
+            Peer { connected: true, last_seen: Some(now), is_moncluster: ours, features, ..Peer::default() },
         );
     }
 
@@ -61,47 +61,47 @@ impl Liveness {
     pub(crate) fn down(&mut self, addrs: &AddrVec, now: Duration, refused: bool) {
         let talking = self.silence_max * 3 / 4;
         let peer = self.peers.entry(addrs.clone()).or_default();
-        peer.broke_off |= peer.connected && peer.heard.is_some_and(|heard| now < heard + talking);
+        peer.closed_while_active |= peer.connected && peer.last_seen.is_some_and(|heard| now < heard + talking);
         if refused {
             peer.refused_at = Some(now);
         }
         peer.connected = false;
         peer.down = true;
-        peer.is_ours_current = false;
-        peer.knocked = false;
+        peer.is_kind_current = false;
+        peer.has_queued = false;
     }
 
-    pub(crate) fn heard(&mut self, addrs: &AddrVec, now: Duration) {
+    pub(crate) fn record_message(&mut self, addrs: &AddrVec, now: Duration) {
         let peer = self.peers.entry(addrs.clone()).or_default();
-        peer.heard = Some(now);
+        peer.last_seen = Some(now);
         peer.connected = true;
         peer.down = false;
-        peer.broke_off = false;
+        peer.closed_while_active = false;
         peer.suspect = false;
-        peer.knocked = false;
+        peer.has_queued = false;
     }
 
     pub(crate) fn suspect(&mut self, addrs: &AddrVec) {
         self.peers.entry(addrs.clone()).or_default().suspect = true;
     }
 
-    pub(crate) fn note_ours(&mut self, addrs: &AddrVec, ours: bool) {
+    pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, ours: bool) {
         let peer = self.peers.entry(addrs.clone()).or_default();
-        (peer.ours, peer.is_ours_current) = (Some(ours), true);
+        (peer.is_moncluster, peer.is_kind_current) = (Some(ours), true);
     }
 
     /// Whether the process that is connected now is known to be moncluster.
-    pub(crate) fn is_certainly_ours(&self, addrs: &AddrVec) -> bool {
-        self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(true) && peer.is_ours_current)
+    pub(crate) fn is_confirmed_moncluster(&self, addrs: &AddrVec) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.is_moncluster == Some(true) && peer.is_kind_current)
     }
 
-    pub(crate) fn is_ours(&self, addrs: &AddrVec) -> bool {
-        self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(true))
+    pub(crate) fn is_moncluster(&self, addrs: &AddrVec) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.is_moncluster == Some(true))
     }
 
     /// Whether the peer is known to be a ceph-mon. False until it has sent an election message.
-    pub(crate) fn is_stock(&self, addrs: &AddrVec) -> bool {
-        self.peers.get(addrs).is_some_and(|peer| peer.ours == Some(false))
+    pub(crate) fn is_ceph_mon(&self, addrs: &AddrVec) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.is_moncluster == Some(false))
     }
 
     pub(crate) fn is_connected(&self, addrs: &AddrVec) -> bool {
@@ -110,22 +110,22 @@ impl Liveness {
 
     /// Whether a message to the peer is likely to arrive soon. A long-silent connection may still recover and
     /// deliver everything queued in it, so it must not accumulate stale messages.
-    pub(crate) fn is_reached(&self, addrs: &AddrVec, now: Duration) -> bool {
+    pub(crate) fn is_reachable(&self, addrs: &AddrVec, now: Duration) -> bool {
         let timeout = self.silence_max * 15;
-        let heard = self.peers.get(addrs).and_then(|peer| peer.heard);
+        let heard = self.peers.get(addrs).and_then(|peer| peer.last_seen);
         self.is_connected(addrs) && heard.is_some_and(|heard| now < heard + timeout)
     }
 
     /// Whether the peer's process was down at some time after `since`: its active connection closed, and then its
     /// host refused a new one. Neither alone is proof, because middleboxes also close and refuse connections.
-    pub(crate) fn has_ended_since(&self, addrs: &AddrVec, since: Duration) -> bool {
-        self.peers.get(addrs).is_some_and(|peer| peer.broke_off && peer.refused_at >= Some(since))
+    pub(crate) fn has_exited_since(&self, addrs: &AddrVec, since: Duration) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.closed_while_active && peer.refused_at >= Some(since))
     }
 
     /// Whether the peer appears to be dead, paused or partitioned.
     pub(crate) fn is_dead(&self, addrs: &AddrVec, now: Duration) -> bool {
         self.peers.get(addrs).is_some_and(|peer| {
-            peer.down || peer.suspect || peer.heard.is_some_and(|heard| now >= heard + self.silence_max)
+            peer.down || peer.suspect || peer.last_seen.is_some_and(|heard| now >= heard + self.silence_max)
         })
     }
 
@@ -135,10 +135,10 @@ impl Liveness {
     }
 
     /// Whether a message to the peer may be queued. Only one is queued while the peer is unreachable.
-    pub(crate) fn may_knock(&mut self, addrs: &AddrVec, now: Duration) -> bool {
-        let reached = self.is_reached(addrs, now);
+    pub(crate) fn may_enqueue(&mut self, addrs: &AddrVec, now: Duration) -> bool {
+        let reached = self.is_reachable(addrs, now);
         let peer = self.peers.entry(addrs.clone()).or_default();
-        reached || !std::mem::replace(&mut peer.knocked, true)
+        reached || !std::mem::replace(&mut peer.has_queued, true)
     }
 }
 
@@ -151,30 +151,30 @@ mod tests {
         let (a, sec) = (AddrVec::msgr2("10.0.0.1:3300".parse().unwrap()), Duration::from_secs);
         let mut liveness = Liveness::new(sec(2));
         assert!(!liveness.is_dead(&a, sec(100)));
-        liveness.heard(&a, sec(100));
+        liveness.record_message(&a, sec(100));
         assert!(!liveness.is_dead(&a, sec(101)));
         assert!(liveness.is_dead(&a, sec(102)));
         liveness.connected(&a, sec(103), Features(1));
         liveness.suspect(&a);
         assert!(liveness.is_dead(&a, sec(103)));
-        liveness.heard(&a, sec(103));
+        liveness.record_message(&a, sec(103));
         assert!(!liveness.is_dead(&a, sec(103)));
         liveness.down(&a, sec(104), false);
         assert!(
-            liveness.is_dead(&a, sec(104)) && !liveness.has_ended_since(&a, sec(0)),
+            liveness.is_dead(&a, sec(104)) && !liveness.has_exited_since(&a, sec(0)),
             "that may have been the network"
         );
         liveness.down(&a, sec(104), true);
-        assert!(liveness.has_ended_since(&a, sec(104)) && !liveness.has_ended_since(&a, sec(105)));
+        assert!(liveness.has_exited_since(&a, sec(104)) && !liveness.has_exited_since(&a, sec(105)));
         liveness.connected(&a, sec(105), Features(1));
-        assert!(!liveness.has_ended_since(&a, sec(0)));
+        assert!(!liveness.has_exited_since(&a, sec(0)));
         liveness.down(&a, sec(107), false);
         liveness.down(&a, sec(107), true);
         assert!(
-            liveness.is_dead(&a, sec(107)) && !liveness.has_ended_since(&a, sec(0)),
+            liveness.is_dead(&a, sec(107)) && !liveness.has_exited_since(&a, sec(0)),
             "that was a timeout"
         );
-        assert!(liveness.may_knock(&a, sec(107)) && !liveness.may_knock(&a, sec(107)));
+        assert!(liveness.may_enqueue(&a, sec(107)) && !liveness.may_enqueue(&a, sec(107)));
     }
 
     /// After half an hour of partitions, each session delivered thousands of old pings and probes (simulator, seed
@@ -184,11 +184,11 @@ mod tests {
         let (a, sec) = (AddrVec::msgr2("10.0.0.1:3300".parse().unwrap()), Duration::from_secs);
         let mut liveness = Liveness::new(sec(2));
         liveness.connected(&a, sec(0), Features(1));
-        assert!(liveness.may_knock(&a, sec(29)) && liveness.may_knock(&a, sec(29)));
+        assert!(liveness.may_enqueue(&a, sec(29)) && liveness.may_enqueue(&a, sec(29)));
         for again in [0, 100] {
-            assert!(liveness.may_knock(&a, sec(again + 30)) && !liveness.may_knock(&a, sec(again + 90)));
-            liveness.heard(&a, sec(again + 100));
-            assert!(liveness.may_knock(&a, sec(again + 101)) && liveness.may_knock(&a, sec(again + 101)));
+            assert!(liveness.may_enqueue(&a, sec(again + 30)) && !liveness.may_enqueue(&a, sec(again + 90)));
+            liveness.record_message(&a, sec(again + 100));
+            assert!(liveness.may_enqueue(&a, sec(again + 101)) && liveness.may_enqueue(&a, sec(again + 101)));
         }
     }
 }

@@ -24,7 +24,7 @@ impl Consensus {
         let ping = MMonPing { op: MonPingOp::Ping, stamp: cx.now.wall, tracker };
         let mut lives = Vec::new();
         for (rank, info) in self.members.others() {
-            if self.liveness.is_reached(&info.addrs, now) && self.may_ping(&info.addrs) {
+            if self.liveness.is_reachable(&info.addrs, now) && self.may_ping(&info.addrs) {
                 cx.out.send(&info.addrs, ping.clone(), None);
             }
             lives.push((
@@ -33,7 +33,7 @@ impl Consensus {
             ));
         }
         for (rank, alive) in lives {
-            self.elector.scores.note(rank, alive, self.config.ping_interval);
+            self.elector.scores.record_ping(rank, alive, self.config.ping_interval);
         }
         self.elector.store_scores(cx);
         self.tick_disks(cx)
@@ -48,7 +48,7 @@ impl Consensus {
             let next = self.paxos.accepted_map().map(|map| Members::new(map, &self.identity).me());
             next.is_none_or(|rank| rank == self.members.me())
         };
-        self.leaving.is_none() && (self.liveness.is_ours(peer) || keeps_rank())
+        self.leaving.is_none() && (self.liveness.is_moncluster(peer) || keeps_rank())
     }
 
     pub(super) fn handle_ping(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonPing) {

@@ -23,9 +23,9 @@ pub(crate) struct Probe {
     /// Members outside any quorum that replied, with their committed ranges.
     found: BTreeMap<Rank, (Version, Version)>,
     /// Peers probed back since the last full round, so that two probing monitors do not loop.
-    asked: BTreeSet<AddrVec>,
+    probed_back: BTreeSet<AddrVec>,
     /// Members that replied and from which no sync is needed.
-    level: BTreeSet<Rank>,
+    in_sync_with: BTreeSet<Rank>,
     next: Duration,
     joined_at: Option<Duration>,
     /// The quorum's last committed version when one of its members first replied.
@@ -43,7 +43,7 @@ const JOIN_INTERVAL: Duration = Duration::from_secs(2);
 impl Probe {
     pub(crate) fn reset(&mut self) {
         self.found.clear();
-        self.level.clear();
+        self.in_sync_with.clear();
     }
 
     pub(crate) fn found_names(&self, members: &Members) -> BTreeSet<String> {
@@ -56,11 +56,11 @@ impl Consensus {
     /// Probes all known peers.
     pub(crate) fn send_probes(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         self.probe.next = cx.now.mono + self.config.probe_interval;
-        self.probe.asked.clear();
+        self.probe.probed_back.clear();
         let mut peers: Vec<AddrVec> = self.members.others().map(|(_, info)| info.addrs.clone()).collect();
         peers.extend(self.extra_peers.iter().cloned());
         for peer in peers {
-            if peer != self.identity.addrs && !peer.is_blank() && self.liveness.may_knock(&peer, cx.now.mono)
+            if peer != self.identity.addrs && !peer.is_blank() && self.liveness.may_enqueue(&peer, cx.now.mono)
             {
                 self.send_probe(cx, &peer)?;
             }
@@ -83,7 +83,7 @@ impl Consensus {
         m.paxos_first_version = self.paxos.first_committed();
         m.paxos_last_version = self.paxos.last_committed();
         if !self.config.stock_rule {
-            m.past = self.past(cx.store, until)?;
+            m.past = self.recent_checksums(cx.store, until)?;
         }
         Ok(m)
     }
@@ -97,7 +97,7 @@ impl Consensus {
         last: Version,
     ) -> Result<(), StoreError> {
         if has_joined && self.members.rank_of(to).is_none() {
-            return self.show_on_disk(cx, to);
+            return self.send_durable_probe_reply(cx, to);
         }
         cx.out.send(to, self.probe_reply(cx, last)?, None);
         Ok(())
@@ -140,36 +140,36 @@ impl Consensus {
 
     pub(crate) fn handle_probe(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonProbe) -> Result<(), Halt> {
         if m.fsid != self.identity.fsid {
-            self.note_foreign_monitor(cx, from, &format!("mon.{}", m.name), m.fsid);
+            self.log_foreign_monitor(cx, from, &format!("mon.{}", m.name), m.fsid);
             return Ok(());
         }
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
         match m.op {
             ProbeOp::Probe => {
                 if matches!(self.role, Role::Leader | Role::Peon | Role::Electing) {
-                    match self.judge_past(cx.store, &m.past)? {
-                        Some(finding) => self.note_finding(cx, from, finding),
-                        None => _ = self.compare(cx, from, first, last),
+                    match self.compare_checksums(cx.store, &m.past)? {
+                        Some(finding) => self.record_comparison(cx, from, finding),
+                        None => _ = self.start_comparison(cx, from, first, last),
                     }
                 }
-                self.handle_probe_question(cx, from, &m)
+                self.handle_probe_request(cx, from, &m)
             }
-            ProbeOp::Reply if self.histories.is_asking(from, cx.now.mono) => {
+            ProbeOp::Reply if self.histories.is_comparing(from, cx.now.mono) => {
                 self.histories.hold_reply(from, m);
                 Ok(())
             }
-            ProbeOp::Reply if self.must_compare(from, &m) => match self.judge_past(cx.store, &m.past)? {
+            ProbeOp::Reply if self.must_compare(from, &m) => match self.compare_checksums(cx.store, &m.past)? {
                 Some(finding) => {
-                    self.note_finding(cx, from, finding);
-                    self.take_compared_reply(cx, from, finding, &m)
+                    self.record_comparison(cx, from, finding);
+                    self.handle_compared_probe_reply(cx, from, finding, &m)
                 }
-                None if self.compare(cx, from, first, last) => {
+                None if self.start_comparison(cx, from, first, last) => {
                     self.histories.hold_reply(from, m);
                     Ok(())
                 }
-                None => self.take_probe_reply(cx, from, &m),
+                None => self.handle_probe_reply(cx, from, &m),
             },
-            ProbeOp::Reply => self.take_probe_reply(cx, from, &m),
+            ProbeOp::Reply => self.handle_probe_reply(cx, from, &m),
             ProbeOp::MissingFeatures => {
                 let features = mon_types::features::Features(m.required_features);
                 cx.out.log(
@@ -186,7 +186,7 @@ impl Consensus {
         }
     }
 
-    fn handle_probe_question(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
+    fn handle_probe_request(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
         let release_min = self.members.monmap().min_mon_release.0;
         if m.mon_release != 0 && m.mon_release < release_min {
             let mut refusal = self.probe_message(cx, ProbeOp::MissingFeatures, m.paxos_last_version)?;
@@ -213,7 +213,7 @@ impl Consensus {
             // The peer may have been down during the last round of probes.
             Role::Probing
                 if !self.probe.found.contains_key(&self.rank_or_none(from))
-                    && self.probe.asked.insert(from.clone()) =>
+                    && self.probe.probed_back.insert(from.clone()) =>
             {
                 self.send_probe(cx, from)?;
                 Ok(())
@@ -221,7 +221,7 @@ impl Consensus {
             Role::Electing => {
                 if let Some(rank) = self.members.rank_of(from) {
                     let last = m.paxos_last_version;
-                    self.with_elector(cx, |elector, cx, input| elector.note_log_of(cx, input, rank, last));
+                    self.with_elector(cx, |elector, cx, input| elector.record_last_committed(cx, input, rank, last));
                 }
                 Ok(())
             }
@@ -234,7 +234,7 @@ impl Consensus {
     }
 
     /// Handles a probe reply from a peer whose history matches, as far as it can be compared.
-    pub(crate) fn take_probe_reply(
+    pub(crate) fn handle_probe_reply(
         &mut self,
         cx: &mut Cx<'_>,
         from: &AddrVec,
@@ -243,13 +243,13 @@ impl Consensus {
         if self.role != Role::Probing && self.role != Role::Electing {
             return Ok(());
         }
-        let Ok(other) = self.members.other_map(&m.monmap) else { return Ok(()) };
+        let Ok(other) = self.members.decode_if_different(&m.monmap) else { return Ok(()) };
         let epoch = other.as_ref().unwrap_or_else(|| self.members.monmap()).epoch;
         if let Some(map) = other
             && map.fsid == self.identity.fsid
             && self.should_adopt(&map, m)
         {
-            self.adopt(cx, map)?;
+            self.adopt_monmap(cx, map)?;
             return self.bootstrap(cx, "a peer's monmap is newer");
         }
         if self.members.monmap().epoch == MapEpoch(0) && self.learn_name(from, &m.name) {
@@ -264,7 +264,7 @@ impl Consensus {
                 return self.bootstrap(cx, &format!("mon.{} is in a quorum without this monitor", m.name));
             }
             // The peer may have rejected the proposal or the ack because it carried an older monmap.
-            self.with_elector(cx, |elector, cx, input| elector.say_again(cx, input, from));
+            self.with_elector(cx, |elector, cx, input| elector.resend_to(cx, input, from));
             return Ok(());
         }
         if self.leaving.is_some() {
@@ -282,17 +282,17 @@ impl Consensus {
             self.probe.first_seen.get_or_insert(m.paxos_last_version);
         }
         if let Some(kind) = self.sync_needed(from, m) {
-            if self.has_what_we_give_up(cx.now.mono, from) {
+            if self.should_wait_for_other_provider(cx.now.mono, from) {
                 return Ok(());
             }
-            let asked = self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval);
+            let asked = self.forced_sync.rejected_recently(from, cx.now.mono, self.config.probe_interval);
             return if asked { Ok(()) } else { self.start_sync(cx, from, kind, m.paxos_first_version) };
         }
         if self.marks.must_sync() {
-            self.forced_sync.refused(from, cx.now.mono);
+            self.forced_sync.record_rejection(from, cx.now.mono);
             return Ok(());
         }
-        self.probe.level.extend(self.members.rank_of(from));
+        self.probe.in_sync_with.extend(self.members.rank_of(from));
         if m.quorum.is_empty() {
             if let Some(rank) = self.members.rank_of(from) {
                 self.probe.found.insert(rank, (m.paxos_first_version, m.paxos_last_version));
@@ -300,18 +300,18 @@ impl Consensus {
             }
             return Ok(());
         }
-        self.approach_quorum(cx, from, m);
+        self.join_quorum(cx, from, m);
         Ok(())
     }
 
     /// Whether to postpone a forced sync from a peer that may have the very history being discarded. Other peers
     /// get some time to reply, and more if one is known to have diverged.
-    fn has_what_we_give_up(&mut self, now: Duration, from: &AddrVec) -> bool {
+    fn should_wait_for_other_provider(&mut self, now: Duration, from: &AddrVec) -> bool {
         let is_whole = !self.marks.is_half_filled() && self.paxos.last_committed() > Version(0);
-        if !self.marks.forced || !is_whole || self.histories.has_parted(from) {
+        if !self.marks.forced || !is_whole || self.histories.has_diverged(from) {
             return false;
         }
-        let probes = if self.histories.is_known_to_part() { 20 } else { 2 };
+        let probes = if self.histories.any_diverged() { 20 } else { 2 };
         now < *self.probe.first_source.get_or_insert(now) + self.config.probe_interval * probes
     }
 
@@ -354,7 +354,7 @@ impl Consensus {
     fn must_compare(&self, from: &AddrVec, m: &MMonProbe) -> bool {
         let is_searching = matches!(self.role, Role::Probing | Role::Electing);
         let syncs = self.role == Role::Probing
-            && !self.histories.has_parted(from)
+            && !self.histories.has_diverged(from)
             && m.monmap == *self.members.encoded()
             && self.sync_needed(from, m) == Some(Kind::Recent);
         is_searching && !syncs && !self.exited && self.leaving.is_none()
@@ -365,7 +365,7 @@ impl Consensus {
         let own_last = self.paxos.last_committed();
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
         // A complete store must not be replaced by an older one.
-        let floor = self.marks.floor_of_source().max(self.paxos.last_committed());
+        let floor = self.marks.provider_version_min().max(self.paxos.last_committed());
         if self.marks.must_sync() && last < floor && !bug::is_on(Bug::FloorIgnored) {
             // The peer is behind this store, or behind what it held before an interrupted sync.
             return None;
@@ -376,12 +376,12 @@ impl Consensus {
             return None;
         }
         if self.marks.must_sync() {
-            return (last.0 > 0 && !self.forced_sync.is_being_dropped()).then_some(Kind::Full);
+            return (last.0 > 0 && !self.forced_sync.is_being_cancelled()).then_some(Kind::Full);
         }
         if first > own_last.next() && first.0 > 1 {
             return Some(Kind::Full);
         }
-        let drift = if self.knows_its_part() { self.config.paxos_max_join_drift } else { 0 };
+        let drift = if self.knows_own_role() { self.config.paxos_max_join_drift } else { 0 };
         // A follower catches up by itself.
         (own_last.0 + drift < last.0 && self.following.is_none()).then_some(Kind::Recent)
     }
@@ -389,7 +389,7 @@ impl Consensus {
     /// Whether the store is recent enough to determine this monitor's role. If not, no drift is allowed, because a
     /// joining monitor must know the cluster it joins. It only has to reach the version first seen: under constant
     /// writes every sync ends a few versions behind, so it would never join.
-    fn knows_its_part(&self) -> bool {
+    fn knows_own_role(&self) -> bool {
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {
             return true;
         }
@@ -398,12 +398,12 @@ impl Consensus {
     }
 
     /// Reacts to an existing quorum: calls an election, follows as a learner, or requests to join the monmap.
-    fn approach_quorum(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) {
+    fn join_quorum(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) {
         let leader = m.leader.and_then(|rank| self.members.addrs_of(rank)).cloned();
         if self.members.me().is_some() {
             // In a moncluster quorum, a member that cannot reach the leader would only disrupt it.
             let reaches = leader.as_ref().is_none_or(|leader| !self.liveness.is_dead(leader, cx.now.mono));
-            if reaches || !self.liveness.is_ours(from) {
+            if reaches || !self.liveness.is_moncluster(from) {
                 self.want_election(cx);
             }
             return;
@@ -438,6 +438,6 @@ impl Consensus {
     /// log range. A ceph-mon must have replied to a probe first.
     pub(crate) fn may_elect_with(&self, from: &AddrVec, m: &MMonElection) -> bool {
         let marked = PeerInfo::take(&mut m.metadata.clone()).is_some();
-        marked || self.members.rank_of(from).is_some_and(|rank| self.probe.level.contains(&rank))
+        marked || self.members.rank_of(from).is_some_and(|rank| self.probe.in_sync_with.contains(&rank))
     }
 }

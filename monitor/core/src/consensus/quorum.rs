@@ -24,7 +24,7 @@ impl Consensus {
         cx: &mut Cx<'_>,
         run: impl FnOnce(&mut Elector, &mut Cx<'_>, &mut ElectionInput<'_>) -> T,
     ) -> T {
-        let lives = self.leader_lives(cx);
+        let lives = self.is_leader_alive(cx);
         let view = self.view.as_ref().filter(|view| !view.learner);
         let mut input = ElectionInput {
             identity: &self.identity,
@@ -34,14 +34,14 @@ impl Consensus {
             last: self.paxos.last_committed(),
             quorum: view.map(|view| &view.members),
             leader: view.map(|view| view.leader),
-            leader_lives: lives,
-            all_ours: view.is_some_and(|view| view.all_ours),
+            leader_alive: lives,
+            all_moncluster: view.is_some_and(|view| view.all_ours),
             leases: self.old_leases.may_be_held(),
         };
         run(&mut self.elector, cx, &mut input)
     }
 
-    fn leader_lives(&self, cx: &Cx<'_>) -> bool {
+    fn is_leader_alive(&self, cx: &Cx<'_>) -> bool {
         let Some(view) = &self.view else { return false };
         !self.liveness.is_dead(&view.leader_addrs, cx.now.mono) && self.paxos.has_live_leader(cx.now.mono)
     }
@@ -66,8 +66,8 @@ impl Consensus {
                 Ok(())
             }
             ElectionEvent::Electing => {
-                self.cause.note("a monitor called an election");
-                self.leave(cx);
+                self.election_cause.record("a monitor called an election");
+                self.leave_quorum(cx);
                 self.role = Role::Electing;
                 Ok(())
             }
@@ -77,12 +77,12 @@ impl Consensus {
             }
             ElectionEvent::Failed(why) => self.bootstrap(cx, &format!("the election failed: {why}")),
             ElectionEvent::Elected(elected) => self.begin_term(cx, elected),
-            ElectionEvent::Refused => {
+            ElectionEvent::FeaturesRejected => {
                 Err(Halt::FeaturesMissing("a peer rejects this monitor for lacking features that the monmap requires".into()))
             }
             ElectionEvent::LateAck(voter) => {
                 self.late_acks.insert(voter);
-                self.show_quorum(cx)?;
+                self.notify_late_voters(cx)?;
                 Ok(())
             }
         }
@@ -94,11 +94,11 @@ impl Consensus {
             Level::Info,
             format!("epoch {}: rank {} leads {:?}", elected.epoch, elected.leader, ranks(&elected.quorum)),
         );
-        self.leave(cx);
+        self.leave_quorum(cx);
         self.role = if we_lead { Role::Leader } else { Role::Peon };
         self.election_wanted = false;
         self.note_joined(cx);
-        self.cause.quorum_formed();
+        self.election_cause.quorum_formed();
         let view = QuorumView {
             epoch: elected.epoch,
             leader: elected.leader,
@@ -110,13 +110,13 @@ impl Consensus {
             mon_features: elected.mon_features,
             release_min: elected.release_min,
             metadata: elected.metadata,
-            all_ours: elected.all_ours,
+            all_ours: elected.all_moncluster,
             all_read_packed: elected.all_read_packed,
         };
-        let rule = if elected.all_ours { Rule::Majority } else { Rule::Stock };
+        let rule = if elected.all_moncluster { Rule::Majority } else { Rule::CephMon };
         let mut term = self.term(&view, rule, elected.quorum);
-        term.lasts = elected.lasts;
-        if rule == Rule::Stock {
+        term.last_committed_by_rank = elected.last_committed_by_rank;
+        if rule == Rule::CephMon {
             self.expect_leases(cx);
         }
         if we_lead {
@@ -129,15 +129,15 @@ impl Consensus {
         self.timecheck.start(cx.now.mono, we_lead);
         self.scrub.start(cx.now.mono, we_lead.then_some(self.config.scrub_interval));
         self.view = Some(view.clone());
-        self.outside_since = None;
-        self.show_quorum(cx)?;
-        self.review_extra_peers(cx);
+        self.out_of_quorum_since = None;
+        self.notify_late_voters(cx)?;
+        self.refresh_extra_peers(cx);
         self.outcomes.push(Outcome::QuorumFormed(view));
         self.finish_step_down(cx)
     }
 
     /// Sends the new quorum to voters whose ack came too late and that still wait for a victory.
-    fn show_quorum(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    fn notify_late_voters(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(view) = &self.view else { return Ok(()) };
         let outside =
             |voter: &AddrVec| self.members.rank_of(voter).is_some_and(|rank| !view.members.contains(&rank));
@@ -158,7 +158,7 @@ impl Consensus {
             rule,
             addrs: map.by_rank().map(|(rank, info)| (rank, info.addrs.clone())).collect(),
             names: map.by_rank().map(|(rank, info)| (rank, info.name.clone())).collect(),
-            lasts: BTreeMap::new(),
+            last_committed_by_rank: BTreeMap::new(),
         }
     }
 
@@ -250,7 +250,7 @@ impl Consensus {
         if let Some(view) = &self.view {
             self.liveness.suspect(&view.leader_addrs);
         }
-        self.cause.note(&format!("leader lost: {why}"));
+        self.election_cause.record(&format!("leader lost: {why}"));
         cx.out.log(Level::Warn, format!("leader lost: {why}"));
         self.bootstrap_to_election(cx)
     }
@@ -279,11 +279,11 @@ impl Consensus {
             return self.bootstrap(cx, &format!("rank {rank} is gone, and too few are left"));
         }
         cx.out.log(Level::Warn, format!("rank {rank} is gone"));
-        self.cause.note(&format!("rank {rank} is gone"));
+        self.election_cause.record(&format!("rank {rank} is gone"));
         if !view.all_ours {
             return self.bootstrap_to_election(cx);
         }
-        self.cause.quorum_formed();
+        self.election_cause.quorum_formed();
         self.paxos.remove_peon(cx, rank);
         self.change_view(left);
         Ok(())

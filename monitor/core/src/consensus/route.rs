@@ -26,7 +26,7 @@ impl Consensus {
         envelope: Envelope,
     ) -> Result<Option<Envelope>, Halt> {
         let from = &self.canonical(from);
-        self.liveness.heard(from, cx.now.mono);
+        self.liveness.record_message(from, cx.now.mono);
         match envelope.message {
             Message::Probe(m) => self.handle_probe(cx, from, m)?,
             Message::Election(m) => {
@@ -87,7 +87,7 @@ impl Consensus {
         match self.role {
             Role::Probing => self.send_probe(cx, peer)?,
             Role::Electing => {
-                self.with_elector(cx, |elector, cx, input| elector.say_again(cx, input, peer));
+                self.with_elector(cx, |elector, cx, input| elector.resend_to(cx, input, peer));
             }
             Role::Leader | Role::Peon | Role::Learner => self.paxos.peer_connected(cx, peer),
             Role::Synchronizing => self.sync_peer_connected(cx, peer)?,
@@ -104,7 +104,7 @@ impl Consensus {
         self.liveness.down(peer, cx.now.mono, refused);
         self.lost_peer(cx, peer)?;
         if refused {
-            self.review_lease_holder(cx, peer)?;
+            self.check_lease_holder_exited(cx, peer)?;
         }
         if self.view.is_some() && self.extra_peers.contains(peer) {
             // The peer was probably removed or replaced. If it returns, it probes by itself.
@@ -140,24 +140,24 @@ impl Consensus {
 
     fn handle_election(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonElection) -> Result<(), Halt> {
         if m.fsid != self.identity.fsid {
-            self.note_foreign_monitor(cx, from, "a monitor", m.fsid);
+            self.log_foreign_monitor(cx, from, "a monitor", m.fsid);
             return Ok(());
         }
         if self.stays_out() {
             return Ok(());
         }
         if self.role == Role::Probing
-            && self.histories.is_known_to_part()
+            && self.histories.any_diverged()
             && let Some(peer_info) = PeerInfo::take(&mut m.metadata.clone())
         {
-            self.compare(cx, from, peer_info.first, peer_info.last);
+            self.start_comparison(cx, from, peer_info.first, peer_info.last);
         }
         if self.histories.hold_election(cx.now.mono, self.elector.epoch(), from, &m)
-            || self.histories.has_parted(from)
+            || self.histories.has_diverged(from)
         {
             return Ok(());
         }
-        self.take_election(cx, from, m)
+        self.dispatch_election(cx, from, m)
     }
 
     /// Whether this monitor must not take part in elections.
@@ -168,7 +168,7 @@ impl Consensus {
 
     /// Handles an election message from a peer whose history matches, as far as it can be compared. The local state
     /// may have changed during the comparison.
-    pub(crate) fn take_election(
+    pub(crate) fn dispatch_election(
         &mut self,
         cx: &mut Cx<'_>,
         from: &AddrVec,
@@ -190,7 +190,7 @@ impl Consensus {
 
     /// Logs a monitor of another cluster, most likely the result of a copied configuration. It gets no reply and is
     /// logged only once, although it may retry forever.
-    pub(crate) fn note_foreign_monitor(&mut self, cx: &mut Cx<'_>, from: &AddrVec, who: &str, fsid: Fsid) {
+    pub(crate) fn log_foreign_monitor(&mut self, cx: &mut Cx<'_>, from: &AddrVec, who: &str, fsid: Fsid) {
         if self.foreign_monitors.len() >= FOREIGN_MONITORS_MAX
             || !self.foreign_monitors.insert((from.clone(), fsid))
         {
@@ -205,7 +205,7 @@ impl Consensus {
 
     /// Compares the monmap in an election message with the local one. Returns true if the message must be dropped.
     fn compare_maps(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonElection) -> Result<bool, Halt> {
-        let map = match self.members.other_map(&m.monmap) {
+        let map = match self.members.decode_if_different(&m.monmap) {
             Ok(Some(map)) => map,
             Ok(None) => return Ok(false),
             Err(_) => return Ok(true),
@@ -228,10 +228,10 @@ impl Consensus {
             return Ok(true);
         }
         let was_past_probing = self.role != Role::Probing;
-        self.leave(cx);
+        self.leave_quorum(cx);
         self.elector.withdraw();
         self.role = Role::Probing;
-        self.adopt(cx, map)?;
+        self.adopt_monmap(cx, map)?;
         self.bootstrap(cx, "the monmap changed")?;
         // A member that was in the quorum a moment ago is not behind, and can take part at once.
         Ok(!was_past_probing)

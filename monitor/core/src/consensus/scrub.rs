@@ -8,7 +8,7 @@
 //! retries at a later version. ceph-mon does the same (`Monitor::scrub`), and waits five minutes for a missing
 //! reply.
 
-mod part;
+mod chunk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use mon_types::id::{Rank, Version};
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::message::{MMonScrub, ScrubOp, ScrubResult};
 
-use self::part::{Part, part};
+use self::chunk::{ScrubChunk, checksum_chunk};
 use crate::consensus::{Consensus, Outcome};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -32,7 +32,7 @@ pub(crate) struct Scrub {
     next: Option<Duration>,
     running: Option<Running>,
     /// On a peon: the leader's request, held until the store reaches its version.
-    asked: Option<MMonScrub>,
+    request: Option<MMonScrub>,
 }
 
 /// A scrub in progress on the leader.
@@ -52,14 +52,14 @@ struct Running {
 #[derive(Debug, Clone)]
 struct Step {
     version: Version,
-    own: Part,
-    told: BTreeMap<Rank, ScrubResult>,
+    own: ScrubChunk,
+    results: BTreeMap<Rank, ScrubResult>,
 }
 
 /// How long the leader waits for the checksums of a chunk.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Retry interval while a value is in flight. A commit also triggers a retry.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Attempts at one chunk before the scrub is aborted.
 const TRIES_MAX: u32 = 12;
 /// Maximum number of differences reported in detail.
@@ -95,7 +95,7 @@ impl Consensus {
         if self.view.as_ref().is_some_and(|view| view.we_lead) && self.scrub.running.is_none() {
             self.scrub.next = None;
             self.scrub.running = Some(Running { due: cx.now.mono, ..Running::default() });
-            self.begin_stretch(cx)?;
+            self.start_scrub_chunk(cx)?;
         }
         Ok(())
     }
@@ -111,14 +111,14 @@ impl Consensus {
         let Some(running) = &mut self.scrub.running else { return self.start_scrub(cx) };
         if running.step.is_some() {
             // Stop waiting for members that have left the quorum.
-            self.compare_stretch(cx);
+            self.compare_scrub_chunk(cx);
         }
         if let Some(running) = &mut self.scrub.running
             && let Some(step) = running.step.take()
             && running.tries >= TRIES_MAX
         {
             let silent =
-                self.view.iter().flat_map(|view| &view.members).filter(|rank| !step.has_told(**rank));
+                self.view.iter().flat_map(|view| &view.members).filter(|rank| !step.has_replied(**rank));
             let silent: Vec<String> = silent.map(Rank::to_string).collect();
             cx.out.log(
                 Level::Warn,
@@ -131,21 +131,21 @@ impl Consensus {
             self.scrub.running = None;
             self.scrub.wait(cx.now.mono);
         }
-        self.begin_stretch(cx)
+        self.start_scrub_chunk(cx)
     }
 
     /// Advances the scrub after a commit: the leader has no value in flight, and a peon may have reached the
     /// requested version.
-    pub(super) fn committed_while_scrubbing(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    pub(super) fn advance_scrub_after_commit(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.answer_scrub(cx)?;
-        self.begin_stretch(cx)
+        self.start_scrub_chunk(cx)
     }
 
     pub(super) fn handle_scrub(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonScrub) -> Result<(), Halt> {
         let (Some(view), Some(rank)) = (&self.view, self.members.rank_of(from)) else { return Ok(()) };
         match m.op {
             ScrubOp::Scrub if rank == view.leader && !view.we_lead => {
-                self.scrub.asked = Some(m);
+                self.scrub.request = Some(m);
                 self.answer_scrub(cx)?;
             }
             ScrubOp::Result if view.we_lead && view.members.contains(&rank) => {
@@ -156,8 +156,8 @@ impl Consensus {
                     && (m.result.prefix_keys.is_empty() || m.key > running.from)
                     && m.version == step.version
                 {
-                    step.told.insert(rank, m.result);
-                    self.compare_stretch(cx);
+                    step.results.insert(rank, m.result);
+                    self.compare_scrub_chunk(cx);
                 }
             }
             ScrubOp::Scrub | ScrubOp::Result => {}
@@ -168,14 +168,14 @@ impl Consensus {
     /// Replies with the requested checksums on a peon, once its store is at that version.
     fn answer_scrub(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(view) = self.view.as_ref().filter(|view| !view.we_lead) else { return Ok(()) };
-        let Some(asked) = self.scrub.asked.take() else { return Ok(()) };
-        if shown(cx.store)? < asked.version {
-            self.scrub.asked = Some(asked);
+        let Some(asked) = self.scrub.request.take() else { return Ok(()) };
+        if store_version(cx.store)? < asked.version {
+            self.scrub.request = Some(asked);
             return Ok(());
         }
         let keys_max = usize::try_from(asked.num_keys).ok().filter(|keys| *keys > 0).unwrap_or(usize::MAX);
         let from = if starts_over(&asked.key) { &Default::default() } else { &asked.key };
-        if let Some(part) = part_at(cx.store, asked.version, !view.all_ours, from, keys_max)? {
+        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_ours, from, keys_max)? {
             let num_keys = i32::try_from(part.keys).unwrap_or(i32::MAX);
             let result =
                 MMonScrub { op: ScrubOp::Result, result: part.result, num_keys, key: part.last, ..asked };
@@ -185,19 +185,19 @@ impl Consensus {
     }
 
     /// Requests the next chunk on the leader, unless one is pending or a value is in flight.
-    fn begin_stretch(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    fn start_scrub_chunk(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let free = self.can_propose();
         let (Some(view), Some(running)) = (&self.view, &mut self.scrub.running) else { return Ok(()) };
         if running.step.is_some() {
             return Ok(());
         }
-        running.due = cx.now.mono + PAUSE;
+        running.due = cx.now.mono + RETRY_INTERVAL;
         let (version, mut keys_max) = (self.paxos.last_committed(), self.config.scrub_keys_max.max(1));
         if !free {
             return Ok(());
         }
         let own = loop {
-            match part_at(cx.store, version, !view.all_ours, &running.from, keys_max as usize)? {
+            match checksum_chunk_at(cx.store, version, !view.all_ours, &running.from, keys_max as usize)? {
                 Some(own) if starts_over(&own.last) && !own.is_end => keys_max += 1,
                 Some(own) => break own,
                 None => return Ok(()),
@@ -216,18 +216,18 @@ impl Consensus {
             }
         }
         let told = [(view.leader, own.result.clone())].into();
-        running.step = Some(Step { version, own, told });
+        running.step = Some(Step { version, own, results: told });
         running.tries += 1;
-        running.due = cx.now.mono + PATIENCE;
-        self.compare_stretch(cx);
+        running.due = cx.now.mono + REPLY_TIMEOUT;
+        self.compare_scrub_chunk(cx);
         Ok(())
     }
 
     /// Compares a chunk once every member has replied.
-    fn compare_stretch(&mut self, cx: &Cx<'_>) {
+    fn compare_scrub_chunk(&mut self, cx: &Cx<'_>) {
         let (Some(view), Some(running)) = (&self.view, &mut self.scrub.running) else { return };
-        let has_all = |step: &mut Step| view.members.iter().all(|rank| step.has_told(*rank));
-        let Some(Step { own, told, .. }) = running.step.take_if(has_all) else { return };
+        let has_all = |step: &mut Step| view.members.iter().all(|rank| step.has_replied(*rank));
+        let Some(Step { own, results: told, .. }) = running.step.take_if(has_all) else { return };
         let report = &mut running.report;
         for (prefix, keys) in &own.result.prefix_keys {
             *report.keys.entry(prefix.clone()).or_default() += keys;
@@ -252,8 +252,8 @@ impl Consensus {
 }
 
 impl Step {
-    fn has_told(&self, rank: Rank) -> bool {
-        self.told.contains_key(&rank)
+    fn has_replied(&self, rank: Rank) -> bool {
+        self.results.contains_key(&rank)
     }
 }
 
@@ -265,23 +265,23 @@ fn starts_over((_, key): &(String, String)) -> bool {
 }
 
 /// Returns the last committed version in the store view.
-fn shown(store: &dyn KvRead) -> Result<Version, StoreError> {
+fn store_version(store: &dyn KvRead) -> Result<Version, StoreError> {
     store.read_version("paxos", "last_committed")
 }
 
 /// Checksums a chunk at `version`. Returns `None` if the store view is at another version or advances meanwhile.
-fn part_at(
+fn checksum_chunk_at(
     store: &dyn KvRead,
     version: Version,
     with_ceph_mon: bool,
     from: &(String, String),
     keys_max: usize,
-) -> Result<Option<Part>, StoreError> {
-    if shown(store)? != version {
+) -> Result<Option<ScrubChunk>, StoreError> {
+    if store_version(store)? != version {
         return Ok(None);
     }
-    let part = part(store, with_ceph_mon, from, keys_max)?;
-    Ok((shown(store)? == version).then_some(part))
+    let part = checksum_chunk(store, with_ceph_mon, from, keys_max)?;
+    Ok((store_version(store)? == version).then_some(part))
 }
 
 /// Returns the prefixes of `one` that differ in `other`.

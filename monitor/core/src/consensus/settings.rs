@@ -18,7 +18,7 @@ impl Consensus {
         };
         let now = cx.now.mono;
         self.liveness.set_silence_max(config.ping_silence_max);
-        self.timecheck.hasten(now + config.timecheck_interval);
+        self.timecheck.schedule_by(now + config.timecheck_interval);
         if config.scrub_interval != before.scrub_interval
             && self.view.as_ref().is_some_and(|view| view.we_lead)
         {

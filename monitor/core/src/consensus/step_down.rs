@@ -13,16 +13,16 @@ use crate::effect::{Halt, Level};
 /// A handover in progress.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Stepping {
-    then: Then,
+    then: AfterStepDown,
     /// When to give up waiting.
-    until: Duration,
+    deadline: Duration,
     /// Whether the successor has been named.
     named: bool,
 }
 
 /// The action after a handover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Then {
+pub(crate) enum AfterStepDown {
     /// Continue as a peon.
     TakePart,
     /// Leave the quorum.
@@ -32,35 +32,35 @@ pub(crate) enum Then {
 }
 
 /// Maximum duration of a handover.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const HANDOVER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Consensus {
-    pub(super) fn step_down(&mut self, cx: &mut Cx<'_>, then: Then) -> Result<(), Halt> {
+    pub(super) fn step_down(&mut self, cx: &mut Cx<'_>, then: AfterStepDown) -> Result<(), Halt> {
         let able = self.role == Role::Leader
             && self.view.as_ref().is_some_and(|view| view.all_ours && view.members.len() > 1)
             // A quorum must still be possible without this monitor, or the handover gains nothing.
-            && (then == Then::TakePart
+            && (then == AfterStepDown::TakePart
                 || self.view.as_ref().is_some_and(|view| view.members.len() > self.members.majority()));
         if able {
             // A terminating process must not exceed its grace period.
-            let slack = if then == Then::Terminate { Duration::ZERO } else { self.elector.slack };
-            self.stepping = Some(Stepping { then, until: cx.now.mono + PATIENCE + slack, named: false });
+            let slack = if then == AfterStepDown::Terminate { Duration::ZERO } else { self.elector.slack };
+            self.stepping = Some(Stepping { then, deadline: cx.now.mono + HANDOVER_TIMEOUT + slack, named: false });
             return self.continue_step_down(cx);
         }
-        if then == Then::TakePart {
+        if then == AfterStepDown::TakePart {
             cx.out.log(Level::Warn, "cannot step down: not the leader of a moncluster-only quorum");
         }
         self.after_step_down(cx, then)
     }
 
-    fn after_step_down(&mut self, cx: &mut Cx<'_>, then: Then) -> Result<(), Halt> {
+    fn after_step_down(&mut self, cx: &mut Cx<'_>, then: AfterStepDown) -> Result<(), Halt> {
         match then {
-            Then::TakePart => Ok(()),
-            Then::StayOut => {
+            AfterStepDown::TakePart => Ok(()),
+            AfterStepDown::StayOut => {
                 self.exited = true;
                 self.bootstrap(cx, "quorum exit requested")
             }
-            Then::Terminate => {
+            AfterStepDown::Terminate => {
                 self.elector.store_scores(cx);
                 Err(Halt::Terminated)
             }
@@ -68,8 +68,8 @@ impl Consensus {
     }
 
     /// Cancels a pending `quorum exit` whose handover has not finished.
-    pub(super) fn forget_exit(&mut self) {
-        self.stepping.take_if(|stepping| stepping.then == Then::StayOut);
+    pub(super) fn cancel_quorum_exit(&mut self) {
+        self.stepping.take_if(|stepping| stepping.then == AfterStepDown::StayOut);
     }
 
     /// Names the successor once nothing is in flight.
@@ -119,14 +119,14 @@ impl Consensus {
 
     pub(super) fn tick_step_down(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         match self.stepping {
-            Some(stepping) if cx.now.mono >= stepping.until => self.finish_step_down(cx),
+            Some(stepping) if cx.now.mono >= stepping.deadline => self.finish_step_down(cx),
             Some(_) => self.continue_step_down(cx),
             None => Ok(()),
         }
     }
 
     pub(super) fn step_down_deadline(&self) -> Option<Duration> {
-        self.stepping.map(|stepping| stepping.until)
+        self.stepping.map(|stepping| stepping.deadline)
     }
 
     /// Handles the leader's announcement that it steps down.
@@ -141,7 +141,7 @@ impl Consensus {
             cx.out.log(Level::Info, "the leader hands over to this monitor");
             self.with_elector(cx, |elector, cx, input| elector.start(cx, input));
         } else {
-            self.with_elector(cx, |elector, cx, input| elector.expect(cx, input, m.successor));
+            self.with_elector(cx, |elector, cx, input| elector.expect_successor(cx, input, m.successor));
         }
     }
 }

@@ -14,7 +14,7 @@ use mon_types::kv::Transaction;
 use mon_types::message::{MMonSync, SyncOp};
 
 use crate::bug::{self, Bug};
-use crate::consensus::history::overlap;
+use crate::consensus::divergence::overlap_start;
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level, WriteId};
@@ -23,10 +23,10 @@ pub(crate) use forced::ForcedSync;
 pub(crate) use marks::SyncMarks;
 pub(crate) use prefixes::PREFIXES;
 pub(crate) use provider::Provider;
-pub(crate) use requester::{Kind, Requester, values};
+pub(crate) use requester::{Kind, Requester, chunk_values};
 
-use marks::{Kept, PREFIX};
-use provider::Wish;
+use marks::{Preserved, PREFIX};
+use provider::SyncRequest;
 use requester::Stage;
 
 impl Consensus {
@@ -42,7 +42,7 @@ impl Consensus {
             Level::Info,
             format!("{kind:?} sync from {provider}, local last_committed is {}", self.paxos.last_committed()),
         );
-        self.leave(cx);
+        self.leave_quorum(cx);
         self.elector.withdraw();
         self.role = Role::Synchronizing;
         // From here on the store may be incomplete at any moment, so it must not be served to others.
@@ -57,16 +57,16 @@ impl Consensus {
         let mut ask = MMonSync::new(op, 0);
         ask.last_committed = match kind {
             Kind::Full => self.paxos.last_committed(),
-            Kind::Recent => overlap(self.paxos.last_committed(), first),
+            Kind::Recent => overlap_start(self.paxos.last_committed(), first),
         };
         self.sync = Some(Requester {
             provider: provider.clone(),
             kind,
-            stage: Stage::Asking,
+            stage: Stage::Requesting,
             start: self.paxos.last_committed(),
             reached: self.paxos.last_committed(),
             wiped: bug::is_on(Bug::WipeBeforeConsent),
-            gives_up: false,
+            discards_history: false,
             deadline: cx.now.mono + self.config.sync_timeout,
         });
         cx.out.send(provider, ask, None);
@@ -77,17 +77,17 @@ impl Consensus {
     /// a provider that may be about to discard its own to sync from this monitor.
     fn wipe(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let mut write = requester::wipe();
-        let gives_up = self.sync.as_ref().is_some_and(|sync| sync.gives_up);
+        let gives_up = self.sync.as_ref().is_some_and(|sync| sync.discards_history);
         if self.histories.take_overtaken() || gives_up {
             cx.out.push(Effect::KeepCopy);
         }
         let kept = if gives_up {
-            self.marks.give_up(&mut write);
-            Kept::default()
+            self.marks.discard_history(&mut write);
+            Preserved::default()
         } else {
             let last = self.paxos.last_committed();
             let value = self.paxos.values(cx.store, last, usize::MAX)?.remove(&last);
-            Kept { last, value, accepted: self.paxos.uncommitted() }
+            Preserved { last, value, accepted: self.paxos.uncommitted() }
         };
         write.append(self.paxos.wipe());
         self.marks.begin(&mut write, self.members.encoded().clone(), kept);
@@ -101,7 +101,7 @@ impl Consensus {
             SyncOp::CookieRecent => self.open_provider(cx, from, Kind::Recent, &m),
             SyncOp::GetChunk => self.provide_chunk(cx, from, m.cookie),
             SyncOp::Cookie | SyncOp::Chunk | SyncOp::LastChunk | SyncOp::NoCookie => {
-                if self.take_compared(cx, from, &m)? { Ok(()) } else { self.take_chunk(cx, from, &m) }
+                if self.handle_comparison_message(cx, from, &m)? { Ok(()) } else { self.handle_provider_reply(cx, from, &m) }
             }
         }
     }
@@ -116,7 +116,7 @@ impl Consensus {
     fn open_provider(&mut self, cx: &mut Cx<'_>, to: &AddrVec, kind: Kind, m: &MMonSync) -> Result<(), Halt> {
         let whole = self.may_provide();
         let epoch = self.elector.epoch();
-        let request = Wish { peer: to, kind, have: m.last_committed };
+        let request = SyncRequest { peer: to, kind, have: m.last_committed };
         let opened =
             whole.then(|| self.provider.open(&self.config, cx.now.mono, epoch, &request, &self.paxos)).flatten();
         let Some((cookie, start)) = opened else {
@@ -151,25 +151,25 @@ impl Consensus {
     }
 
     /// Handles a reply from the provider.
-    fn take_chunk(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) -> Result<(), Halt> {
+    fn handle_provider_reply(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) -> Result<(), Halt> {
         let Some(sync) = self.sync.as_mut().filter(|sync| sync.provider == *from) else { return Ok(()) };
         sync.deadline = cx.now.mono + self.config.sync_timeout;
         match (m.op, sync.stage) {
             (SyncOp::NoCookie, _) => {
-                self.forced_sync.refused(from, cx.now.mono);
+                self.forced_sync.record_rejection(from, cx.now.mono);
                 return self.bootstrap(cx, "the provider aborted the sync");
             }
-            (SyncOp::Cookie, Stage::Asking) => {
+            (SyncOp::Cookie, Stage::Requesting) => {
                 sync.stage = Stage::Copying { cookie: m.cookie, stored: None };
                 sync.start = m.last_committed;
-                self.forced_sync.consented(from);
+                self.forced_sync.record_acceptance(from);
                 cx.out.send(from, MMonSync::new(SyncOp::GetChunk, m.cookie), None);
             }
             (SyncOp::Chunk | SyncOp::LastChunk, Stage::Copying { cookie, .. }) if cookie == m.cookie => {
                 sync.reached = m.last_committed;
                 return match sync.kind {
-                    Kind::Full => self.take_copies(cx, m),
-                    Kind::Recent => self.take_values(cx, from, m),
+                    Kind::Full => self.handle_full_chunk(cx, m),
+                    Kind::Recent => self.handle_recent_chunk(cx, from, m),
                 };
             }
             _ => {}
@@ -177,8 +177,8 @@ impl Consensus {
         Ok(())
     }
 
-    fn take_copies(&mut self, cx: &mut Cx<'_>, m: &MMonSync) -> Result<(), Halt> {
-        let copies = match requester::copies(&m.chunk) {
+    fn handle_full_chunk(&mut self, cx: &mut Cx<'_>, m: &MMonSync) -> Result<(), Halt> {
+        let copies = match requester::chunk_puts(&m.chunk) {
             Ok(copies) => copies,
             Err(error) => return self.bootstrap(cx, &format!("a sync chunk does not decode: {error}")),
         };
@@ -197,13 +197,13 @@ impl Consensus {
         Ok(())
     }
 
-    fn take_values(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) -> Result<(), Halt> {
-        let values = match values(&m.chunk) {
+    fn handle_recent_chunk(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) -> Result<(), Halt> {
+        let values = match chunk_values(&m.chunk) {
             Ok(values) => values,
             Err(error) => return self.bootstrap(cx, &format!("a sync chunk does not decode: {error}")),
         };
-        if let Some(version) = self.paxos.first_other(cx.store, &values)? {
-            self.note_parted(cx, from, version);
+        if let Some(version) = self.paxos.first_divergence(cx.store, &values)? {
+            self.record_divergence(cx, from, version);
             return self.bootstrap(cx, "the provider's history has diverged");
         }
         self.paxos.learn(cx, &values)?;
@@ -218,7 +218,7 @@ impl Consensus {
     /// here instead of being queued behind the write. A queued request could outlive an abandoned sync and consume
     /// a chunk of the next one, if the provider restarted and reuses its cookies.
     pub(crate) fn sync_persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
-        if self.forced_sync.is_dropped(id) {
+        if self.forced_sync.finish_cancel(id) {
             self.marks.forced = false;
             return self.bootstrap(cx, "the forced sync was cancelled");
         }
@@ -230,7 +230,7 @@ impl Consensus {
                 Ok(())
             }
             Stage::Finishing { write } if id >= write => {
-                let Some(mut complete) = requester::completion(cx.store, sync.start, sync.reached)? else {
+                let Some(mut complete) = requester::replay_transaction(cx.store, sync.start, sync.reached)? else {
                     return self.bootstrap(cx, "the copy lacks a value");
                 };
                 self.marks.end(&mut complete, sync.reached)?;
@@ -238,7 +238,7 @@ impl Consensus {
                 Ok(())
             }
             Stage::Ending { write } if id >= write => {
-                let anew = sync.gives_up;
+                let anew = sync.discards_history;
                 self.sync = None;
                 self.paxos.reload(cx.store)?;
                 self.histories.forget();
@@ -246,7 +246,7 @@ impl Consensus {
                 self.outcomes.push(Outcome::StoreReplaced { anew });
                 self.bootstrap(cx, "the sync is done")
             }
-            Stage::Asking | Stage::Copying { .. } | Stage::Finishing { .. } | Stage::Ending { .. } => Ok(()),
+            Stage::Requesting | Stage::Copying { .. } | Stage::Finishing { .. } | Stage::Ending { .. } => Ok(()),
         }
     }
 
@@ -254,7 +254,7 @@ impl Consensus {
     /// always correct.
     pub(crate) fn sync_peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         let waits = self.sync.as_ref().is_some_and(|sync| {
-            sync.provider == *peer && matches!(sync.stage, Stage::Asking | Stage::Copying { .. })
+            sync.provider == *peer && matches!(sync.stage, Stage::Requesting | Stage::Copying { .. })
         });
         if waits { self.bootstrap(cx, "the provider's session was reset") } else { Ok(()) }
     }

@@ -31,7 +31,7 @@ pub(crate) struct Timecheck {
     report: ClockReport,
     next: Option<Duration>,
     /// When each outstanding ping was sent, by rank.
-    asked: BTreeMap<Rank, Duration>,
+    ping_sent_at: BTreeMap<Rank, Duration>,
     skewed_rounds: u32,
 }
 
@@ -49,7 +49,7 @@ impl Timecheck {
     }
 
     /// Schedules the next round no later than `at`.
-    pub(crate) fn hasten(&mut self, at: Duration) {
+    pub(crate) fn schedule_by(&mut self, at: Duration) {
         self.next = self.next.map(|next| next.min(at));
     }
 
@@ -81,7 +81,7 @@ impl Timecheck {
         self.report.round += 1;
         self.report.skews = [(me, 0.0)].into();
         self.report.latencies = [(me, 0.0)].into();
-        self.asked = peers.iter().map(|(rank, _)| (*rank, now)).collect();
+        self.ping_sent_at = peers.iter().map(|(rank, _)| (*rank, now)).collect();
         for (_, addrs) in peers {
             cx.out.send(addrs, message(TimeCheckOp::Ping, epoch, self.report.round, cx.now.wall), durability);
         }
@@ -95,7 +95,7 @@ impl Timecheck {
         peers: impl Iterator<Item = &'a AddrVec>,
     ) {
         self.report.round += 1;
-        self.asked.clear();
+        self.ping_sent_at.clear();
         let drift = config.clock_drift_allowed.as_secs_f64();
         if self.report.skews.values().any(|skew| skew.abs() > drift) {
             // Check more often during a skew, with a growing interval.
@@ -133,11 +133,11 @@ impl Timecheck {
                 self.report = ClockReport { round: m.round, skews: m.skews, latencies: m.latencies };
             }
             TimeCheckOp::Pong if m.round == self.report.round => {
-                let Some(asked) = self.asked.remove(&from) else { return };
+                let Some(asked) = self.ping_sent_at.remove(&from) else { return };
                 let rtt = cx.now.mono.saturating_sub(asked).as_secs_f64();
                 self.report.latencies.insert(from, rtt);
                 self.report.skews.insert(from, skew(m.timestamp, cx.now.wall, rtt));
-                if self.asked.is_empty() {
+                if self.ping_sent_at.is_empty() {
                     let epoch = Epoch(u32::try_from(m.epoch).unwrap_or(u32::MAX));
                     self.finish(cx, config, epoch, peers.iter().map(|(_, addrs)| addrs));
                 }

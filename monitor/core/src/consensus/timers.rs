@@ -14,14 +14,14 @@ struct Timer {
 }
 
 /// For work that can wait for the next ping.
-const WITH_OTHERS: fn(&Consensus) -> Option<Duration> = |_| None;
+const NO_DEADLINE: fn(&Consensus) -> Option<Duration> = |_| None;
 
 /// Timers that may end the term.
-const OF_THE_TERM: &[Timer] = &[
+const TERM_TIMERS: &[Timer] = &[
     Timer { due: Consensus::ping_deadline, tick: Consensus::tick_ping },
     Timer { due: Consensus::step_down_deadline, tick: Consensus::tick_step_down },
     Timer {
-        due: WITH_OTHERS,
+        due: NO_DEADLINE,
         tick: |consensus, cx| {
             consensus.tick_learner(cx);
             Ok(())
@@ -50,9 +50,9 @@ const OF_THE_TERM: &[Timer] = &[
 ];
 
 /// Timers that depend on the role, and so run after the term timers.
-const OF_THE_ROLE: &[Timer] = &[
+const ROLE_TIMERS: &[Timer] = &[
     Timer {
-        due: WITH_OTHERS,
+        due: NO_DEADLINE,
         tick: |consensus, cx| {
             consensus.tick_forced_sync(cx);
             Ok(())
@@ -63,7 +63,7 @@ const OF_THE_ROLE: &[Timer] = &[
     Timer { due: Consensus::probe_or_election_deadline, tick: Consensus::tick_probe },
     Timer { due: Consensus::first_value_extra_deadline, tick: Consensus::tick_first_value_extra },
     Timer {
-        due: WITH_OTHERS,
+        due: NO_DEADLINE,
         tick: |consensus, cx| {
             consensus.tick_old_leases(cx);
             Ok(())
@@ -78,7 +78,7 @@ impl Consensus {
     /// When the monitor must halt.
     pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.adapt_timeouts(cx);
-        for timers in [OF_THE_TERM, OF_THE_ROLE] {
+        for timers in [TERM_TIMERS, ROLE_TIMERS] {
             timers.iter().try_for_each(|timer| (timer.tick)(self, cx))?;
             self.run_until_idle(cx)?;
         }
@@ -88,7 +88,7 @@ impl Consensus {
     /// Returns when [`Consensus::deadline`] is next due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
-        OF_THE_TERM.iter().chain(OF_THE_ROLE).filter_map(|timer| (timer.due)(self)).min()
+        TERM_TIMERS.iter().chain(ROLE_TIMERS).filter_map(|timer| (timer.due)(self)).min()
     }
 
     fn ping_deadline(&self) -> Option<Duration> {

@@ -136,13 +136,13 @@ fn a_removed_monitor_exits_after_its_pending_replies() {
     for seed in seeds(5) {
         for (owed, at_most) in [(true, ms(6000)), (false, ms(2000))] {
             let mut c = Cluster::up(seed, 3);
-            c.call(2, |consensus, _| consensus.owe_answers(true));
+            c.call(2, |consensus, _| consensus.set_replies_pending(true));
             change(&mut c, 2, &[0, 1]);
             c.run_until("the other two", ms(5000), |c| c.quorum_size() == 2);
             c.run(ms(1000));
             assert_eq!(c.nodes[2].halted, None, "seed {seed}");
             if !owed {
-                c.call(2, |consensus, _| consensus.owe_answers(false));
+                c.call(2, |consensus, _| consensus.set_replies_pending(false));
             }
             c.run_until("its exit", at_most, |c| c.nodes[2].halted == Some(Halt::Removed));
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::id::{Epoch, Rank};
 
-use super::{Reaction, Standing};
+use super::{Reaction, CandidateStatus};
 
 /// This monitor's connection scores and those reported by its peers.
 #[derive(Debug, Clone)]
@@ -61,7 +61,7 @@ impl Scores {
     }
 
     /// Updates a peer's score, given whether it responded and the time since the last update.
-    pub(crate) fn note(&mut self, peer: Rank, alive: bool, elapsed: Duration) {
+    pub(crate) fn record_ping(&mut self, peer: Rank, alive: bool, elapsed: Duration) {
         let (me, peer) = (self.tracker.rank, peer.0 as i32);
         if me < 0 || self.tracker.half_life_s <= 0.0 {
             return;
@@ -141,7 +141,7 @@ impl Scores {
     ) -> Reaction {
         let better = |tracker: &ConnectionTracker, a: Candidate, b: Candidate| {
             let (a_score, b_score) = (compare.score(tracker, a), compare.score(tracker, b));
-            a_score > b_score || (a_score == b_score && (!a.standing.led, a.rank) < (!b.standing.led, b.rank))
+            a_score > b_score || (a_score == b_score && (!a.status.led, a.rank) < (!b.status.led, b.rank))
         };
         let ours = better(&self.stable, me, from);
         let theirs = view.map(|view| better(view, me, from));
@@ -175,13 +175,13 @@ impl Scores {
 pub(super) struct Candidate {
     pub(super) rank: Rank,
     /// The previous leader wins ties, so that a returning member does not change the leader.
-    pub(super) standing: Standing,
+    pub(super) status: CandidateStatus,
 }
 
 /// Parameters for comparing candidates.
 pub(super) struct Compare<'a> {
     /// Whether to compare scores exactly, as ceph-mon does.
-    pub(super) with_stock: bool,
+    pub(super) with_ceph_mon: bool,
     pub(super) may_lead: &'a dyn Fn(Rank) -> bool,
 }
 
@@ -191,23 +191,23 @@ impl Compare<'_> {
     /// comparison each monitor is best in some view, and the views never agree. ceph-mon compares exactly, so
     /// moncluster must too when one takes part.
     fn score(&self, tracker: &ConnectionTracker, of: Candidate) -> f64 {
-        let score = match claim(tracker, of.rank, self.may_lead) {
-            score if of.standing.abstains => score.min(ABSTAINS),
+        let score = match candidate_score(tracker, of.rank, self.may_lead) {
+            score if of.status.abstains => score.min(ABSTAINS),
             score => score,
         };
-        if self.with_stock { score } else { (score / STEP).round() }
+        if self.with_ceph_mon { score } else { (score / SCORE_STEP).round() }
     }
 }
 
 /// The score difference below which ceph-mon keeps the current quorum (`mon_elector_ignore_propose_margin`).
-const STEP: f64 = 0.000_5;
+const SCORE_STEP: f64 = 0.000_5;
 
 /// Sentinels below every real score: for an abstaining monitor and, lower still, for a disallowed one.
 const ABSTAINS: f64 = -1.0;
 const BARRED: f64 = -2.0;
 
 /// Returns how well the others reach a member, or `BARRED` if it may not lead.
-pub(crate) fn claim(tracker: &ConnectionTracker, rank: Rank, may_lead: &dyn Fn(Rank) -> bool) -> f64 {
+pub(crate) fn candidate_score(tracker: &ConnectionTracker, rank: Rank, may_lead: &dyn Fn(Rank) -> bool) -> f64 {
     if may_lead(rank) { score(tracker, rank) } else { BARRED }
 }
 
@@ -224,12 +224,12 @@ fn score(tracker: &ConnectionTracker, rank: Rank) -> f64 {
 mod tests {
     use super::*;
 
-    fn of(rank: u32) -> Candidate {
-        Candidate { rank: Rank(rank), standing: Standing::default() }
+    fn candidate(rank: u32) -> Candidate {
+        Candidate { rank: Rank(rank), status: CandidateStatus::default() }
     }
 
-    fn among_ours(may_lead: &dyn Fn(Rank) -> bool) -> Compare<'_> {
-        Compare { with_stock: false, may_lead }
+    fn moncluster_only(may_lead: &dyn Fn(Rank) -> bool) -> Compare<'_> {
+        Compare { with_ceph_mon: false, may_lead }
     }
 
     fn scores(me: u32) -> Scores {
@@ -239,12 +239,12 @@ mod tests {
     }
 
     /// Returns the scores of three members, where no member reaches `dead`.
-    fn seen_without(me: u32, dead: u32) -> Scores {
+    fn scores_with_dead(me: u32, dead: u32) -> Scores {
         let mut ours = scores(me);
         for reporter in 0..3 {
             let mut theirs = scores(reporter);
             for peer in (0..3).filter(|peer| *peer != reporter) {
-                theirs.note(Rank(peer), peer != dead, Duration::from_secs(1));
+                theirs.record_ping(Rank(peer), peer != dead, Duration::from_secs(1));
             }
             if reporter == me {
                 ours.tracker.reports.extend(theirs.tracker.reports.clone());
@@ -259,62 +259,62 @@ mod tests {
     #[test]
     fn a_score_fades_and_recovers_within_its_bounds() {
         let mut s = scores(0);
-        s.note(Rank(1), false, Duration::from_secs(43_200));
+        s.record_ping(Rank(1), false, Duration::from_secs(43_200));
         let after = s.tracker.reports[&0].history[&1];
         assert!((after - 0.0).abs() < 1e-9, "{after}");
-        s.note(Rank(1), true, Duration::from_secs(43_200));
+        s.record_ping(Rank(1), true, Duration::from_secs(43_200));
         assert!((s.tracker.reports[&0].history[&1] - 0.5).abs() < 1e-9);
-        s.note(Rank(1), true, Duration::from_secs(1_000_000));
+        s.record_ping(Rank(1), true, Duration::from_secs(1_000_000));
         assert!(s.tracker.reports[&0].history[&1] <= 1.0);
     }
 
     #[test]
     fn the_best_connected_wins_and_rank_breaks_ties() {
         let all = |_: Rank| true;
-        let s = seen_without(2, 0);
+        let s = scores_with_dead(2, 0);
         assert_eq!(
-            s.react(of(2), of(0), None, None, false, &among_ours(&all)),
+            s.react(candidate(2), candidate(0), None, None, false, &moncluster_only(&all)),
             Reaction::Counter,
             "nobody reaches 0"
         );
-        assert_eq!(s.react(of(2), of(1), None, None, false, &among_ours(&all)), Reaction::Defer);
-        assert_eq!(s.react(of(2), of(1), None, Some(of(0)), false, &among_ours(&all)), Reaction::Defer);
-        assert_eq!(s.react(of(2), of(0), None, Some(of(1)), false, &among_ours(&all)), Reaction::Ignore);
+        assert_eq!(s.react(candidate(2), candidate(1), None, None, false, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(s.react(candidate(2), candidate(1), None, Some(candidate(0)), false, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(s.react(candidate(2), candidate(0), None, Some(candidate(1)), false, &moncluster_only(&all)), Reaction::Ignore);
         assert_eq!(
-            s.react(of(2), of(1), None, None, false, &among_ours(&|r: Rank| r.0 != 1)),
+            s.react(candidate(2), candidate(1), None, None, false, &moncluster_only(&|r: Rank| r.0 != 1)),
             Reaction::Counter
         );
     }
 
-    const LED: Standing = Standing { led: true, abstains: false };
+    const LED: CandidateStatus = CandidateStatus { led: true, abstains: false };
 
     #[test]
     fn abstaining_candidate_comes_last() {
         let all = |_: Rank| true;
-        let (s, gone) = (seen_without(0, 3), Standing { led: true, abstains: true });
-        let abstains = |rank: u32| Candidate { rank: Rank(rank), standing: gone };
-        assert_eq!(s.react(abstains(0), of(2), None, None, true, &among_ours(&all)), Reaction::Defer);
-        assert_eq!(s.react(of(2), abstains(0), None, None, true, &among_ours(&all)), Reaction::Ignore);
-        assert_eq!(s.react(abstains(2), abstains(0), None, None, true, &among_ours(&all)), Reaction::Defer);
+        let (s, gone) = (scores_with_dead(0, 3), CandidateStatus { led: true, abstains: true });
+        let abstains = |rank: u32| Candidate { rank: Rank(rank), status: gone };
+        assert_eq!(s.react(abstains(0), candidate(2), None, None, true, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(s.react(candidate(2), abstains(0), None, None, true, &moncluster_only(&all)), Reaction::Ignore);
+        assert_eq!(s.react(abstains(2), abstains(0), None, None, true, &moncluster_only(&all)), Reaction::Defer);
         let none = |rank: Rank| rank != Rank(0);
-        assert_eq!(s.react(abstains(2), of(0), None, None, true, &among_ours(&none)), Reaction::Ignore);
+        assert_eq!(s.react(abstains(2), candidate(0), None, None, true, &moncluster_only(&none)), Reaction::Ignore);
     }
 
     #[test]
     fn previous_leader_wins_ties() {
         let all = |_: Rank| true;
-        let (s, led) = (seen_without(0, 3), Candidate { rank: Rank(2), standing: LED });
-        assert_eq!(s.react(of(0), led, None, None, true, &among_ours(&all)), Reaction::Defer);
-        assert_eq!(s.react(of(1), of(0), None, Some(led), false, &among_ours(&all)), Reaction::Ignore);
-        assert_eq!(s.react(led, of(0), None, None, false, &among_ours(&all)), Reaction::Counter);
+        let (s, led) = (scores_with_dead(0, 3), Candidate { rank: Rank(2), status: LED });
+        assert_eq!(s.react(candidate(0), led, None, None, true, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(s.react(candidate(1), candidate(0), None, Some(led), false, &moncluster_only(&all)), Reaction::Ignore);
+        assert_eq!(s.react(led, candidate(0), None, None, false, &moncluster_only(&all)), Reaction::Counter);
     }
 
     #[test]
     fn two_views_that_disagree_need_another_round() {
         let all = |_: Rank| true;
-        let (ours, theirs) = (seen_without(2, 1), seen_without(1, 2));
+        let (ours, theirs) = (scores_with_dead(2, 1), scores_with_dead(1, 2));
         assert_eq!(
-            ours.react(of(2), of(1), Some(theirs.stable()), None, true, &among_ours(&all)),
+            ours.react(candidate(2), candidate(1), Some(theirs.stable()), None, true, &moncluster_only(&all)),
             Reaction::NewRound
         );
     }
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn one_ping_of_difference_does_not_change_the_winner() {
         let all = |_: Rank| true;
-        let (mut ours, mut theirs) = (seen_without(2, 3), seen_without(1, 3));
+        let (mut ours, mut theirs) = (scores_with_dead(2, 3), scores_with_dead(1, 3));
         for scores in [&mut ours, &mut theirs] {
             for (reporter, report) in &mut scores.tracker.reports {
                 for (rank, score) in &mut report.history {
@@ -337,19 +337,19 @@ mod tests {
         ours.freeze();
         theirs.freeze();
         let view = theirs.stable();
-        assert_eq!(ours.react(of(2), of(1), Some(view), None, true, &among_ours(&all)), Reaction::Defer);
-        let compare = Compare { with_stock: true, may_lead: &all };
-        let exact = ours.react(of(2), of(1), Some(view), None, true, &compare);
+        assert_eq!(ours.react(candidate(2), candidate(1), Some(view), None, true, &moncluster_only(&all)), Reaction::Defer);
+        let compare = Compare { with_ceph_mon: true, may_lead: &all };
+        let exact = ours.react(candidate(2), candidate(1), Some(view), None, true, &compare);
         assert_eq!(exact, Reaction::NewRound, "exact comparison, as in ceph-mon");
     }
 
     #[test]
     fn merge_ignores_a_peers_copy_of_the_own_report() {
         let mut s = scores(0);
-        s.note(Rank(1), true, Duration::from_secs(1));
+        s.record_ping(Rank(1), true, Duration::from_secs(1));
         let mut liar = scores(0);
-        liar.note(Rank(1), false, Duration::from_secs(90_000));
-        liar.note(Rank(1), false, Duration::from_secs(90_000));
+        liar.record_ping(Rank(1), false, Duration::from_secs(90_000));
+        liar.record_ping(Rank(1), false, Duration::from_secs(90_000));
         s.merge(liar.tracker().clone());
         assert!(s.tracker.reports[&0].current[&1]);
     }

@@ -27,17 +27,17 @@ impl Elector {
             ElectionOp::Propose => Self::handle_propose,
             ElectionOp::Ack => Self::handle_ack,
             ElectionOp::Victory => Self::handle_victory,
-            ElectionOp::Nak => return self.events.push(ElectionEvent::Refused),
+            ElectionOp::Nak => return self.events.push(ElectionEvent::FeaturesRejected),
         };
         let peer_info = PeerInfo::take(&mut m.metadata);
-        input.liveness.note_ours(addrs, peer_info.is_some());
+        input.liveness.set_is_moncluster(addrs, peer_info.is_some());
         handle(self, cx, input, Received { from, addrs, peer_info, m });
     }
 
     fn handle_ack(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, received: Received<'_>) {
         let Received { from, addrs, peer_info, m } = received;
         if m.epoch > self.epoch {
-            self.enter(cx, if m.epoch.is_electing() { m.epoch } else { m.epoch.next() });
+            self.enter_epoch(cx, if m.epoch.is_electing() { m.epoch } else { m.epoch.next() });
             self.fail(format!("rank {from} is in epoch {} already", m.epoch));
             return;
         }
@@ -64,18 +64,18 @@ impl Elector {
             mon_features,
             release: m.mon_release,
             metadata: m.metadata,
-            ours: peer_info.is_some(),
+            is_moncluster: peer_info.is_some(),
             reads_packed: peer_info.is_some_and(|peer_info| peer_info.reads_packed),
             leases: peer_info.is_none_or(|peer_info| peer_info.leases),
             last: peer_info.map(|peer_info| peer_info.last).unwrap_or_default(),
         };
         candidacy.voters.insert(from, voter);
-        self.maybe_won(cx, input);
+        self.maybe_declare_victory(cx, input);
     }
 
     /// Records a member's last committed version. A member that must sync first cannot vote, so it is not waited
     /// for.
-    pub(crate) fn note_log_of(
+    pub(crate) fn record_last_committed(
         &mut self,
         cx: &mut Cx<'_>,
         input: &mut ElectionInput<'_>,
@@ -84,12 +84,12 @@ impl Elector {
     ) {
         let Some(candidacy) = &mut self.candidacy else { return };
         if input.has_trimmed_past(last) && candidacy.behind.insert(of) {
-            self.maybe_won(cx, input);
+            self.maybe_declare_victory(cx, input);
         }
     }
 
     /// Declares victory once the outcome is final: a majority has acked and no other member is worth waiting for.
-    pub(super) fn maybe_won(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
+    pub(super) fn maybe_declare_victory(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let Some(candidacy) = &self.candidacy else { return };
         let voters = candidacy.voters.len() + usize::from(bug::is_on(Bug::ElectedByMinority));
         if voters < input.members.majority() {
@@ -102,7 +102,7 @@ impl Elector {
                 && !input.liveness.is_dead(&info.addrs, now)
         });
         // A ceph-mon may be slow but alive. Leaving it out would cost another election later.
-        if !awaited || now >= candidacy.until + self.slack {
+        if !awaited || now >= candidacy.deadline + self.slack {
             let next = self.epoch.next();
             self.set_epoch(cx, next);
             self.declare_victory(cx, input);
@@ -114,7 +114,7 @@ impl Elector {
         self.led = false;
         let voters = candidacy.voters;
         let quorum: BTreeSet<Rank> = voters.keys().copied().collect();
-        let all_ours = voters.values().all(|voter| voter.ours);
+        let all_ours = voters.values().all(|voter| voter.is_moncluster);
         // An absent member may be the next leader, so all members of the monmap count.
         let all_read_packed =
             voters.values().filter(|voter| voter.reads_packed).count() == input.members.monmap().size();
@@ -145,10 +145,10 @@ impl Elector {
             mon_features,
             release_min,
             metadata: voters.into_iter().map(|(rank, voter)| (rank, voter.metadata)).collect(),
-            all_ours,
+            all_moncluster: all_ours,
             all_read_packed,
             leases,
-            lasts,
+            last_committed_by_rank: lasts,
         }));
     }
 
@@ -162,7 +162,7 @@ impl Elector {
             || self.voted.as_ref().is_some_and(|(epoch, to)| *epoch == self.epoch && to == addrs);
         if !included || !voted || !self.epoch.is_electing() || m.epoch != self.epoch.next() {
             // This monitor did not take part in that election.
-            self.enter(cx, m.epoch.next());
+            self.enter_epoch(cx, m.epoch.next());
             self.fail(format!("rank {from} claims epoch {} without this monitor", m.epoch));
             return;
         }
@@ -180,10 +180,10 @@ impl Elector {
             mon_features: m.mon_features,
             release_min: m.mon_release,
             metadata: BTreeMap::new(),
-            all_ours: peer_info.is_some_and(|peer_info| peer_info.all_ours),
+            all_moncluster: peer_info.is_some_and(|peer_info| peer_info.all_moncluster),
             all_read_packed: false,
             leases: false,
-            lasts: BTreeMap::new(),
+            last_committed_by_rank: BTreeMap::new(),
         }));
     }
 }

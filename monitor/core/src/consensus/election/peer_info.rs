@@ -18,9 +18,9 @@ pub(crate) struct PeerInfo {
     pub(crate) last: Version,
     /// In a victory: whether every member is moncluster, so that the majority rule applies. In other messages:
     /// whether the sender knows of no participating ceph-mon, which determines how scores are compared.
-    pub(crate) all_ours: bool,
+    pub(crate) all_moncluster: bool,
     /// In a proposal: the candidate's tie-breaking status.
-    pub(crate) standing: Standing,
+    pub(crate) status: CandidateStatus,
     /// In an ack: whether the sender knows of leases from earlier quorums.
     pub(crate) leases: bool,
     /// Whether the sender can read packed results (`operations/reply_cache/packed.rs`).
@@ -30,7 +30,7 @@ pub(crate) struct PeerInfo {
 /// The status that a candidate advertises. All monitors must compare the same values, or two could defer to each
 /// other.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct CandidateStatus {
     /// Whether the candidate led the previous quorum.
     pub(crate) led: bool,
     /// Whether the candidate has stepped down and abstains for now.
@@ -48,7 +48,7 @@ pub(super) struct Received<'a> {
 
 impl PeerInfo {
     pub(crate) fn put(self, metadata: &mut BTreeMap<String, String>) {
-        let Self { first, last, all_ours, standing: Standing { led, abstains }, leases, reads_packed } = self;
+        let Self { first, last, all_moncluster: all_ours, status: CandidateStatus { led, abstains }, leases, reads_packed } = self;
         let [all_ours, led, abstains, leases, packed] =
             [all_ours, led, abstains, leases, reads_packed].map(u8::from);
         metadata
@@ -63,8 +63,8 @@ impl PeerInfo {
             (Ok(1), Ok(first), Ok(last), Ok(all)) => Some(Self {
                 first: Version(first),
                 last: Version(last),
-                all_ours: all == 1,
-                standing: Standing {
+                all_moncluster: all == 1,
+                status: CandidateStatus {
                     led: words.next() == Some(Ok(1)),
                     abstains: words.next() == Some(Ok(1)),
                 },
@@ -82,12 +82,12 @@ mod tests {
 
     #[test]
     fn round_trips_and_rejects_invalid_text() {
-        let standing = Standing { led: true, abstains: true };
+        let standing = CandidateStatus { led: true, abstains: true };
         let peer_info = PeerInfo {
             first: Version(3),
             last: Version(90),
-            all_ours: true,
-            standing,
+            all_moncluster: true,
+            status: standing,
             leases: true,
             reads_packed: true,
         };
@@ -98,10 +98,10 @@ mod tests {
         // Older encodings, without the fields for previous leader, abstention, leases and packed results.
         for (text, led) in [("1 3 90 1", false), ("1 3 90 1 1", true)] {
             metadata.insert(KEY.to_owned(), text.to_owned());
-            let standing = Standing { led, abstains: false };
+            let standing = CandidateStatus { led, abstains: false };
             assert_eq!(
                 PeerInfo::take(&mut metadata),
-                Some(PeerInfo { standing, leases: false, reads_packed: false, ..peer_info })
+                Some(PeerInfo { status, leases: false, reads_packed: false, ..peer_info })
             );
         }
         for junk in ["", "1", "1 2 3", "2 1 1 1", "1 a b c", "1 2 -3 0"] {

@@ -10,7 +10,7 @@ use mon_types::id::{Epoch, Rank};
 use mon_types::message::{ElectionOp, MMonElection};
 use mon_types::monmap::ElectionStrategy;
 
-use super::connectivity::{Candidate, Compare, claim};
+use super::connectivity::{Candidate, Compare, candidate_score};
 use super::{
     Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction,
     Received, classic, may_lead, send,
@@ -22,10 +22,10 @@ impl Elector {
     /// Starts an election. A caller that can wait has already checked [`Elector::not_before`].
     pub(crate) fn start(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         self.back_off(cx.now.mono);
-        self.stand(cx, input);
+        self.become_candidate(cx, input);
     }
 
-    fn stand(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
+    fn become_candidate(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>) {
         let Some(me) = input.me() else { return };
         let now = cx.now.mono;
         self.note_leadership(input);
@@ -35,32 +35,32 @@ impl Elector {
         // A vote in this epoch is binding, so run in the next one.
         let bound = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
         if !self.epoch.is_electing() {
-            self.enter(cx, self.epoch.next());
+            self.enter_epoch(cx, self.epoch.next());
         } else if bound {
-            self.enter(cx, self.epoch.next().next());
+            self.enter_epoch(cx, self.epoch.next().next());
         } else {
             // On the first start the epoch is not yet on disk. On later starts, writing it again is cheap.
-            self.enter(cx, self.epoch);
+            self.enter_epoch(cx, self.epoch);
         }
         let timeout = self.config.election_timeout.mul_f64(1.0 + 0.25 * f64::from(me.0 % 4));
         self.candidacy = Some(Candidacy {
             voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
-            until: now + timeout,
+            deadline: now + timeout,
         });
         let m = self.proposal(now, input);
         for (_, info) in input.members.others() {
-            if input.liveness.may_knock(&info.addrs, now) {
+            if input.liveness.may_enqueue(&info.addrs, now) {
                 send(cx, &info.addrs, m.clone(), self.epoch_write);
             }
         }
-        self.maybe_won(cx, input);
+        self.maybe_declare_victory(cx, input);
     }
 
     /// Resends a message that a member may have missed: the proposal, if this monitor is a candidate that the
     /// member has not acked, or the ack, if the member is the candidate.
-    pub(crate) fn say_again(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
+    pub(crate) fn resend_to(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
         let Some(rank) = input.members.rank_of(to) else { return };
         if self.candidacy.as_ref().is_some_and(|candidacy| !candidacy.voters.contains_key(&rank)) {
             send(cx, to, self.proposal(cx.now.mono, input), self.epoch_write);
@@ -81,7 +81,7 @@ impl Elector {
     }
 
     /// Enters an odd (election) epoch, abandoning any candidacy or deferral.
-    pub(super) fn enter(&mut self, cx: &mut Cx<'_>, epoch: Epoch) {
+    pub(super) fn enter_epoch(&mut self, cx: &mut Cx<'_>, epoch: Epoch) {
         self.disengage();
         self.set_epoch(cx, epoch);
         self.scores.freeze();
@@ -107,23 +107,23 @@ impl Elector {
             self.ignored_proposal = Some(IgnoredProposal { from, addrs, peer_info, message: m, at });
             return;
         }
-        self.consider(cx, input, from, addrs, &m, peer_info);
+        self.evaluate_proposal(cx, input, from, addrs, &m, peer_info);
     }
 
     /// Records the successor named by the leader. Its proposal may have arrived first and been ignored, like that
     /// of a peon that alone has lost the leader.
-    pub(crate) fn expect(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, successor: Rank) {
+    pub(crate) fn expect_successor(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, successor: Rank) {
         self.successor = Some((self.epoch, successor));
         let oldest = cx.now.mono.saturating_sub(self.config.election_timeout);
         if let Some(IgnoredProposal { from, addrs, peer_info, message, at }) = self.ignored_proposal.take()
             && from == successor
             && at >= oldest
         {
-            self.consider(cx, input, from, &addrs, &message, peer_info);
+            self.evaluate_proposal(cx, input, from, &addrs, &message, peer_info);
         }
     }
 
-    fn consider(
+    fn evaluate_proposal(
         &mut self,
         cx: &mut Cx<'_>,
         input: &mut ElectionInput<'_>,
@@ -147,7 +147,7 @@ impl Elector {
         // An ack stays binding across a restart, so the epoch must be on disk.
         let entered = m.epoch > self.epoch || self.unwritten;
         if entered {
-            self.enter(cx, m.epoch);
+            self.enter_epoch(cx, m.epoch);
         }
         if peer_info.is_some_and(|peer_info| peer_info.first > input.last.next() && peer_info.first.0 > 1) {
             // This monitor must sync first.
@@ -168,7 +168,7 @@ impl Elector {
     /// Marks a silent leader as suspect when another peon detected it first. The local leader timeout no longer
     /// fires during the election, which must not wait for the leader's vote.
     fn suspect_silent_leader(&self, input: &mut ElectionInput<'_>, from: Rank) {
-        let is_silent = |leader: &Rank| Some(*leader) != input.me() && *leader != from && !input.leader_lives;
+        let is_silent = |leader: &Rank| Some(*leader) != input.me() && *leader != from && !input.leader_alive;
         if let Some(addrs) = input.leader.filter(is_silent).and_then(|leader| input.members.addrs_of(leader))
         {
             input.liveness.suspect(addrs);
@@ -187,27 +187,27 @@ impl Elector {
         let we_lead = input.leader == input.me();
         // The proposer must sync first. It finds that out by probing, and the quorum must not wait for it.
         if peer_info.is_some_and(|peer_info| input.has_trimmed_past(peer_info.last))
-            && (we_lead || input.leader_lives)
+            && (we_lead || input.leader_alive)
         {
             return true;
         }
         // If only one peon has lost the leader, the leader and the other peons continue. A returning member is
         // admitted by the leader, which stays leader. With rank-based strategies the peons need not react.
-        let by_rank = input.all_ours && m.strategy != ElectionStrategy::Connectivity as u8;
+        let by_rank = input.all_moncluster && m.strategy != ElectionStrategy::Connectivity as u8;
         if peer_info.is_some()
             && (by_rank || quorum.contains(&from))
             && !we_lead
             && input.leader != Some(from)
         {
-            return input.leader_lives && self.successor != Some((self.epoch, from));
+            return input.leader_alive && self.successor != Some((self.epoch, from));
         }
         // An outsider under connectivity: not worth an election unless it would lead clearly better.
         if m.strategy == ElectionStrategy::Connectivity as u8 && !we_lead && !quorum.contains(&from) {
             let may = |rank| may_lead(input, rank);
             let tracker = self.scores.tracker();
-            let best = quorum.iter().map(|rank| claim(tracker, *rank, &may)).fold(f64::MIN, f64::max);
-            let leads = input.leader.map_or(f64::MIN, |leader| claim(tracker, leader, &may));
-            return input.leader_lives
+            let best = quorum.iter().map(|rank| candidate_score(tracker, *rank, &may)).fold(f64::MIN, f64::max);
+            let leads = input.leader.map_or(f64::MIN, |leader| candidate_score(tracker, leader, &may));
+            return input.leader_alive
                 && best - leads < self.config.elector_ignore_propose_margin
                 && peer_info.is_none();
         }
@@ -228,28 +228,28 @@ impl Elector {
         if peer_info.is_none() {
             self.led = false;
             if let Some(deferred) = &mut self.deferred {
-                deferred.standing.led = false;
+                deferred.status.led = false;
             }
         }
         let (now, candidate) = (cx.now.mono, self.candidacy.is_some());
         let (mine, theirs) =
-            (self.standing(now), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
+            (self.candidate_status(now), peer_info.map(|peer_info| peer_info.status).unwrap_or_default());
         let view = decode_view(&m.sharing);
         let reaction = match input.strategy() {
             ElectionStrategy::Classic | ElectionStrategy::Disallow => {
-                let acked = self.deferred.map(|acked| Self::claim(input, acked.to, acked.standing));
-                let (mine, theirs) = (Self::claim(input, me, mine), Self::claim(input, from, theirs));
+                let acked = self.deferred.map(|acked| Self::priority(input, acked.to, acked.status));
+                let (mine, theirs) = (Self::priority(input, me, mine), Self::priority(input, from, theirs));
                 classic::react(mine, theirs, acked, candidate)
             }
             ElectionStrategy::Connectivity => {
                 let may = |rank| may_lead(input, rank);
                 // All monitors must compare scores the same way, or the preferences can form a cycle and no leader
                 // is elected. A monitor that has just started may not yet know which peers take part.
-                let peer_sees_ceph_mon = peer_info.is_none_or(|peer_info| !peer_info.all_ours);
-                let with_stock = self.config.stock_rule || peer_sees_ceph_mon || input.has_stock(now);
-                let compare = Compare { with_stock, may_lead: &may };
-                let stands = |rank, standing| Candidate { rank, standing };
-                let acked = self.deferred.map(|acked| stands(acked.to, acked.standing));
+                let peer_sees_ceph_mon = peer_info.is_none_or(|peer_info| !peer_info.all_moncluster);
+                let with_stock = self.config.stock_rule || peer_sees_ceph_mon || input.has_ceph_mon(now);
+                let compare = Compare { with_ceph_mon: with_stock, may_lead: &may };
+                let stands = |rank, standing| Candidate { rank, status: standing };
+                let acked = self.deferred.map(|acked| stands(acked.to, acked.status));
                 let (me, from) = (stands(me, mine), stands(from, theirs));
                 self.scores.react(me, from, view.as_ref(), acked, candidate, &compare)
             }
@@ -259,16 +259,16 @@ impl Elector {
             // only once, or two candidates that each rank themselves higher would reply to each other forever.
             Reaction::Ignore => {
                 if self.candidacy.as_mut().is_none_or(|candidacy| candidacy.reminded.insert(from)) {
-                    self.say_again(cx, input, addrs);
+                    self.resend_to(cx, input, addrs);
                 }
             }
-            Reaction::Counter => self.stand(cx, input),
+            Reaction::Counter => self.become_candidate(cx, input),
             Reaction::NewRound => {
                 if let Some(view) = view {
                     self.scores.merge(view);
                 }
                 self.back_off(now);
-                self.enter(cx, self.epoch.next().next());
+                self.enter_epoch(cx, self.epoch.next().next());
                 self.fail(format!("rank {from} and this monitor have different connection scores"));
             }
             Reaction::Defer => {
@@ -287,7 +287,7 @@ impl Elector {
         peer_info: Option<PeerInfo>,
     ) {
         let (is_moncluster, standing) =
-            (peer_info.is_some(), peer_info.map(|peer_info| peer_info.standing).unwrap_or_default());
+            (peer_info.is_some(), peer_info.map(|peer_info| peer_info.status).unwrap_or_default());
         let bound = self.voted.as_ref().is_some_and(|(epoch, voted)| *epoch == self.epoch && voted != addrs);
         let timeout = if is_moncluster {
             self.config.election_timeout * 2
@@ -299,13 +299,13 @@ impl Elector {
         if bound && is_moncluster && !bug::is_on(Bug::VoteTwice) {
             // The vote for this epoch is already cast. Move the better candidate to the next epoch, and the others
             // follow.
-            self.enter(cx, self.epoch.next().next());
-            self.deferred = Some(Deferred { to, standing, until });
+            self.enter_epoch(cx, self.epoch.next().next());
+            self.deferred = Some(Deferred { to, status: standing, deadline: until });
             send(cx, addrs, self.proposal(cx.now.mono, input), self.epoch_write);
             return;
         }
         self.candidacy = None;
-        self.deferred = Some(Deferred { to, standing, until });
+        self.deferred = Some(Deferred { to, status: standing, deadline: until });
         self.voted = Some((self.epoch, addrs.clone()));
         let after = self.epoch_write.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
         send(cx, addrs, self.message(cx.now.mono, input, ElectionOp::Ack), after);

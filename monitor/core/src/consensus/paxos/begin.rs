@@ -22,7 +22,7 @@ impl Paxos {
         }
         let mut value = Transaction::new();
         if self.log.last() == Version(0) {
-            value.append(log::founding_changes());
+            value.append(log::initial_changes());
         }
         value.append(changes);
         if let Some(first_value_extra) = self.first_value_extra.take() {
@@ -50,7 +50,7 @@ impl Paxos {
     ) -> Result<(), Halt> {
         let Some(term) = &self.term else { return Ok(()) };
         let version = self.log.last().next();
-        let map = changes.as_ref().and_then(map_in);
+        let map = changes.as_ref().and_then(find_monmap);
         let requirement = Requirement::new(term, map.map(|map| map_change(term, &map)));
         let early = term.me.filter(|_| bug::is_on(Bug::OwnAcceptEarly));
         let write = self.log.accept(pn, value.clone(), changes);
@@ -100,7 +100,7 @@ impl Paxos {
         if !gap && (m.last_committed != self.log.last() || *version != self.log.last().next()) {
             // If this peon is behind, the leader sees that in the heartbeat reply. If it is ahead, the message is
             // stale.
-            if term.rule == Rule::Stock && m.last_committed > self.log.last() {
+            if term.rule == Rule::CephMon && m.last_committed > self.log.last() {
                 self.bootstrap("the leader is ahead of this monitor");
             }
             return Ok(());
@@ -135,7 +135,7 @@ impl Paxos {
 
     pub(super) fn handle_accept(&mut self, cx: &mut Cx<'_>, from: Rank, m: &MMonPaxos) -> Result<(), Halt> {
         if m.pn_from == MMonPaxos::TAKES_SHORT_COMMITS {
-            self.takes_short.insert(from);
+            self.short_commit_peons.insert(from);
         }
         match &mut self.phase {
             Phase::Proposing(p)
@@ -143,7 +143,7 @@ impl Paxos {
                     && (m.last_committed.next() == p.version || bug::is_on(Bug::AcceptOfOtherVersion)) =>
             {
                 p.accepted.insert(from);
-                self.maybe_chosen(cx)
+                self.commit_if_chosen(cx)
             }
             _ => Ok(()),
         }
@@ -154,7 +154,7 @@ impl Paxos {
         match (&mut self.phase, me) {
             (Phase::Proposing(p), Some(me)) if p.version == version && p.pn == pn => {
                 p.accepted.insert(me);
-                self.maybe_chosen(cx)
+                self.commit_if_chosen(cx)
             }
             _ => Ok(()),
         }
@@ -162,7 +162,7 @@ impl Paxos {
 
     /// Finishes the proposal if a late promise has shown that the re-proposed value is already committed. No peon
     /// accepts it any more, and none needs to.
-    pub(super) fn note_overtaken(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    pub(super) fn finish_if_already_committed(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Phase::Proposing(proposal) = &self.phase else { return Ok(()) };
         if self.log.last() < proposal.version {
             return Ok(());
@@ -173,7 +173,7 @@ impl Paxos {
         self.maybe_active(cx)
     }
 
-    fn maybe_chosen(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    fn commit_if_chosen(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Phase::Proposing(proposal) = &self.phase else { return Ok(()) };
         let mut accepted = proposal.accepted.clone();
         if bug::is_on(Bug::LearnerCounts) {
@@ -200,7 +200,7 @@ fn map_change(term: &Term, map: &MonMap) -> MapChange {
 }
 
 /// Returns the monmap in a value's changes, if any.
-pub(super) fn map_in(changes: &Transaction) -> Option<MonMap> {
+pub(super) fn find_monmap(changes: &Transaction) -> Option<MonMap> {
     changes.ops().iter().rev().find_map(|op| match op {
         Op::Put { prefix, key, value } if prefix == "monmap" && key.parse::<u64>().is_ok() => {
             MonMap::from_bytes(value).ok()

@@ -44,14 +44,14 @@ impl Paxos {
             since: cx.now.mono,
             sent: cx.now.mono,
         });
-        let Some(m) = self.question(cx) else { return Ok(()) };
+        let Some(m) = self.collect_message(cx) else { return Ok(()) };
         self.broadcast(cx, &m, Some(write).filter(|_| !bug::is_on(Bug::CollectBeforeSync)));
         Ok(())
     }
 
     /// Builds a COLLECT that understates `last_committed` by one. Peons then send that value too, which reveals a
     /// diverged history.
-    fn question(&self, cx: &Cx<'_>) -> Option<MMonPaxos> {
+    fn collect_message(&self, cx: &Cx<'_>) -> Option<MMonPaxos> {
         let mut m = self.message(cx, PaxosOp::Collect)?;
         m.last_committed = m.last_committed.previous();
         Some(m)
@@ -59,7 +59,7 @@ impl Paxos {
 
     /// Resends COLLECT to the moncluster peons that have not replied, in case their session lost it.
     pub(super) fn resend_collect(&mut self, cx: &mut Cx<'_>, only: Option<Rank>) {
-        let Some(m) = self.question(cx) else { return };
+        let Some(m) = self.collect_message(cx) else { return };
         let (Phase::Recovering(collect), Some(term)) = (&mut self.phase, &self.term) else { return };
         collect.sent = cx.now.mono;
         for (rank, addrs) in term.others() {
@@ -70,10 +70,10 @@ impl Paxos {
     }
 
     /// Resends COLLECT to a peon that reports, after phase 1, that it has not promised.
-    pub(super) fn ask_promise(&self, cx: &mut Cx<'_>, addrs: &AddrVec) {
+    pub(super) fn request_promise(&self, cx: &mut Cx<'_>, addrs: &AddrVec) {
         match &self.phase {
             Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active => {
-                if let Some(m) = self.question(cx) {
+                if let Some(m) = self.collect_message(cx) {
                     cx.out.send(addrs, m, None);
                 }
             }
@@ -88,7 +88,7 @@ impl Paxos {
         match (&mut self.phase, me) {
             (Phase::Recovering(collect), Some(me)) if collect.pn == pn => {
                 collect.promised.insert(me, have);
-                self.maybe_recovered(cx)
+                self.maybe_finish_collect(cx)
             }
             _ => Ok(()),
         }
@@ -145,11 +145,11 @@ impl Paxos {
         let after = m.values.split_off(&m.last_committed.next());
         // The proposed value may be chosen by now. In that case the peon has diverged, and detects it from the
         // commit.
-        if self.has_parted(cx, &m.values)? || self.proposes_other(&m.values) {
+        if self.check_divergence(cx, &m.values)? || self.conflicts_with_proposal(&m.values) {
             return Ok(());
         }
         self.store_values(cx, &m.values)?;
-        self.note_overtaken(cx)?;
+        self.finish_if_already_committed(cx)?;
         let (have, last) = ((m.first_committed, m.last_committed), self.log.last());
         match &mut self.phase {
             Phase::Recovering(collect) if m.pn > collect.pn => self.collect(cx, m.pn),
@@ -177,13 +177,13 @@ impl Paxos {
                 {
                     collect.best = Some(Uncommitted { version, pn: m.uncommitted_pn, value });
                 }
-                self.maybe_recovered(cx)
+                self.maybe_finish_collect(cx)
             }
             Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying | Phase::Active
                 if m.pn == self.log.accepted_pn() =>
             {
                 // Phase 1 finished without this peon. Let it catch up.
-                self.share(cx, from, m.last_committed)?;
+                self.send_missing_to_peon(cx, from, m.last_committed)?;
                 self.resend_begin(cx, Some(from));
                 Ok(())
             }
@@ -198,13 +198,13 @@ impl Paxos {
 
     /// Whether a peon has committed a different value for the version being proposed. The majority that promised
     /// can only be unaware of it if it was restored from a backup.
-    fn proposes_other(&self, theirs: &BTreeMap<Version, Bytes>) -> bool {
+    fn conflicts_with_proposal(&self, theirs: &BTreeMap<Version, Bytes>) -> bool {
         let Phase::Proposing(proposal) = &self.phase else { return false };
         theirs.get(&proposal.version).is_some_and(|value| *value != proposal.value)
     }
 
     /// Finishes phase 1 once enough members have promised.
-    pub(super) fn maybe_recovered(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    pub(super) fn maybe_finish_collect(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let (Phase::Recovering(collect), Some(term)) = (&mut self.phase, &self.term) else { return Ok(()) };
         let promised: BTreeSet<Rank> = collect.promised.keys().copied().collect();
         let enough = match term.rule {
@@ -212,11 +212,11 @@ impl Paxos {
                 // A value unknown to a majority was never chosen, unless that majority was restored from a backup.
                 // Wait for a member that still has it, and continue from there.
                 let newest = self.log.last().next();
-                let knows_more = |rank: &Rank| term.lasts.get(rank).is_some_and(|last| *last > newest);
+                let knows_more = |rank: &Rank| term.last_committed_by_rank.get(rank).is_some_and(|last| *last > newest);
                 promised.len() + usize::from(bug::is_on(Bug::CollectFromMinority)) >= term.majority()
                     && !term.quorum.difference(&promised).any(knows_more)
             }
-            Rule::Stock => promised == term.quorum,
+            Rule::CephMon => promised == term.quorum,
         };
         // The leader's own promise must be on disk too, so that the number is never reused.
         if !enough || term.me.is_none_or(|me| !promised.contains(&me)) {
@@ -224,7 +224,7 @@ impl Paxos {
         }
         let first = self.log.first();
         let too_far = |(_, last): &(Version, Version)| last.next() < first && first.0 > 1;
-        if term.rule == Rule::Stock && collect.promised.values().any(too_far) {
+        if term.rule == Rule::CephMon && collect.promised.values().any(too_far) {
             self.bootstrap("a peon lacks versions that have been trimmed");
             return Ok(());
         }
@@ -234,13 +234,13 @@ impl Paxos {
         let others = collect.promised.iter().filter(|(rank, _)| term.me != Some(**rank));
         let behind: Vec<(Rank, Version)> = others.map(|(rank, (_, last))| (*rank, *last)).collect();
         for (rank, last) in behind {
-            self.share(cx, rank, last)?;
+            self.send_missing_to_peon(cx, rank, last)?;
         }
         self.await_leases(cx, Phase1Result { pn, best })
     }
 
     /// Continues after phase 1 and the lease wait: re-proposes the uncommitted value, if any.
-    pub(super) fn go_on(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
+    pub(super) fn finish_recovery(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         match found.best.filter(|best| best.version == self.log.last().next()) {
             Some(best) => {
                 let changes = Transaction::from_bytes(&best.value).ok();

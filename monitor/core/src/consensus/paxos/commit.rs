@@ -37,7 +37,7 @@ impl Paxos {
         m.last_committed = *last;
         let whole = || MMonPaxos { values: values.clone(), ..m.clone() };
         for (rank, addrs) in self.term.iter().flat_map(Term::others) {
-            let is_short = as_proposed && self.takes_short.contains(&rank);
+            let is_short = as_proposed && self.short_commit_peons.contains(&rank);
             cx.out.send_within(addrs, if is_short { m.clone() } else { whole() }, COMMIT_LINGER);
         }
         for addrs in self.followers.addrs() {
@@ -46,17 +46,17 @@ impl Paxos {
     }
 
     /// Sends a peon the committed values that it lacks, unless they have been trimmed.
-    pub(super) fn share(&mut self, cx: &mut Cx<'_>, to: Rank, have: Version) -> Result<(), Halt> {
+    pub(super) fn send_missing_to_peon(&mut self, cx: &mut Cx<'_>, to: Rank, have: Version) -> Result<(), Halt> {
         let Some(addrs) = self.term.as_ref().and_then(|term| term.addrs.get(&to)).cloned() else {
             return Ok(());
         };
-        let up_to = self.share_with(cx, &addrs, have)?;
+        let up_to = self.send_missing_values(cx, &addrs, have)?;
         self.heartbeats.sent(to, up_to);
         Ok(())
     }
 
     /// Sends a peer the committed values after `have`. Returns the last version sent.
-    pub(super) fn share_with(
+    pub(super) fn send_missing_values(
         &mut self,
         cx: &mut Cx<'_>,
         to: &AddrVec,
@@ -66,7 +66,7 @@ impl Paxos {
             return Ok(have);
         }
         // A ceph-mon peon expects everything at once. A moncluster peon requests more by reporting its version.
-        let has_ceph_mon = self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock);
+        let has_ceph_mon = self.term.as_ref().is_some_and(|term| term.rule == Rule::CephMon);
         let bytes_max = if has_ceph_mon { usize::MAX } else { self.config.share_bytes_max };
         let Some(mut m) = self.message(cx, PaxosOp::Commit) else { return Ok(have) };
         m.values = self.log.values(cx.store, have.next(), bytes_max)?;
@@ -79,7 +79,7 @@ impl Paxos {
         }
         // The peer has ignored the value in flight, so a commit without the value would leave it behind again.
         if let Some(rank) = self.term.as_ref().and_then(|term| term.rank_of(to)) {
-            self.takes_short.remove(&rank);
+            self.short_commit_peons.remove(&rank);
         }
         let up_to = m.last_committed;
         cx.out.send(to, m, None);
@@ -92,7 +92,7 @@ impl Paxos {
         from: &AddrVec,
         m: &MMonPaxos,
     ) -> Result<(), Halt> {
-        if self.has_parted(cx, &m.values)? {
+        if self.check_divergence(cx, &m.values)? {
             return Ok(());
         }
         // A proposal number identifies one value per version. A peon that missed the value receives it once it is
@@ -102,18 +102,18 @@ impl Paxos {
             Some(u) => self.store_values(cx, &[(u.version, u.value.clone())].into())?,
             None => self.store_values(cx, &m.values)?,
         }
-        self.ask_for_more(cx, from);
+        self.request_next_batch(cx, from);
         Ok(())
     }
 
     /// Whether a member's committed values differ from the local ones. If so, none of them may be stored, and a
     /// bootstrap decides which history wins.
-    pub(super) fn has_parted(
+    pub(super) fn check_divergence(
         &mut self,
         cx: &Cx<'_>,
         theirs: &BTreeMap<Version, Bytes>,
     ) -> Result<bool, StoreError> {
-        let other = self.log.first_other(cx.store, theirs)?;
+        let other = self.log.first_divergence(cx.store, theirs)?;
         if let Some(version) = other {
             self.bootstrap(format!("a member of this quorum has a different value at version {version}"));
         }
@@ -157,9 +157,9 @@ impl Paxos {
             return Ok(());
         }
         self.phase = Phase::Active;
-        self.settled = true;
+        self.recovered = true;
         match self.term.as_ref().map(|term| term.rule) {
-            Some(Rule::Stock) => self.extend_lease(cx),
+            Some(Rule::CephMon) => self.extend_lease(cx),
             Some(Rule::Majority) => self.start_read_round(cx),
             None => {}
         }

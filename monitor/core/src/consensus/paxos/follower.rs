@@ -20,7 +20,7 @@ pub(super) struct Followers(BTreeMap<AddrVec, Follower>);
 struct Follower {
     name: String,
     last: Version,
-    heard: Duration,
+    last_seen: Duration,
     lag: Lag,
 }
 
@@ -38,7 +38,7 @@ impl Followers {
     }
 
     /// Records a learner's last committed version. Returns whether it needs to be sent more values.
-    pub(super) fn heard(
+    pub(super) fn record_ack(
         &mut self,
         from: &AddrVec,
         have: Version,
@@ -48,7 +48,7 @@ impl Followers {
     ) -> bool {
         self.0.get_mut(from).is_some_and(|follower| {
             follower.last = have;
-            follower.heard = now;
+            follower.last_seen = now;
             follower.lag.is_stuck(have, last, now, timeout)
         })
     }
@@ -61,7 +61,7 @@ impl Followers {
     }
 
     pub(super) fn expire(&mut self, now: Duration, silence_max: Duration) {
-        self.0.retain(|_, follower| now < follower.heard + silence_max);
+        self.0.retain(|_, follower| now < follower.last_seen + silence_max);
     }
 }
 
@@ -73,9 +73,9 @@ impl Paxos {
             return Ok(());
         }
         let (heard, last) = (cx.now.mono, m.last_committed);
-        let follower = Follower { name: m.name.clone(), last, heard, lag: Lag::default() };
+        let follower = Follower { name: m.name.clone(), last, last_seen: heard, lag: Lag::default() };
         if self.followers.0.insert(from.clone(), follower).is_none() {
-            let up_to = self.share_with(cx, from, last)?;
+            let up_to = self.send_missing_values(cx, from, last)?;
             self.followers.sent(from, up_to);
             self.send_heartbeat(cx);
         }

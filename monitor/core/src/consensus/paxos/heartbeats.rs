@@ -7,7 +7,7 @@ use mon_types::addr::AddrVec;
 use mon_types::id::{Epoch, Pn, Rank, Version};
 use mon_types::message::{Heartbeat, HeartbeatAck};
 
-use super::punctuality::{self, Punctuality};
+use super::adaptive_timeout::{self, HeartbeatJitter};
 use super::{Paxos, PaxosEvent, Phase};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -23,9 +23,9 @@ pub(super) struct Heartbeats {
     peons: BTreeMap<Rank, Peon>,
     /// When the leader's last message arrived, and its last acked heartbeat (on a peon, only if the promise
     /// matched).
-    leader_heard: Duration,
+    leader_last_seen: Duration,
     answered: Option<Answered>,
-    punctuality: Punctuality,
+    jitter: HeartbeatJitter,
     /// Time of the last tick. A long gap means that the process was paused.
     last_tick: Duration,
     /// When the term began, and the timeout extension for slow disks that applies early in the term.
@@ -38,7 +38,7 @@ const PHASE_ONE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 struct Peon {
-    heard: Duration,
+    last_seen: Duration,
     acknowledged: u64,
     lag: Lag,
 }
@@ -55,9 +55,9 @@ struct Answered {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Lag {
     /// The version at which the member is behind, and since when.
-    stands: Option<(Version, Duration)>,
+    stuck_at: Option<(Version, Duration)>,
     /// The last version of a partial batch sent to the member.
-    shared: Option<Version>,
+    sent_up_to: Option<Version>,
 }
 
 impl Lag {
@@ -74,15 +74,15 @@ impl Lag {
             *self = Self::default();
             return false;
         }
-        let took = self.shared.take_if(|shared| have >= *shared).is_some();
-        match self.stands {
+        let took = self.sent_up_to.take_if(|shared| have >= *shared).is_some();
+        match self.stuck_at {
             Some((version, since)) if version == have && now < since + timeout => false,
             Some((version, _)) if version == have => {
-                self.stands = Some((have, now));
+                self.stuck_at = Some((have, now));
                 true
             }
             _ => {
-                self.stands = Some((have, now));
+                self.stuck_at = Some((have, now));
                 took
             }
         }
@@ -90,27 +90,27 @@ impl Lag {
 
     /// Records that values up to `up_to` have been sent.
     pub(super) fn sent(&mut self, up_to: Version) {
-        self.shared = Some(up_to);
+        self.sent_up_to = Some(up_to);
     }
 }
 
 impl Heartbeats {
     pub(super) fn start(&mut self, now: Duration, peons: impl Iterator<Item = Rank>) {
-        self.peons = peons.map(|rank| (rank, Peon { heard: now, ..Peon::default() })).collect();
-        self.leader_heard = now;
+        self.peons = peons.map(|rank| (rank, Peon { last_seen: now, ..Peon::default() })).collect();
+        self.leader_last_seen = now;
         self.answered = None;
         self.started = now;
-        self.punctuality.new_term();
+        self.jitter.new_term();
         self.next_heartbeat = now;
         self.last_tick = now;
     }
 
-    pub(super) fn leader_heard(&mut self, now: Duration) {
-        self.leader_heard = self.leader_heard.max(now);
+    pub(super) fn record_leader_message(&mut self, now: Duration) {
+        self.leader_last_seen = self.leader_last_seen.max(now);
     }
 
-    pub(super) fn heard_leader_at(&self) -> Duration {
-        self.leader_heard
+    pub(super) fn leader_last_seen_at(&self) -> Duration {
+        self.leader_last_seen
     }
 
     /// Returns when the silence timeout starts for a member whose last message arrived at `heard`.
@@ -135,7 +135,7 @@ impl Heartbeats {
     }
 
     /// Records a tick, and returns the gap since the last one if it was abnormally long.
-    fn pause(&mut self, now: Duration, interval: Duration) -> Option<Duration> {
+    fn detect_pause(&mut self, now: Duration, interval: Duration) -> Option<Duration> {
         let gap = now.saturating_sub(std::mem::replace(&mut self.last_tick, now));
         (gap > interval * 3).then_some(gap)
     }
@@ -144,7 +144,7 @@ impl Heartbeats {
 impl Paxos {
     /// Leader: the version that a peon last reported, if it was behind.
     pub(crate) fn peon_behind_at(&self, rank: Rank) -> Option<Version> {
-        Some(self.heartbeats.peons.get(&rank)?.lag.stands?.0)
+        Some(self.heartbeats.peons.get(&rank)?.lag.stuck_at?.0)
     }
 
     /// Sends a heartbeat to peons and learners. Returns its round.
@@ -174,12 +174,12 @@ impl Paxos {
         if term.leader_addrs() != Some(from) || term.is_leader() {
             return;
         }
-        self.heartbeats.leader_heard(cx.now.mono);
-        if punctuality::matters(&self.config) {
-            self.heartbeats.punctuality.heartbeat(cx.now.mono);
+        self.heartbeats.record_leader_message(cx.now.mono);
+        if adaptive_timeout::is_adaptive(&self.config) {
+            self.heartbeats.jitter.heartbeat(cx.now.mono);
         }
         if term.me.is_some_and(|me| !m.quorum.contains(&me)) {
-            self.events.push(PaxosEvent::CountedOut);
+            self.events.push(PaxosEvent::DroppedFromQuorum);
             return;
         }
         if m.first_committed > self.log.last().next() {
@@ -193,13 +193,13 @@ impl Paxos {
         self.heartbeats.answered = (promised || term.me.is_none()).then_some(answered);
         self.acknowledge(cx, from, m.epoch, round);
         if self.term.as_ref().is_some_and(|term| term.quorum != m.quorum) {
-            self.events.push(PaxosEvent::QuorumIs(m.quorum.clone()));
+            self.events.push(PaxosEvent::QuorumChanged(m.quorum.clone()));
         }
     }
 
     /// Requests the next batch on a peon or learner, if the leader sent only part of its values. A member that is
     /// far behind would otherwise get one batch per heartbeat.
-    pub(super) fn ask_for_more(&self, cx: &mut Cx<'_>, from: &AddrVec) {
+    pub(super) fn request_next_batch(&self, cx: &mut Cx<'_>, from: &AddrVec) {
         let (Some(term), Some(answered)) = (&self.term, &self.heartbeats.answered) else { return };
         // This repeats the last ack, so it is valid only while the promise is unchanged.
         if answered.pn == self.log.accepted_pn() && self.log.last() < answered.last_committed {
@@ -225,20 +225,20 @@ impl Paxos {
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
         let Some(peon) = rank.and_then(|rank| self.heartbeats.peons.get_mut(&rank)) else {
-            if self.followers.heard(from, m.last_committed, last, now, timeout) {
-                let up_to = self.share_with(cx, from, m.last_committed)?;
+            if self.followers.record_ack(from, m.last_committed, last, now, timeout) {
+                let up_to = self.send_missing_values(cx, from, m.last_committed)?;
                 self.followers.sent(from, up_to);
             }
             return Ok(());
         };
-        peon.heard = now;
+        peon.last_seen = now;
         peon.acknowledged = peon.acknowledged.max(m.round);
         if peon.lag.is_stuck(m.last_committed, last, now, timeout) {
-            let up_to = self.share_with(cx, from, m.last_committed)?;
+            let up_to = self.send_missing_values(cx, from, m.last_committed)?;
             rank.into_iter().for_each(|rank| self.heartbeats.sent(rank, up_to));
         }
         if m.round == 0 {
-            self.ask_promise(cx, from);
+            self.request_promise(cx, from);
         }
         self.check_read_round(cx);
         Ok(())
@@ -267,7 +267,7 @@ impl Paxos {
 
     fn leader_deadline(&self) -> Duration {
         let heartbeats = &self.heartbeats;
-        heartbeats.silent_from(heartbeats.leader_heard) + heartbeats.punctuality.silence_max(&self.config)
+        heartbeats.silent_from(heartbeats.leader_last_seen) + heartbeats.jitter.silence_max(&self.config)
     }
 
     pub(crate) fn set_slack(&mut self, slack: Duration) {
@@ -278,7 +278,7 @@ impl Paxos {
         let now = cx.now.mono;
         let alone =
             self.heartbeats.peons.is_empty() && self.term.as_ref().is_some_and(|term| term.majority() == 1);
-        if let Some(gap) = self.heartbeats.pause(now, self.config.heartbeat_interval)
+        if let Some(gap) = self.heartbeats.detect_pause(now, self.config.heartbeat_interval)
             && gap >= self.config.leader_silence_max
             && !alone
         {
@@ -291,7 +291,7 @@ impl Paxos {
             self.send_heartbeat(cx);
         }
         for (rank, peon) in &self.heartbeats.peons {
-            if now >= self.heartbeats.silent_from(peon.heard) + self.config.peon_silence_max {
+            if now >= self.heartbeats.silent_from(peon.last_seen) + self.config.peon_silence_max {
                 self.events.push(PaxosEvent::PeonSilent(*rank));
             }
         }
@@ -301,7 +301,7 @@ impl Paxos {
             Phase::Recovering(collect) if now >= collect.sent + again => self.resend_collect(cx, None),
             Phase::Proposing(proposal) if now >= proposal.sent + again => self.resend_begin(cx, None),
             // A member that phase 1 was waiting for may have left the quorum.
-            Phase::Recovering(_) => self.maybe_recovered(cx)?,
+            Phase::Recovering(_) => self.maybe_finish_collect(cx)?,
             Phase::AwaitingLeases(_) => {}
             Phase::Proposing(_) | Phase::Applying | Phase::Active => {}
             Phase::Idle | Phase::Following => {}
@@ -311,20 +311,20 @@ impl Paxos {
 
     pub(super) fn tick_following(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let now = cx.now.mono;
-        let was_paused = self.heartbeats.pause(now, self.config.heartbeat_interval).is_some();
+        let was_paused = self.heartbeats.detect_pause(now, self.config.heartbeat_interval).is_some();
         let is_silent = !was_paused && now >= self.leader_deadline();
-        if (was_paused || is_silent) && punctuality::matters(&self.config) {
-            self.heartbeats.punctuality.note_silence(now);
+        if (was_paused || is_silent) && adaptive_timeout::is_adaptive(&self.config) {
+            self.heartbeats.jitter.note_silence(now);
         }
         if was_paused {
             // Messages that the leader sent during the pause are still unread, so restart the timeout.
             self.heartbeats
-                .leader_heard(now.saturating_sub(self.heartbeats.punctuality.silence_max(&self.config) / 2));
+                .record_leader_message(now.saturating_sub(self.heartbeats.jitter.silence_max(&self.config) / 2));
         }
         if is_silent {
             self.events.push(PaxosEvent::LeaderSilent);
-        } else if self.reads.is_asking().is_some_and(|sent| now >= sent + self.config.resend_interval) {
-            self.resend_ask(cx);
+        } else if self.reads.request_sent_at().is_some_and(|sent| now >= sent + self.config.resend_interval) {
+            self.resend_index_request(cx);
         }
         Ok(())
     }

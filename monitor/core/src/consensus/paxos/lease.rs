@@ -60,10 +60,10 @@ impl Paxos {
             return false;
         }
         if bug::is_on(Bug::LeaseNeverEnds) {
-            return !term.is_leader() || self.settled;
+            return !term.is_leader() || self.recovered;
         }
         if term.is_leader() {
-            return self.settled && (cx.now.mono < self.lease.end || term.quorum.len() == 1);
+            return self.recovered && (cx.now.mono < self.lease.end || term.quorum.len() == 1);
         }
         let by_wall = self.lease.wall_end.is_some_and(|end| cx.now.wall < end);
         by_wall && (cx.now.mono < self.lease.end || bug::is_on(Bug::LeaseByWallClock))
@@ -160,7 +160,7 @@ impl Paxos {
     }
 
     pub(super) fn tick_lease_following(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        let heard = self.heartbeats.heard_leader_at() + self.config.lease_ack_timeout;
+        let heard = self.heartbeats.leader_last_seen_at() + self.config.lease_ack_timeout;
         if cx.now.mono >= self.lease.leader_deadline.max(heard) {
             self.bootstrap("the leader's lease timed out");
         }
@@ -174,7 +174,7 @@ impl Paxos {
             return Some(
                 self.lease
                     .leader_deadline
-                    .max(self.heartbeats.heard_leader_at() + self.config.lease_ack_timeout),
+                    .max(self.heartbeats.leader_last_seen_at() + self.config.lease_ack_timeout),
             );
         }
         match &self.phase {

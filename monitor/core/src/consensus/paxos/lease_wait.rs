@@ -20,11 +20,11 @@ use crate::effect::{Halt, Level};
 /// Members that may have a lease of an earlier quorum.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LeaseHolders {
-    who: BTreeSet<AddrVec>,
+    holders: BTreeSet<AddrVec>,
     /// When phase 1 first finished in this term.
     since: Option<Duration>,
     /// When the next keepalive to ceph-mon peons is due.
-    sign_at: Duration,
+    next_keepalive: Duration,
 }
 
 /// The result of phase 1.
@@ -37,7 +37,7 @@ pub(super) struct Phase1Result {
 
 impl LeaseHolders {
     pub(super) fn new(who: BTreeSet<AddrVec>) -> Self {
-        Self { who, ..Self::default() }
+        Self { holders: who, ..Self::default() }
     }
 }
 
@@ -45,16 +45,16 @@ impl Paxos {
     /// Continues with the result of phase 1, now or once the old leases have expired.
     pub(super) fn await_leases(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         let now = cx.now.mono;
-        if self.lease_holders.who.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
-            return self.go_on(cx, found);
+        if self.lease_holders.holders.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
+            return self.finish_recovery(cx, found);
         }
         if self.lease_holders.since.is_none() {
-            let who: Vec<String> = self.lease_holders.who.iter().map(ToString::to_string).collect();
+            let who: Vec<String> = self.lease_holders.holders.iter().map(ToString::to_string).collect();
             let text = format!("delaying commits until the leases of {} have expired", who.join(" "));
             cx.out.log(Level::Info, text);
         }
         self.lease_holders.since.get_or_insert(now);
-        self.lease_holders.sign_at = now;
+        self.lease_holders.next_keepalive = now;
         self.phase = Phase::AwaitingLeases(found);
         self.tick_lease_wait(cx)
     }
@@ -65,25 +65,25 @@ impl Paxos {
     }
 
     /// Stops waiting for a lease holder whose process has exited.
-    pub(crate) fn lease_holder_ended(&mut self, cx: &mut Cx<'_>, reader: &AddrVec) -> Result<(), Halt> {
-        self.lease_holders.who.remove(reader);
+    pub(crate) fn lease_holder_exited(&mut self, cx: &mut Cx<'_>, reader: &AddrVec) -> Result<(), Halt> {
+        self.lease_holders.holders.remove(reader);
         self.tick_lease_wait(cx)
     }
 
     pub(super) fn tick_lease_wait(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let Some(since) = self.lease_wait_since() else { return Ok(()) };
         let now = cx.now.mono;
-        if self.lease_holders.who.is_empty() || now >= since + self.longest_lease() {
-            self.lease_holders.who.clear();
+        if self.lease_holders.holders.is_empty() || now >= since + self.longest_lease() {
+            self.lease_holders.holders.clear();
             let Phase::AwaitingLeases(found) = std::mem::replace(&mut self.phase, Phase::Applying) else {
                 return Ok(());
             };
-            return self.go_on(cx, found);
+            return self.finish_recovery(cx, found);
         }
-        if now >= self.lease_holders.sign_at
-            && self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock)
+        if now >= self.lease_holders.next_keepalive
+            && self.term.as_ref().is_some_and(|term| term.rule == Rule::CephMon)
         {
-            self.lease_holders.sign_at = now + self.config.lease_renew_interval;
+            self.lease_holders.next_keepalive = now + self.config.lease_renew_interval;
             // A ceph-mon peon times the leader out unless it receives leases. An expired lease allows no reads but
             // still counts (`Paxos::handle_lease` resets the timeout regardless of the timestamp).
             if let Some(ended) = self.message(cx, PaxosOp::Lease) {
@@ -99,7 +99,7 @@ impl Paxos {
 
     pub(super) fn lease_wait_deadline(&self) -> Option<Duration> {
         let end = self.lease_wait_since()? + self.longest_lease();
-        let stock = self.term.as_ref()?.rule == Rule::Stock;
-        Some(if stock { end.min(self.lease_holders.sign_at) } else { end })
+        let stock = self.term.as_ref()?.rule == Rule::CephMon;
+        Some(if stock { end.min(self.lease_holders.next_keepalive) } else { end })
     }
 }

@@ -276,7 +276,7 @@ impl Log {
 
     /// Returns the first version at which `theirs` differs from the local log. That means that one store was
     /// restored from a backup.
-    pub(crate) fn first_other(
+    pub(crate) fn first_divergence(
         &self,
         store: &dyn KvRead,
         theirs: &BTreeMap<Version, Bytes>,
@@ -308,7 +308,7 @@ impl Log {
 }
 
 /// Returns the changes that the very first value starts with.
-pub(crate) fn founding_changes() -> Transaction {
+pub(crate) fn initial_changes() -> Transaction {
     let mut founding = Transaction::new();
     founding.put_u64(PREFIX, FIRST_COMMITTED, 1);
     founding
@@ -382,14 +382,14 @@ mod tests {
         ops.to_bytes()
     }
 
-    fn founding() -> Bytes {
-        founding_changes().to_bytes()
+    fn initial_value() -> Bytes {
+        initial_changes().to_bytes()
     }
 
     fn committed(store: &MemoryStore, count: u64) -> Log {
         let mut log = Log::load(store).unwrap();
         for n in 1..=count {
-            let v = if n == 1 { founding() } else { value(&n.to_string()) };
+            let v = if n == 1 { initial_value() } else { value(&n.to_string()) };
             store.apply(&[log.accept(Pn(100), v.clone(), None)], true).unwrap();
             let write = log.commit(&[(Version(n), v)].into()).unwrap().unwrap();
             store.apply(&[write], false).unwrap();

@@ -30,8 +30,8 @@ pub(super) struct Reads {
     /// On the leader: the round in progress.
     running: Option<Round>,
     /// On a peon: the outstanding read index request.
-    asked: Option<Asked>,
-    questions: u64,
+    request: Option<IndexRequest>,
+    request_count: u64,
     /// Confirmed reads, each waiting for the store to reach its version.
     confirmed: Vec<(Version, ReadId)>,
 }
@@ -51,7 +51,7 @@ struct Round {
 }
 
 #[derive(Debug, Clone)]
-struct Asked {
+struct IndexRequest {
     round: u64,
     reads: Vec<ReadId>,
     sent: Duration,
@@ -59,11 +59,11 @@ struct Asked {
 
 impl Reads {
     pub(super) fn clear(&mut self) {
-        *self = Self { questions: self.questions, ..Self::default() };
+        *self = Self { request_count: self.request_count, ..Self::default() };
     }
 
-    pub(super) fn is_asking(&self) -> Option<Duration> {
-        self.asked.as_ref().map(|asked| asked.sent)
+    pub(super) fn request_sent_at(&self) -> Option<Duration> {
+        self.request.as_ref().map(|asked| asked.sent)
     }
 }
 
@@ -74,9 +74,9 @@ impl Paxos {
         let (rule, leader) = (term.rule, term.is_leader());
         self.reads.waiting.push(Reader::Local(id));
         match (rule, leader) {
-            (Rule::Stock, _) => self.release_leased_reads(cx),
+            (Rule::CephMon, _) => self.release_leased_reads(cx),
             (Rule::Majority, true) => self.start_read_round(cx),
-            (Rule::Majority, false) => self.ask_index(cx),
+            (Rule::Majority, false) => self.request_index(cx),
         }
     }
 
@@ -85,7 +85,7 @@ impl Paxos {
         if let Some(running) = self.reads.running.as_mut().filter(|_| bug::is_on(Bug::ReadJoinsRound)) {
             running.readers.append(&mut self.reads.waiting);
         }
-        if !self.settled && !bug::is_on(Bug::ReadBeforeSettled)
+        if !self.recovered && !bug::is_on(Bug::ReadBeforeSettled)
             || self.reads.running.is_some()
             || self.reads.waiting.is_empty()
         {
@@ -120,8 +120,8 @@ impl Paxos {
     }
 
     /// Requests a read index from the leader for the waiting reads, unless a request is outstanding.
-    fn ask_index(&mut self, cx: &mut Cx<'_>) {
-        if self.reads.asked.is_some() || self.reads.waiting.is_empty() {
+    fn request_index(&mut self, cx: &mut Cx<'_>) {
+        if self.reads.request.is_some() || self.reads.waiting.is_empty() {
             return;
         }
         let local = |reader| match reader {
@@ -129,14 +129,14 @@ impl Paxos {
             Reader::Peer { .. } => None,
         };
         let reads = std::mem::take(&mut self.reads.waiting).into_iter().filter_map(local).collect();
-        self.reads.questions += 1;
-        self.reads.asked = Some(Asked { round: self.reads.questions, reads, sent: cx.now.mono });
-        self.resend_ask(cx);
+        self.reads.request_count += 1;
+        self.reads.request = Some(IndexRequest { round: self.reads.request_count, reads, sent: cx.now.mono });
+        self.resend_index_request(cx);
     }
 
     /// Sends or resends the outstanding read index request.
-    pub(super) fn resend_ask(&mut self, cx: &mut Cx<'_>) {
-        let (Some(term), Some(asked)) = (&self.term, &mut self.reads.asked) else { return };
+    pub(super) fn resend_index_request(&mut self, cx: &mut Cx<'_>) {
+        let (Some(term), Some(asked)) = (&self.term, &mut self.reads.request) else { return };
         let Some(leader) = term.leader_addrs() else { return };
         asked.sent = cx.now.mono;
         let (epoch, round) = (term.epoch, asked.round);
@@ -152,14 +152,14 @@ impl Paxos {
                 self.start_read_round(cx);
             }
             ReadIndexOp::Index if term.leader_addrs() == Some(from) => {
-                match self.reads.asked.take_if(|asked| asked.round == m.round) {
+                match self.reads.request.take_if(|asked| asked.round == m.round) {
                     Some(asked) => {
                         self.reads.confirmed.extend(asked.reads.into_iter().map(|id| (m.index, id)))
                     }
                     None => return,
                 }
                 self.release_reads(cx);
-                self.ask_index(cx);
+                self.request_index(cx);
             }
             ReadIndexOp::Request | ReadIndexOp::Index => {}
         }
@@ -172,7 +172,7 @@ impl Paxos {
         for (_, id) in self.reads.confirmed.extract_if(.., |(version, _)| *version <= applied) {
             self.events.push(PaxosEvent::ReadReady(id));
         }
-        if self.term.as_ref().is_some_and(|term| term.rule == Rule::Stock) {
+        if self.term.as_ref().is_some_and(|term| term.rule == Rule::CephMon) {
             self.release_leased_reads(cx);
         }
     }
@@ -193,19 +193,19 @@ impl Paxos {
     /// Resends pending messages to a peer that has reconnected, because they may have been lost.
     pub(crate) fn peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let Some(term) = &self.term else { return };
-        if term.rule == Rule::Stock {
+        if term.rule == Rule::CephMon {
             return;
         }
         let rank: Option<Rank> = term.rank_of(peer);
         match (term.is_leader(), rank) {
             (true, Some(rank)) if term.quorum.contains(&rank) => {
                 // It may have missed a value.
-                self.takes_short.remove(&rank);
+                self.short_commit_peons.remove(&rank);
                 self.resend_collect(cx, Some(rank));
                 self.resend_begin(cx, Some(rank));
                 self.send_heartbeat(cx);
             }
-            (false, Some(rank)) if rank == term.leader => self.resend_ask(cx),
+            (false, Some(rank)) if rank == term.leader => self.resend_index_request(cx),
             _ => {}
         }
     }

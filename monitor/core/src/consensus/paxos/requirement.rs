@@ -31,7 +31,7 @@ impl Requirement {
             },
             all: match term.rule {
                 Rule::Majority => BTreeSet::new(),
-                Rule::Stock => term.quorum.clone(),
+                Rule::CephMon => term.quorum.clone(),
             },
             of_staying: change.filter(|_| !bug::is_on(Bug::ReplaceByOldMajority)).map(|change| {
                 let majority = change.size / 2 + 1;
@@ -85,7 +85,7 @@ mod tests {
             rule,
             addrs,
             names,
-            lasts: BTreeMap::new(),
+            last_committed_by_rank: BTreeMap::new(),
         }
     }
 
@@ -94,7 +94,7 @@ mod tests {
         let own = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::Majority), None);
         assert!(!own.is_met_by(&ranks(&[0, 1])));
         assert!(own.is_met_by(&ranks(&[1, 2, 3])));
-        let mixed = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::Stock), None);
+        let mixed = Requirement::new(&term(5, &[0, 1, 2, 3], Rule::CephMon), None);
         assert!(!mixed.is_met_by(&ranks(&[0, 1, 2])));
         assert!(mixed.is_met_by(&ranks(&[0, 1, 2, 3])));
     }

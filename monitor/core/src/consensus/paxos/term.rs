@@ -11,7 +11,7 @@ pub(crate) enum Rule {
     /// Only moncluster members: a majority of the monmap accepts, and a majority confirms each read.
     Majority,
     /// With a ceph-mon: the whole quorum accepts, and reads use wall-clock leases.
-    Stock,
+    CephMon,
 }
 
 /// The parameters that hold from one election to the next.
@@ -29,7 +29,7 @@ pub(crate) struct Term {
     pub(crate) addrs: BTreeMap<Rank, AddrVec>,
     pub(crate) names: BTreeMap<Rank, String>,
     /// Each member's last committed version at the time of its vote, if the leader knows it.
-    pub(crate) lasts: BTreeMap<Rank, Version>,
+    pub(crate) last_committed_by_rank: BTreeMap<Rank, Version>,
 }
 
 impl Term {

@@ -19,41 +19,41 @@ use crate::effect::{Level, WriteId};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ForcedSync {
     /// Peers that could not provide a sync, with the time of the last attempt.
-    useless: BTreeMap<AddrVec, Duration>,
+    unusable: BTreeMap<AddrVec, Duration>,
     /// Since when so many peers cannot provide a sync that a quorum needs this monitor.
     needed_since: Option<Duration>,
     /// The write that cancels the forced sync.
-    dropping: Option<WriteId>,
+    cancel_write: Option<WriteId>,
 }
 
 /// How long to search for a provider before cancelling the forced sync, and the extra time per rank.
-const PATIENCE: Duration = Duration::from_secs(2);
-const PATIENCE_BY_RANK: Duration = Duration::from_millis(700);
+const PROVIDER_TIMEOUT: Duration = Duration::from_secs(2);
+const PROVIDER_TIMEOUT_PER_RANK: Duration = Duration::from_millis(700);
 
 impl ForcedSync {
     /// Records that a peer cannot provide a sync: it rejected the request, or is behind.
-    pub(crate) fn refused(&mut self, peer: &AddrVec, now: Duration) {
-        self.useless.insert(peer.clone(), now);
+    pub(crate) fn record_rejection(&mut self, peer: &AddrVec, now: Duration) {
+        self.unusable.insert(peer.clone(), now);
     }
 
     /// Records that a peer has started to serve a sync.
-    pub(super) fn consented(&mut self, peer: &AddrVec) {
-        self.useless.remove(peer);
+    pub(super) fn record_acceptance(&mut self, peer: &AddrVec) {
+        self.unusable.remove(peer);
         self.needed_since = None;
     }
 
     /// Whether a peer rejected a sync too recently to retry.
-    pub(crate) fn is_fresh(&self, peer: &AddrVec, now: Duration, interval: Duration) -> bool {
-        self.useless.get(peer).is_some_and(|at| now < *at + interval)
+    pub(crate) fn rejected_recently(&self, peer: &AddrVec, now: Duration, interval: Duration) -> bool {
+        self.unusable.get(peer).is_some_and(|at| now < *at + interval)
     }
 
     /// Whether the forced sync is being cancelled.
-    pub(crate) fn is_being_dropped(&self) -> bool {
-        self.dropping.is_some()
+    pub(crate) fn is_being_cancelled(&self) -> bool {
+        self.cancel_write.is_some()
     }
 
-    pub(super) fn is_dropped(&mut self, id: WriteId) -> bool {
-        self.dropping.take_if(|write| id >= *write).is_some()
+    pub(super) fn finish_cancel(&mut self, id: WriteId) -> bool {
+        self.cancel_write.take_if(|write| id >= *write).is_some()
     }
 }
 
@@ -64,7 +64,7 @@ impl Consensus {
             return;
         }
         let (now, me) = (cx.now.mono, self.members.me());
-        let there = |addrs: &AddrVec| self.forced_sync.useless.contains_key(addrs);
+        let there = |addrs: &AddrVec| self.forced_sync.unusable.contains_key(addrs);
         let count = self.members.others().filter(|(_, info)| there(&info.addrs)).count();
         // A non-member may be the only monitor with the data that the members need.
         if count + usize::from(me.is_some()) < self.members.majority() {
@@ -73,19 +73,19 @@ impl Consensus {
         }
         let since = *self.forced_sync.needed_since.get_or_insert(now);
         let rank = me.map_or(0, |rank| rank.0);
-        if now >= since + PATIENCE + PATIENCE_BY_RANK * rank {
-            self.drop_forced_sync(cx, "no peer can provide a sync");
+        if now >= since + PROVIDER_TIMEOUT + PROVIDER_TIMEOUT_PER_RANK * rank {
+            self.cancel_forced_sync(cx, "no peer can provide a sync");
         }
     }
 
     /// Cancels the forced sync. The bootstrap follows once the write is on disk.
-    pub(crate) fn drop_forced_sync(&mut self, cx: &mut Cx<'_>, why: &str) {
-        if self.forced_sync.dropping.is_some() {
+    pub(crate) fn cancel_forced_sync(&mut self, cx: &mut Cx<'_>, why: &str) {
+        if self.forced_sync.cancel_write.is_some() {
             return;
         }
         cx.out.log(Level::Warn, format!("cancelling the forced store sync: {why}"));
         let mut write = Transaction::new();
         SyncMarks::erase_force(&mut write);
-        self.forced_sync.dropping = Some(cx.out.persist(write, true));
+        self.forced_sync.cancel_write = Some(cx.out.persist(write, true));
     }
 }

@@ -82,12 +82,12 @@ impl SyncMarks {
     }
 
     /// Returns the minimum version that a provider must have. `floor_value` covers the one commit beyond it.
-    pub(crate) fn floor_of_source(&self) -> Version {
+    pub(crate) fn provider_version_min(&self) -> Version {
         if self.floor_value.is_some() { self.floor.previous() } else { self.floor }
     }
 
     /// Discards the local history, so that any provider is acceptable.
-    pub(super) fn give_up(&mut self, write: &mut Transaction) {
+    pub(super) fn discard_history(&mut self, write: &mut Transaction) {
         (self.floor, self.floor_value, self.accepted) = (Version(0), None, None);
         for key in [FLOOR, FLOOR_VALUE, ACCEPTED_V, ACCEPTED_PN, ACCEPTED] {
             write.erase(PREFIX, key);
@@ -95,8 +95,8 @@ impl SyncMarks {
     }
 
     /// Writes the markers for the start of a full sync.
-    pub(super) fn begin(&mut self, write: &mut Transaction, monmap: Bytes, kept: Kept) {
-        let Kept { last, value, accepted } = kept;
+    pub(super) fn begin(&mut self, write: &mut Transaction, monmap: Bytes, kept: Preserved) {
+        let Preserved { last, value, accepted } = kept;
         self.in_sync = true;
         self.latest_monmap = Some(monmap.clone());
         // After an interrupted sync, the state saved by the first attempt still applies.
@@ -123,7 +123,7 @@ impl SyncMarks {
 
     /// Saves a monmap that is newer than the committed one. Catching up replays old monmaps, and in one of them
     /// this monitor may be the only member. If it restarts at that point, it must not treat that monmap as current.
-    pub(crate) fn note_monmap(&mut self, write: &mut Transaction, monmap: Bytes) {
+    pub(crate) fn save_monmap(&mut self, write: &mut Transaction, monmap: Bytes) {
         write.put(PREFIX, MONMAP, monmap.clone());
         self.latest_monmap = Some(monmap);
     }
@@ -162,7 +162,7 @@ impl SyncMarks {
 
 /// State that a full sync must preserve from the store it replaces.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Kept {
+pub(super) struct Preserved {
     /// The newest committed value.
     pub(super) last: Version,
     pub(super) value: Option<Bytes>,
@@ -188,12 +188,12 @@ mod tests {
         for (reached, kept) in [(6, false), (7, true), (8, false), (9, false)] {
             let store = MemoryStore::new();
             let mut write = Transaction::new();
-            let old = Kept { last: Version(7), value: None, accepted: Some(accepted(8)) };
+            let old = Preserved { last: Version(7), value: None, accepted: Some(accepted(8)) };
             SyncMarks::default().begin(&mut write, Bytes::new(), old);
             store.apply(&[write], true).unwrap();
             let mut again = SyncMarks::load(&store).unwrap();
             let mut write = Transaction::new();
-            again.begin(&mut write, Bytes::new(), Kept::default());
+            again.begin(&mut write, Bytes::new(), Preserved::default());
             store.apply(&[write], true).unwrap();
             let mut marks = SyncMarks::load(&store).unwrap();
             assert_eq!((marks.floor, marks.accepted.as_ref()), (Version(7), Some(&accepted(8))));
@@ -214,12 +214,12 @@ mod tests {
         let store = MemoryStore::new();
         let mut value = Transaction::new();
         value.put("kv", "k", "seven");
-        let kept = Kept { last: Version(7), value: Some(value.to_bytes()), accepted: Some(accepted(8)) };
+        let kept = Preserved { last: Version(7), value: Some(value.to_bytes()), accepted: Some(accepted(8)) };
         let mut write = Transaction::new();
         SyncMarks::default().begin(&mut write, Bytes::new(), kept);
         store.apply(&[write], true).unwrap();
         let mut marks = SyncMarks::load(&store).unwrap();
-        assert_eq!(marks.floor_of_source(), Version(6));
+        assert_eq!(marks.provider_version_min(), Version(6));
         let mut write = Transaction::new();
         marks.end(&mut write, Version(6)).unwrap();
         store.apply(&[write], true).unwrap();

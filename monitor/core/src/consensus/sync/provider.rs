@@ -43,7 +43,7 @@ pub(super) struct Chunk {
 
 /// A peer's sync request.
 #[derive(Debug)]
-pub(super) struct Wish<'a> {
+pub(super) struct SyncRequest<'a> {
     pub(super) peer: &'a AddrVec,
     pub(super) kind: Kind,
     /// The peer's last committed version.
@@ -71,10 +71,10 @@ impl Provider {
         config: &Config,
         now: Duration,
         epoch: Epoch,
-        request: &Wish<'_>,
+        request: &SyncRequest<'_>,
         paxos: &Paxos,
     ) -> Option<(u64, Version)> {
-        let Wish { peer, kind, have } = *request;
+        let SyncRequest { peer, kind, have } = *request;
         self.sessions.retain(|_, session| session.deadline > now && session.peer != *peer);
         if self.sessions.len() >= SESSIONS_MAX
             || (kind == Kind::Recent && have.next() < paxos.first_committed())

@@ -44,14 +44,14 @@ pub(crate) struct Requester {
     /// Full sync: whether the local store has been wiped.
     pub(super) wiped: bool,
     /// Full sync: whether the local history is discarded because it diverged from the quorum's.
-    pub(crate) gives_up: bool,
+    pub(crate) discards_history: bool,
     pub(super) deadline: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// Waiting for the provider's cookie.
-    Asking,
+    Requesting,
     /// Receiving chunks. The next is requested once the `stored` write has completed.
     Copying { cookie: u64, stored: Option<WriteId> },
     /// The last chunk is being written.
@@ -85,7 +85,7 @@ pub(super) fn wipe() -> Transaction {
 }
 
 /// Returns the puts in a chunk of a full sync, without unknown prefixes and local Paxos keys.
-pub(super) fn copies(chunk: &[u8]) -> Result<Transaction, DecodeError> {
+pub(super) fn chunk_puts(chunk: &[u8]) -> Result<Transaction, DecodeError> {
     let mut copies = Transaction::new();
     for op in Transaction::from_bytes(chunk)?.ops() {
         match op {
@@ -102,7 +102,7 @@ pub(super) fn copies(chunk: &[u8]) -> Result<Transaction, DecodeError> {
 }
 
 /// Returns the Paxos values in a chunk.
-pub(crate) fn values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, DecodeError> {
+pub(crate) fn chunk_values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, DecodeError> {
     let mut values = BTreeMap::new();
     for op in Transaction::from_bytes(chunk)?.ops() {
         match op {
@@ -119,7 +119,7 @@ pub(crate) fn values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, DecodeErr
 
 /// Returns the write that makes a copied store consistent, by replaying all values since the copy started. Returns
 /// `None` if the copy lacks one of them.
-pub(super) fn completion(
+pub(super) fn replay_transaction(
     store: &dyn KvRead,
     start: Version,
     last: Version,

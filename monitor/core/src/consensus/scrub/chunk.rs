@@ -8,7 +8,7 @@ use crate::consensus::sync::PREFIXES;
 
 /// The checksums of a range of keys.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Part {
+pub(super) struct ScrubChunk {
     pub(super) result: ScrubResult,
     /// Number of keys in the chunk.
     pub(super) keys: usize,
@@ -19,21 +19,21 @@ pub(super) struct Part {
 }
 
 /// Never scrubbed, because members retain different numbers of Paxos values.
-const OWN: &str = "paxos";
+const PAXOS_PREFIX: &str = "paxos";
 /// Prefixes that ceph-mon does not scrub (observed with 16.2.15 and 20.2.4).
-const NEVER_BESIDE_STOCK: &[&str] = &["device", "moncluster", "monitor_store"];
+const SKIPPED_BY_CEPH_MON: &[&str] = &["device", "moncluster", "monitor_store"];
 /// Number of keys read per scan.
 const PAGE: usize = 64;
 
 /// Checksums at most `keys_max` keys after `from`.
-pub(super) fn part(
+pub(super) fn checksum_chunk(
     store: &dyn KvRead,
     with_ceph_mon: bool,
     from: &(String, String),
     keys_max: usize,
-) -> Result<Part, StoreError> {
-    let is_left_out = |prefix: &str| prefix == OWN || (with_ceph_mon && NEVER_BESIDE_STOCK.contains(&prefix));
-    let mut part = Part { last: from.clone(), ..Part::default() };
+) -> Result<ScrubChunk, StoreError> {
+    let is_left_out = |prefix: &str| prefix == PAXOS_PREFIX || (with_ceph_mon && SKIPPED_BY_CEPH_MON.contains(&prefix));
+    let mut part = ScrubChunk { last: from.clone(), ..ScrubChunk::default() };
     for prefix in PREFIXES.iter().filter(|prefix| **prefix >= from.0.as_str() && !is_left_out(prefix)) {
         // The key right after the last one.
         let mut next = if *prefix == from.0 { format!("{}\0", from.1) } else { String::new() };
@@ -86,7 +86,7 @@ mod tests {
         store
     }
 
-    fn counts(part: &Part) -> Vec<(&str, u64, u32)> {
+    fn counts(part: &ScrubChunk) -> Vec<(&str, u64, u32)> {
         let sums = part.result.prefix_keys.iter().zip(part.result.prefix_crc.values());
         sums.map(|((prefix, keys), sum)| (prefix.as_str(), *keys, *sum)).collect()
     }
@@ -94,7 +94,7 @@ mod tests {
     /// The expected checksums come from ceph-mon 16.2.15 and 20.2.4.
     #[test]
     fn checksums_match_ceph_mon() {
-        let part = part(&store(), true, &Default::default(), 100).unwrap();
+        let part = checksum_chunk(&store(), true, &Default::default(), 100).unwrap();
         let expected = [
             ("config", 2, 3_140_514_009),
             ("mon_config_key", 1, 153_784_257),
@@ -117,7 +117,7 @@ mod tests {
         for keys_max in 1..10 {
             let (mut from, mut seen) = (Default::default(), Vec::new());
             loop {
-                let part = part(&store, false, &from, keys_max).unwrap();
+                let part = checksum_chunk(&store, false, &from, keys_max).unwrap();
                 assert!(part.keys <= keys_max);
                 seen.extend(part.result.prefix_keys.iter().map(|(prefix, keys)| (prefix.clone(), *keys)));
                 from = part.last;

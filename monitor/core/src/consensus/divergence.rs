@@ -30,14 +30,14 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
 /// Number of values compared. The first changes after a backup may have been repeated after the restore.
-const COMPARED: u64 = 4;
+const VERSIONS_COMPARED: u64 = 4;
 
 /// Results of comparing histories with peers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Histories {
-    asked: BTreeMap<AddrVec, Question>,
+    comparisons: BTreeMap<AddrVec, Comparison>,
     /// Peers whose committed values differed from the local ones at the last comparison.
-    parted: BTreeSet<AddrVec>,
+    diverged: BTreeSet<AddrVec>,
     /// Whether a peer far ahead appeared while this monitor led a quorum: the quorum was restored from a backup too
     /// old to compare.
     overtaken: bool,
@@ -45,11 +45,11 @@ pub(crate) struct Histories {
 
 /// A comparison in progress, with the peer's messages that wait for it.
 #[derive(Debug, Clone)]
-struct Question {
+struct Comparison {
     /// The newest version that both have.
     until: Version,
     /// When to retry, in case the reply was lost in an unnoticed session reset.
-    again: Duration,
+    retry_at: Duration,
     cookie: Option<u64>,
     reply: Option<MMonProbe>,
     /// The held election message and the local epoch at the time. The message is stale once that epoch is over.
@@ -58,10 +58,10 @@ struct Question {
 
 /// The result of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum ComparisonResult {
     Same,
     /// The peer has a different value at this version.
-    Parted(Version),
+    Diverged(Version),
     /// The peer has no values to compare, for example because it is syncing.
     Unknown,
 }
@@ -69,12 +69,12 @@ pub(crate) enum Finding {
 impl Histories {
     /// Cancels the comparison with a peer that has reconnected, because the reply may have been lost.
     pub(crate) fn connected(&mut self, peer: &AddrVec) {
-        self.asked.remove(peer);
+        self.comparisons.remove(peer);
     }
 
     /// Forgets the diverged peers, after the local history was replaced.
     pub(crate) fn forget(&mut self) {
-        self.parted.clear();
+        self.diverged.clear();
     }
 
     /// Returns and clears the flag that a full sync would discard data that no other monitor may have.
@@ -83,23 +83,23 @@ impl Histories {
     }
 
     /// Whether any peer has diverged. If so, no peer is trusted without a comparison.
-    pub(crate) fn is_known_to_part(&self) -> bool {
-        !self.parted.is_empty()
+    pub(crate) fn any_diverged(&self) -> bool {
+        !self.diverged.is_empty()
     }
 
     /// Whether `peer` is known to have diverged.
-    pub(crate) fn has_parted(&self, peer: &AddrVec) -> bool {
-        self.parted.contains(peer)
+    pub(crate) fn has_diverged(&self, peer: &AddrVec) -> bool {
+        self.diverged.contains(peer)
     }
 
     /// Whether a comparison with `peer` is in progress. A provider serves only one sync session per requester.
-    pub(crate) fn is_asking(&self, peer: &AddrVec, now: Duration) -> bool {
-        self.asked.get(peer).is_some_and(|question| now < question.again)
+    pub(crate) fn is_comparing(&self, peer: &AddrVec, now: Duration) -> bool {
+        self.comparisons.get(peer).is_some_and(|question| now < question.retry_at)
     }
 
     /// Holds a probe reply until the comparison with its sender is done.
     pub(crate) fn hold_reply(&mut self, peer: &AddrVec, m: MMonProbe) {
-        if let Some(question) = self.asked.get_mut(peer) {
+        if let Some(question) = self.comparisons.get_mut(peer) {
             question.reply = Some(m);
         }
     }
@@ -113,7 +113,7 @@ impl Histories {
         peer: &AddrVec,
         m: &MMonElection,
     ) -> bool {
-        let Some(question) = self.asked.get_mut(peer).filter(|question| now < question.again) else {
+        let Some(question) = self.comparisons.get_mut(peer).filter(|question| now < question.retry_at) else {
             return false;
         };
         question.election = Some((epoch, m.clone()));
@@ -123,19 +123,19 @@ impl Histories {
 
 /// Returns the `last_committed` to request, so that a peer whose log starts at `first` also sends the newest values
 /// up to `until`.
-pub(super) fn overlap(until: Version, first: Version) -> Version {
-    Version(until.0.saturating_sub(COMPARED)).max(first.previous()).min(until)
+pub(super) fn overlap_start(until: Version, first: Version) -> Version {
+    Version(until.0.saturating_sub(VERSIONS_COMPARED)).max(first.previous()).min(until)
 }
 
 impl Consensus {
     /// Returns checksums of the newest local values up to `until`, for peers to compare.
-    pub(crate) fn past(
+    pub(crate) fn recent_checksums(
         &self,
         store: &dyn KvRead,
         until: Version,
     ) -> Result<BTreeMap<Version, u32>, StoreError> {
         let until = until.min(self.paxos.last_committed());
-        let first = overlap(until, self.paxos.first_committed().max(Version(1))).next();
+        let first = overlap_start(until, self.paxos.first_committed().max(Version(1))).next();
         let mut past = BTreeMap::new();
         for version in (first.0..=until.0).map(Version) {
             if let Some(value) = self.paxos.values(store, version, 1)?.get(&version) {
@@ -146,27 +146,27 @@ impl Consensus {
     }
 
     /// Compares a peer's checksums with the local ones. Returns `None` if they have no version in common.
-    pub(crate) fn judge_past(
+    pub(crate) fn compare_checksums(
         &self,
         store: &dyn KvRead,
         theirs: &BTreeMap<Version, u32>,
-    ) -> Result<Option<Finding>, StoreError> {
+    ) -> Result<Option<ComparisonResult>, StoreError> {
         let Some((until, _)) = theirs.last_key_value() else { return Ok(None) };
-        let ours = self.past(store, *until)?;
+        let ours = self.recent_checksums(store, *until)?;
         let mut common =
             ours.iter().filter_map(|(version, sum)| Some((version, sum, theirs.get(version)?))).peekable();
         if common.peek().is_none() {
             return Ok(None);
         }
         let other = common.find(|(_, ours, theirs)| ours != theirs);
-        Ok(Some(other.map_or(Finding::Same, |(version, ..)| Finding::Parted(*version))))
+        Ok(Some(other.map_or(ComparisonResult::Same, |(version, ..)| ComparisonResult::Diverged(*version))))
     }
 
     /// Starts a comparison with a peer that has versions `first..=last`. Returns false if there is no common
     /// version.
-    pub(crate) fn compare(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, first: Version, last: Version) -> bool {
+    pub(crate) fn start_comparison(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, first: Version, last: Version) -> bool {
         let now = cx.now.mono;
-        if self.histories.is_asking(peer, now) {
+        if self.histories.is_comparing(peer, now) {
             return true;
         }
         let until = last.min(self.paxos.last_committed());
@@ -175,22 +175,22 @@ impl Consensus {
             return false;
         }
         let mut ask = MMonSync::new(SyncOp::CookieRecent, 0);
-        ask.last_committed = overlap(until, first.max(self.paxos.first_committed()));
+        ask.last_committed = overlap_start(until, first.max(self.paxos.first_committed()));
         cx.out.send(peer, ask, None);
         let again = now + self.config.probe_interval * 2;
-        let question = Question { until, again, cookie: None, reply: None, election: None };
-        self.histories.asked.insert(peer.clone(), question);
+        let question = Comparison { until, retry_at: again, cookie: None, reply: None, election: None };
+        self.histories.comparisons.insert(peer.clone(), question);
         true
     }
 
     /// Handles a sync message that belongs to a comparison. Returns false if it does not.
-    pub(crate) fn take_compared(
+    pub(crate) fn handle_comparison_message(
         &mut self,
         cx: &mut Cx<'_>,
         from: &AddrVec,
         m: &MMonSync,
     ) -> Result<bool, Halt> {
-        let Some(question) = self.histories.asked.get_mut(from) else { return Ok(false) };
+        let Some(question) = self.histories.comparisons.get_mut(from) else { return Ok(false) };
         let until = question.until;
         let finding = match m.op {
             SyncOp::Cookie => {
@@ -199,69 +199,69 @@ impl Consensus {
                 return Ok(true);
             }
             SyncOp::Chunk | SyncOp::LastChunk if question.cookie == Some(m.cookie) => {
-                let Ok(mut values) = sync::values(&m.chunk) else {
-                    return self.compared(cx, from, Finding::Unknown).map(|()| true);
+                let Ok(mut values) = sync::chunk_values(&m.chunk) else {
+                    return self.finish_comparison(cx, from, ComparisonResult::Unknown).map(|()| true);
                 };
                 values.retain(|version, _| *version <= until);
-                match self.paxos.first_other(cx.store, &values)? {
-                    Some(version) => Finding::Parted(version),
+                match self.paxos.first_divergence(cx.store, &values)? {
+                    Some(version) => ComparisonResult::Diverged(version),
                     None if m.op == SyncOp::Chunk && m.last_committed < until => {
                         cx.out.send(from, MMonSync::new(SyncOp::GetChunk, m.cookie), None);
                         return Ok(true);
                     }
-                    None => Finding::Same,
+                    None => ComparisonResult::Same,
                 }
             }
-            SyncOp::NoCookie => Finding::Unknown,
+            SyncOp::NoCookie => ComparisonResult::Unknown,
             // Left over from an abandoned sync.
             SyncOp::Chunk | SyncOp::LastChunk => return Ok(true),
             SyncOp::CookieFull | SyncOp::CookieRecent | SyncOp::GetChunk => return Ok(false),
         };
-        self.compared(cx, from, finding)?;
+        self.finish_comparison(cx, from, finding)?;
         Ok(true)
     }
 
     /// Finishes a comparison and handles the messages held for it.
-    fn compared(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: Finding) -> Result<(), Halt> {
-        let Some(question) = self.histories.asked.remove(peer) else { return Ok(()) };
-        self.note_finding(cx, peer, finding);
+    fn finish_comparison(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: ComparisonResult) -> Result<(), Halt> {
+        let Some(question) = self.histories.comparisons.remove(peer) else { return Ok(()) };
+        self.record_comparison(cx, peer, finding);
         if let Some(m) = question.reply {
-            self.take_compared_reply(cx, peer, finding, &m)?;
+            self.handle_compared_probe_reply(cx, peer, finding, &m)?;
         }
         match question.election {
-            Some((epoch, m)) if !self.histories.has_parted(peer) && epoch == self.elector.epoch() => {
-                self.take_election(cx, peer, m)
+            Some((epoch, m)) if !self.histories.has_diverged(peer) && epoch == self.elector.epoch() => {
+                self.dispatch_election(cx, peer, m)
             }
             Some(_) | None => Ok(()),
         }
     }
 
-    pub(crate) fn note_finding(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: Finding) {
+    pub(crate) fn record_comparison(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: ComparisonResult) {
         match finding {
-            Finding::Same => _ = self.histories.parted.remove(peer),
-            Finding::Parted(version) => self.note_parted(cx, peer, version),
-            Finding::Unknown => {}
+            ComparisonResult::Same => _ = self.histories.diverged.remove(peer),
+            ComparisonResult::Diverged(version) => self.record_divergence(cx, peer, version),
+            ComparisonResult::Unknown => {}
         }
     }
 
     /// Handles a probe reply after the comparison with its sender.
-    pub(crate) fn take_compared_reply(
+    pub(crate) fn handle_compared_probe_reply(
         &mut self,
         cx: &mut Cx<'_>,
         peer: &AddrVec,
-        finding: Finding,
+        finding: ComparisonResult,
         m: &MMonProbe,
     ) -> Result<(), Halt> {
         match finding {
-            Finding::Parted(_) => self.meet_parted(cx, peer, m),
-            Finding::Unknown if self.histories.has_parted(peer) => Ok(()),
-            Finding::Same | Finding::Unknown => self.take_probe_reply(cx, peer, m),
+            ComparisonResult::Diverged(_) => self.handle_diverged_probe_reply(cx, peer, m),
+            ComparisonResult::Unknown if self.histories.has_diverged(peer) => Ok(()),
+            ComparisonResult::Same | ComparisonResult::Unknown => self.handle_probe_reply(cx, peer, m),
         }
     }
 
     /// Records and logs that a peer has a different value at `version`.
-    pub(super) fn note_parted(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, version: Version) {
-        if !self.histories.parted.insert(peer.clone()) {
+    pub(super) fn record_divergence(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, version: Version) {
+        if !self.histories.diverged.insert(peer.clone()) {
             return;
         }
         let who = self.members.rank_of(peer).and_then(|rank| self.members.monmap().name_of(rank));
@@ -295,12 +295,12 @@ impl Consensus {
 
     /// Handles a probe reply from a diverged peer. An existing quorum always wins, because clients are using it.
     /// Without a quorum, no monitor discards its history unless the administrator forces a sync.
-    fn meet_parted(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
+    fn handle_diverged_probe_reply(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
         let is_probing = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
-        if !is_probing || self.forced_sync.is_fresh(from, cx.now.mono, self.config.probe_interval) {
+        if !is_probing || self.forced_sync.rejected_recently(from, cx.now.mono, self.config.probe_interval) {
             return Ok(());
         }
-        let Ok(theirs) = self.members.other_map(&m.monmap) else { return Ok(()) };
+        let Ok(theirs) = self.members.decode_if_different(&m.monmap) else { return Ok(()) };
         let map = theirs.as_ref().unwrap_or_else(|| self.members.monmap());
         if map.fsid != self.identity.fsid || !self.marks.forced && !self.is_outvoted(map, m) {
             return Ok(());
@@ -317,14 +317,14 @@ impl Consensus {
         // Use the peer's monmap even if the local one is newer: the commits that produced the local one are
         // discarded too.
         if let Some(map) = theirs {
-            self.install(cx, map, false)?;
+            self.install_monmap(cx, map, false)?;
             if self.leaving.is_some() {
                 return Ok(());
             }
         }
         self.start_sync(cx, from, Kind::Full, m.paxos_first_version)?;
         if let Some(sync) = &mut self.sync {
-            sync.gives_up = true;
+            sync.discards_history = true;
         }
         Ok(())
     }
@@ -333,7 +333,7 @@ impl Consensus {
     /// is not enough: it may have just joined one by mistake, or be the only member of a very old monmap.
     fn is_outvoted(&self, theirs: &MonMap, m: &MMonProbe) -> bool {
         let outvoted_in = |map: &MonMap| {
-            let parted = map.by_rank().filter(|(_, info)| self.histories.has_parted(&info.addrs));
+            let parted = map.by_rank().filter(|(_, info)| self.histories.has_diverged(&info.addrs));
             parted.count() >= map.majority()
         };
         !m.quorum.is_empty() && outvoted_in(theirs) && outvoted_in(self.members.monmap())

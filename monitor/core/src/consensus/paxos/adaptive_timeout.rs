@@ -6,7 +6,7 @@ use crate::config::Config;
 
 /// The longest gaps between heartbeats. They are kept across terms, so that a spurious election is not repeated.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Punctuality {
+pub(super) struct HeartbeatJitter {
     /// The longest gap in the current period and in the previous one.
     longest: [Duration; 2],
     period_end: Duration,
@@ -21,12 +21,12 @@ const HEARTBEATS_MIN: u8 = 10;
 /// The timeout when no heartbeat was late.
 const SILENCE_MIN: Duration = Duration::from_millis(400);
 /// The timeout grows by this multiple of the largest delay.
-const DELAYS_BORNE: u32 = 4;
+const DELAY_FACTOR: u32 = 4;
 /// A timeout above this value, the default, is never shortened: administrators raise it for pauses that come
 /// without late heartbeats.
 const SHORTENED_MAX: Duration = Duration::from_secs(1);
 
-impl Punctuality {
+impl HeartbeatJitter {
     pub(super) fn new_term(&mut self) {
         (self.last_heartbeat, self.heartbeats_of_term) = (None, 0);
     }
@@ -46,18 +46,18 @@ impl Punctuality {
     }
 
     pub(super) fn silence_max(&self, config: &Config) -> Duration {
-        if !matters(config) || self.heartbeats_of_term < HEARTBEATS_MIN {
+        if !is_adaptive(config) || self.heartbeats_of_term < HEARTBEATS_MIN {
             return config.leader_silence_max;
         }
         let delay = self.longest[0].max(self.longest[1]).saturating_sub(config.heartbeat_interval);
         // One lost heartbeat is no reason to elect.
         let least = SILENCE_MIN.max(config.heartbeat_interval * 5 / 2);
-        config.leader_silence_max.min(least + delay * DELAYS_BORNE)
+        config.leader_silence_max.min(least + delay * DELAY_FACTOR)
     }
 }
 
 /// Whether these settings allow the timeout to be shortened.
-pub(super) fn matters(config: &Config) -> bool {
+pub(super) fn is_adaptive(config: &Config) -> bool {
     config.leader_silence_max <= SHORTENED_MAX && config.heartbeat_interval < config.leader_silence_max / 4
 }
 
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn late_heartbeats_lengthen_the_wait_for_a_while() {
-        let (mut jitter, mut now) = (Punctuality::default(), Duration::ZERO);
+        let (mut jitter, mut now) = (HeartbeatJitter::default(), Duration::ZERO);
         let mut after = |count, gap_ms| {
             for _ in 0..count {
                 now += Duration::from_millis(gap_ms);

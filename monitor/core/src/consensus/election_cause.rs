@@ -1,14 +1,14 @@
 //! Remembers why the quorum last changed, for the status page.
 
 #[derive(Clone, Default)]
-pub(crate) struct Cause {
+pub(crate) struct ElectionCause {
     /// The first reason since the last quorum formed; later ones are its consequences.
     pending: Option<String>,
     last: String,
 }
 
-impl Cause {
-    pub(crate) fn note(&mut self, why: &str) {
+impl ElectionCause {
+    pub(crate) fn record(&mut self, why: &str) {
         self.pending.get_or_insert_with(|| why.into());
     }
 
@@ -23,7 +23,7 @@ impl Cause {
 
 /// The cause affects no decision, so it is omitted from the `Debug` text that the model checker uses to compare
 /// states.
-impl std::fmt::Debug for Cause {
+impl std::fmt::Debug for ElectionCause {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Cause")
     }
