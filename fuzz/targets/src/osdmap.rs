@@ -10,13 +10,13 @@ use mon_types::features::Features;
 use mon_types::id::MapEpoch;
 use mon_types::release::Release;
 
-use crate::value::decodes;
+use crate::value::check_round_trip;
 
 /// Fuzzes a full map, which ends with the checksum of all preceding bytes.
 pub(crate) fn osdmap(input: &[u8]) {
     let Some((body, _)) = input.split_last_chunk::<4>() else { return };
     let whole = [body, &(!crc32c::crc32c(body)).to_le_bytes()].concat();
-    decodes::<OsdMap>(&whole);
+    check_round_trip::<OsdMap>(&whole);
     let Ok(map) = OsdMap::from_bytes(&whole) else { return };
     // Queries that any caller may run on the map.
     let _ = (map.min_compat_client(), map.is_full());
@@ -32,7 +32,7 @@ pub(crate) fn incremental(input: &[u8]) {
     let Some((body, _)) = rest.split_last_chunk::<4>() else { return };
     let own = !crc32c::crc32c_append(crc32c::crc32c(body), outcome);
     let whole = [body, &own.to_le_bytes()[..], outcome].concat();
-    decodes::<Incremental>(&whole);
+    check_round_trip::<Incremental>(&whole);
     let Ok(inc) = Incremental::from_bytes(&whole) else { return };
     let _ = inc.to_bytes_for(Features::all(Release::Pacific));
     let before = OsdMap { fsid: inc.fsid, epoch: MapEpoch(inc.epoch.0.wrapping_sub(1)), ..OsdMap::default() };

@@ -24,10 +24,10 @@ pub(crate) fn session(input: &[u8]) {
         if input.0.is_empty() {
             break;
         }
-        play(&mut pair, &mut input, &mut sent);
+        apply_move(&mut pair, &mut input, &mut sent);
         pair.settle();
         for node in 0..2 {
-            check(&pair, node, sent[1 - node]);
+            check_delivery(&pair, node, sent[1 - node]);
         }
     }
     // The adversary stops: the corrupted connections break, and the sessions reconnect.
@@ -36,12 +36,12 @@ pub(crate) fn session(input: &[u8]) {
     }
     pair.finish();
     for node in 0..2 {
-        check(&pair, node, sent[1 - node]);
+        check_delivery(&pair, node, sent[1 - node]);
         assert_eq!(pair.nodes[node].received.len() as u64, sent[1 - node], "a message was never delivered");
     }
 }
 
-fn play(pair: &mut Pair, input: &mut Input<'_>, sent: &mut [u64; 2]) {
+fn apply_move(pair: &mut Pair, input: &mut Input<'_>, sent: &mut [u64; 2]) {
     let choice = input.byte();
     let node = usize::from(choice >> 7);
     let open = pair.links_open();
@@ -88,7 +88,7 @@ fn play(pair: &mut Pair, input: &mut Input<'_>, sent: &mut [u64; 2]) {
 }
 
 /// Checks that messages arrived once and in order. Their content is checked on receipt.
-fn check(pair: &Pair, node: usize, sent: u64) {
+fn check_delivery(pair: &Pair, node: usize, sent: u64) {
     let received = &pair.nodes[node].received;
     assert!(received.len() as u64 <= sent, "more messages than were sent");
     assert!(received.iter().copied().eq(1..=received.len() as u64), "out of order: {received:?}");

@@ -46,22 +46,22 @@ pub(crate) fn caps(input: &[u8]) {
 
 pub(crate) fn name(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
-    reads_back::<EntityName>(text);
-    reads_back::<Fsid>(text);
+    assert_round_trip::<EntityName>(text);
+    assert_round_trip::<Fsid>(text);
     // As in Ceph, a client's address is printed without its type, so it parses back as a monitor's.
     let is_client = |addr: &EntityAddr| addr.kind == AddrType::Any;
     if !text.parse().is_ok_and(|addr: EntityAddr| is_client(&addr)) {
-        reads_back::<EntityAddr>(text);
+        assert_round_trip::<EntityAddr>(text);
     }
     if !text.parse().is_ok_and(|addrs: AddrVec| addrs.0.iter().any(is_client)) {
-        reads_back::<AddrVec>(text);
+        assert_round_trip::<AddrVec>(text);
     }
     // These two have no text round trip. They only must not panic.
     let _ = text.parse::<CryptoKey>();
     let _ = text.parse::<Release>();
 }
 
-fn reads_back<T: FromStr + Display + PartialEq>(text: &str) {
+fn assert_round_trip<T: FromStr + Display + PartialEq>(text: &str) {
     let Ok(value) = text.parse::<T>() else { return };
     let again = value.to_string();
     assert!(again.parse::<T>().is_ok_and(|decoded| decoded == value), "'{text}' prints as '{again}', which differs");

@@ -25,7 +25,7 @@ use mon_wire::auth::{AuthBadMethod, AuthDone, AuthRequest, Hello};
 use mon_wire::ident::{ClientIdent, Reconnect, ServerIdent};
 
 /// Decodes the input and, on success, checks that the value survives a round trip.
-pub(crate) fn decodes<T: Encode + Decode>(input: &[u8]) {
+pub(crate) fn check_round_trip<T: Encode + Decode>(input: &[u8]) {
     let Ok(value) = T::from_bytes(input) else { return };
     let again = value.to_bytes();
     let Ok(decoded) = T::from_bytes(&again) else { panic!("an encoded value must decode: {again:?}") };
@@ -33,68 +33,68 @@ pub(crate) fn decodes<T: Encode + Decode>(input: &[u8]) {
 }
 
 pub(crate) fn monmap(input: &[u8]) {
-    decodes::<MonMap>(input);
+    check_round_trip::<MonMap>(input);
 }
 
 pub(crate) fn transaction(input: &[u8]) {
-    decodes::<Transaction>(input);
+    check_round_trip::<Transaction>(input);
 }
 
 /// Fuzzes store values. The first byte selects the type.
 pub(crate) fn store_value(input: &[u8]) {
     let decoders = [
-        decodes::<CompatSet>,
-        decodes::<HealthCheckMap>,
-        decodes::<QuorumChecks>,
-        decodes::<HealthMutes>,
-        decodes::<LogEntry>,
-        decodes::<LogIncremental>,
-        decodes::<LogSummary>,
-        decodes::<KvDelta>,
-        decodes::<FeatureMap>,
-        decodes::<ConnectionTracker>,
-        decodes::<ConnectionReport>,
-        decodes::<LastMetadata>,
-        decodes::<CommandTable>,
-        decodes::<MonFeatures>,
-        decodes::<EntityAddr>,
-        decodes::<AddrVec>,
-        decodes::<EntityName>,
-        decodes::<EntityInstanceName>,
-        decodes::<MonCap>,
-        decodes::<MgrMap>,
-        decodes::<MgrStat>,
+        check_round_trip::<CompatSet>,
+        check_round_trip::<HealthCheckMap>,
+        check_round_trip::<QuorumChecks>,
+        check_round_trip::<HealthMutes>,
+        check_round_trip::<LogEntry>,
+        check_round_trip::<LogIncremental>,
+        check_round_trip::<LogSummary>,
+        check_round_trip::<KvDelta>,
+        check_round_trip::<FeatureMap>,
+        check_round_trip::<ConnectionTracker>,
+        check_round_trip::<ConnectionReport>,
+        check_round_trip::<LastMetadata>,
+        check_round_trip::<CommandTable>,
+        check_round_trip::<MonFeatures>,
+        check_round_trip::<EntityAddr>,
+        check_round_trip::<AddrVec>,
+        check_round_trip::<EntityName>,
+        check_round_trip::<EntityInstanceName>,
+        check_round_trip::<MonCap>,
+        check_round_trip::<MgrMap>,
+        check_round_trip::<MgrStat>,
     ];
-    choose(&decoders, input);
+    run_selected_decoder(&decoders, input);
 }
 
 /// Fuzzes keys, tickets and handshake frames. The first byte selects the type.
 pub(crate) fn auth_value(input: &[u8]) {
     let decoders = [
-        decodes::<AuthIncremental>,
-        decodes::<KeyServerData>,
-        decodes::<AuthFull>,
-        decodes::<Rotating>,
-        decodes::<RotatingSecrets>,
-        decodes::<ExpiringKey>,
-        decodes::<EntityAuth>,
-        decodes::<CryptoKey>,
-        decodes::<TicketBlob>,
-        decodes::<TicketInfo>,
-        decodes::<AuthTicket>,
-        decodes::<TicketCaps>,
-        decodes::<Hello>,
-        decodes::<AuthRequest>,
-        decodes::<AuthBadMethod>,
-        decodes::<AuthDone>,
-        decodes::<ClientIdent>,
-        decodes::<ServerIdent>,
-        decodes::<Reconnect>,
+        check_round_trip::<AuthIncremental>,
+        check_round_trip::<KeyServerData>,
+        check_round_trip::<AuthFull>,
+        check_round_trip::<Rotating>,
+        check_round_trip::<RotatingSecrets>,
+        check_round_trip::<ExpiringKey>,
+        check_round_trip::<EntityAuth>,
+        check_round_trip::<CryptoKey>,
+        check_round_trip::<TicketBlob>,
+        check_round_trip::<TicketInfo>,
+        check_round_trip::<AuthTicket>,
+        check_round_trip::<TicketCaps>,
+        check_round_trip::<Hello>,
+        check_round_trip::<AuthRequest>,
+        check_round_trip::<AuthBadMethod>,
+        check_round_trip::<AuthDone>,
+        check_round_trip::<ClientIdent>,
+        check_round_trip::<ServerIdent>,
+        check_round_trip::<Reconnect>,
     ];
-    choose(&decoders, input);
+    run_selected_decoder(&decoders, input);
 }
 
-fn choose(decoders: &[fn(&[u8])], input: &[u8]) {
+fn run_selected_decoder(decoders: &[fn(&[u8])], input: &[u8]) {
     if let Some((first, rest)) = input.split_first() {
         decoders[usize::from(*first) % decoders.len()](rest);
     }
