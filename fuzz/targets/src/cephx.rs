@@ -8,7 +8,7 @@ use mon_cephx::client::{ClientHandshake, rotating_secrets};
 use mon_cephx::msgr1::Hello;
 use mon_cephx::rotating::{SERVICES, rotate};
 use mon_cephx::server::{AuthView, Context, ServerHandshake, Step, TicketTtl};
-use mon_cephx::session::{Principal, answer};
+use mon_cephx::session::{Principal, handle_request};
 use mon_types::auth::{EntityAuth, RotatingSecrets};
 use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::encode::Decode;
@@ -34,14 +34,14 @@ pub(crate) fn cephx(input: &[u8]) {
         _ => {
             let (entity, view) = (admin(), view(kind));
             let principal = Principal { entity: &entity, global_id: GlobalId(4100) };
-            let _ = answer(&view, principal, rest, NOW, &mut rng);
+            let _ = handle_request(&view, principal, rest, NOW, &mut rng);
         }
     }
 }
 
 fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let view = view(kind);
-    let mut context = Context { view: &view, wall: NOW, secure, monitors_unproven: !secure, rng };
+    let mut context = Context { view: &view, wall: NOW, secure, allow_unauthenticated_monitors: !secure, rng };
     if let Ok(hello) = Hello::from_bytes(first)
         && let Ok(method) = hello.method(&view, Features(u64::MAX))
     {
@@ -60,7 +60,7 @@ fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut
 
 fn client(kind: CryptoKind, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let client = ClientHandshake::new(admin(), key(kind, 1));
-    let _ = client.answer(first, rng);
+    let _ = client.respond_to_challenge(first, rng);
     let _ = client.finish(GlobalId(4100), second);
     let _ = rotating_secrets(second, &key(kind, 1));
 }
@@ -68,7 +68,7 @@ fn client(kind: CryptoKind, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
 fn monitor(kind: CryptoKind, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let ttl = TicketTtl::default().auth;
     let authorizer = Authorizer::for_monitor(&key(kind, 3), ttl, NOW, rng).expect("the key is valid");
-    let _ = authorizer.answer(first, rng);
+    let _ = authorizer.respond_to_challenge(first, rng);
     let _ = authorizer.verify(second);
 }
 

@@ -26,15 +26,15 @@ use zeroize::Zeroizing;
 
 use crate::grant::{self, Owner};
 use crate::protocol::AUTH_MODE_AUTHORIZER;
-use crate::refusal::Refusal;
+use crate::rejection::Rejection;
 use crate::rotating::generate_key;
-use crate::seal::{SealError, Usage, open, open_prefixed, seal, seal_prefixed};
+use crate::seal::{SealError, Usage, decrypt, decrypt_prefixed, encrypt, encrypt_prefixed};
 use crate::ticket::{AuthTicket, SECRET_ID_MON, Ticket, TicketBlob, TicketCaps, TicketInfo};
 use crate::view::AuthView;
 
 /// Returns the `AUTH_REQUEST` payload of a monitor that uses `METHOD_NONE`: `u8 1 | EntityName | u64 0`.
 #[must_use]
-pub fn unproven_request(monitor: &EntityName) -> Bytes {
+pub fn unauthenticated_request(monitor: &EntityName) -> Bytes {
     let mut out = Vec::new();
     AUTH_MODE_AUTHORIZER.encode(&mut out);
     monitor.encode(&mut out);
@@ -76,7 +76,7 @@ impl Authorizer {
             caps: TicketCaps::default(),
         };
         let info = TicketInfo { ticket, session_key: session_key.clone() };
-        let blob = TicketBlob::seal(&info, SECRET_ID_MON, mon_key, rng)?;
+        let blob = TicketBlob::encrypt(&info, SECRET_ID_MON, mon_key, rng)?;
         let ticket = Ticket { service: EntityType::Mon, session_key, validity: ttl, blob };
         Ok(Self::new(ticket, GlobalId(0), rng))
     }
@@ -86,12 +86,12 @@ impl Authorizer {
     ///
     /// # Errors
     /// When the auth database has no such secret.
-    pub fn for_manager(view: &AuthView, wall: UTime, rng: &mut dyn CryptoRng) -> Result<Self, Refusal> {
+    pub fn for_manager(view: &AuthView, wall: UTime, rng: &mut dyn CryptoRng) -> Result<Self, Rejection> {
         // A manager can use a session key of the type that its own secret has.
         let secret = view.rotating.get(&EntityType::Mgr).and_then(|secrets| secrets.current(wall));
-        let (_, secret) = secret.ok_or(Refusal::NoServiceSecret)?;
+        let (_, secret) = secret.ok_or(Rejection::NoServiceSecret)?;
         let owner = Owner { entity: &EntityName::mon(), global_id: GlobalId(0), wall };
-        Ok(Self::new(grant::make(view, owner, EntityType::Mgr, &secret.key, rng)?, GlobalId(0), rng))
+        Ok(Self::new(grant::issue_ticket(view, owner, EntityType::Mgr, &secret.key, rng)?, GlobalId(0), rng))
     }
 
     /// Returns the payload of `AUTH_REQUEST`.
@@ -106,8 +106,8 @@ impl Authorizer {
     ///
     /// # Errors
     /// When the challenge cannot be decrypted with the session key.
-    pub fn answer(&self, challenge: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
-        let Challenge { challenge } = open(&self.ticket.session_key, Usage::AuthorizeChallenge, challenge)?;
+    pub fn respond_to_challenge(&self, challenge: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
+        let Challenge { challenge } = decrypt(&self.ticket.session_key, Usage::AuthorizeChallenge, challenge)?;
         self.with_challenge(Some(challenge), rng)
     }
 
@@ -117,7 +117,7 @@ impl Authorizer {
     /// When the service did not know the session key.
     pub fn verify(&self, reply: &[u8]) -> Result<Zeroizing<Vec<u8>>, SealError> {
         let reply: Reply =
-            open_prefixed(&self.ticket.session_key, Usage::AuthorizeReply, &mut Reader::new(reply))?;
+            decrypt_prefixed(&self.ticket.session_key, Usage::AuthorizeReply, &mut Reader::new(reply))?;
         if reply.nonce_plus_one != self.nonce.wrapping_add(1) {
             return Err(SealError::Damaged);
         }
@@ -141,14 +141,14 @@ impl Authorizer {
             have_challenge: challenge.is_some(),
             challenge_plus_one: challenge.map_or(0, |challenge| challenge.wrapping_add(1)),
         };
-        seal_prefixed(&mut out, &self.ticket.session_key, Usage::Authorize, &authorize, rng)?;
+        encrypt_prefixed(&mut out, &self.ticket.session_key, Usage::Authorize, &authorize, rng)?;
         Ok(out.into())
     }
 }
 
 /// An authorizer as received by the service, with its ticket decrypted.
 #[derive(Debug)]
-pub(crate) struct Shown {
+pub(crate) struct ReceivedAuthorizer {
     pub(crate) info: TicketInfo,
     pub(crate) nonce: u64,
     /// The client's response to the challenge: the challenge plus one.
@@ -156,11 +156,11 @@ pub(crate) struct Shown {
 }
 
 /// Decodes and decrypts an authorizer for `service`. `secret` looks up the key of the ticket by its secret ID.
-pub(crate) fn open_authorizer<'k>(
+pub(crate) fn decrypt_authorizer<'k>(
     input: &mut Reader<'_>,
     service: EntityType,
     secret: impl FnOnce(u64) -> Option<&'k CryptoKey>,
-) -> Result<Shown, SealError> {
+) -> Result<ReceivedAuthorizer, SealError> {
     input.version_byte("authorizer", AUTH_MODE_AUTHORIZER)?;
     let global_id = GlobalId::decode(input)?;
     let for_service = EntityType::decode(input)?;
@@ -168,20 +168,20 @@ pub(crate) fn open_authorizer<'k>(
     if for_service != service {
         return Err(DecodeError::Invalid { what: "authorizer service", value: for_service as u64 }.into());
     }
-    let info = blob.open(secret(blob.secret_id).ok_or(SealError::Damaged)?)?;
+    let info = blob.decrypt(secret(blob.secret_id).ok_or(SealError::Damaged)?)?;
     if info.ticket.global_id != global_id {
         return Err(DecodeError::Invalid { what: "authorizer global id", value: global_id.0 }.into());
     }
-    let authorize: Authorize = open_prefixed(&info.session_key, Usage::Authorize, input)?;
+    let authorize: Authorize = decrypt_prefixed(&info.session_key, Usage::Authorize, input)?;
     let challenge_plus_one = authorize.have_challenge.then_some(authorize.challenge_plus_one);
-    Ok(Shown { info, nonce: authorize.nonce, challenge_plus_one })
+    Ok(ReceivedAuthorizer { info, nonce: authorize.nonce, challenge_plus_one })
 }
 
-impl Shown {
+impl ReceivedAuthorizer {
     /// Returns the payload that sends `challenge` to the client.
     pub(crate) fn challenge(&self, challenge: u64, rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
         let challenge = Challenge { challenge };
-        Ok(seal(&self.info.session_key, Usage::AuthorizeChallenge, &challenge, rng)?.into())
+        Ok(encrypt(&self.info.session_key, Usage::AuthorizeChallenge, &challenge, rng)?.into())
     }
 
     /// Returns the payload that completes the handshake.
@@ -191,7 +191,7 @@ impl Shown {
             connection_secret: Zeroizing::new(secret.to_vec()),
         };
         let mut out = Vec::new();
-        seal_prefixed(&mut out, &self.info.session_key, Usage::AuthorizeReply, &reply, rng)?;
+        encrypt_prefixed(&mut out, &self.info.session_key, Usage::AuthorizeReply, &reply, rng)?;
         Ok(out.into())
     }
 }

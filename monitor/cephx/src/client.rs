@@ -19,7 +19,7 @@ use crate::protocol::{
     AUTH_MODE_MON, Authenticate, GET_AUTH_SESSION_KEY, GET_PRINCIPAL_SESSION_KEY, GET_ROTATING_KEY,
     ResponseHeader, ServerChallenge, ServiceTicketRequest,
 };
-use crate::seal::{SealError, Usage, open_prefixed};
+use crate::seal::{SealError, Usage, decrypt_prefixed};
 use crate::ticket::{Ticket, TicketBlob, decode_reply};
 
 #[derive(Debug)]
@@ -66,19 +66,19 @@ impl From<mon_types::encode::DecodeError> for ClientError {
 }
 
 /// The services for which librados requests tickets: MON, OSD, MGR and AUTH.
-pub const USUAL_SERVICES: u32 =
+pub const DEFAULT_SERVICES: u32 =
     EntityType::Mon as u32 | EntityType::Osd as u32 | EntityType::Mgr as u32 | EntityType::Auth as u32;
 
 impl ClientHandshake {
     /// Starts a handshake that requests a new global ID.
     #[must_use]
     pub fn new(entity: EntityName, key: CryptoKey) -> Self {
-        Self { entity, key, services: USUAL_SERVICES, old: None }
+        Self { entity, key, services: DEFAULT_SERVICES, old: None }
     }
 
     /// Starts a handshake that reclaims the global ID of `session`.
     #[must_use]
-    pub fn again(entity: EntityName, key: CryptoKey, session: &ClientSession) -> Self {
+    pub fn reclaim(entity: EntityName, key: CryptoKey, session: &ClientSession) -> Self {
         Self { old: Some((session.global_id, session.auth.clone())), ..Self::new(entity, key) }
     }
 
@@ -96,7 +96,7 @@ impl ClientHandshake {
     ///
     /// # Errors
     /// When the challenge cannot be decoded, or the client's key is unusable.
-    pub fn answer(&self, payload: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, ClientError> {
+    pub fn respond_to_challenge(&self, payload: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, ClientError> {
         let ServerChallenge { challenge: server } = ServerChallenge::from_bytes(payload)?;
         let client = rng.next_u64();
         let request = Authenticate {
@@ -127,7 +127,7 @@ impl ClientHandshake {
         let mut connection_secret = Zeroizing::default();
         if !encrypted.is_empty() {
             let secret: Secret =
-                open_prefixed(&auth.session_key, Usage::ConnectionSecret, &mut Reader::new(encrypted))?;
+                decrypt_prefixed(&auth.session_key, Usage::ConnectionSecret, &mut Reader::new(encrypted))?;
             connection_secret = secret.0;
         }
         let extra = input.slice()?;
@@ -180,7 +180,7 @@ pub fn rotating_secrets_request() -> Bytes {
 pub fn rotating_secrets(payload: &[u8], key: &CryptoKey) -> Result<RotatingSecrets, ClientError> {
     let mut input = Reader::new(payload);
     check_header(&mut input, GET_ROTATING_KEY)?;
-    Ok(open_prefixed(key, Usage::RotatingSecrets, &mut input)?)
+    Ok(decrypt_prefixed(key, Usage::RotatingSecrets, &mut input)?)
 }
 
 fn check_header(input: &mut Reader<'_>, expected: u16) -> Result<(), ClientError> {

@@ -6,12 +6,12 @@ use mon_types::entity::{EntityName, EntityType};
 use mon_types::id::GlobalId;
 use serde_json::Value;
 
-use crate::client::{ClientHandshake, ClientSession, USUAL_SERVICES};
+use crate::client::{ClientHandshake, ClientSession, DEFAULT_SERVICES};
 use crate::proof::{Challenges, prove};
 use crate::protocol::{
     Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KEY, ResponseHeader, ServerChallenge,
 };
-use crate::seal::{Usage, seal_prefixed};
+use crate::seal::{Usage, encrypt_prefixed};
 use crate::testing::{rng, unhex};
 use crate::ticket::{decode_reply, encode_reply};
 
@@ -71,7 +71,7 @@ fn proof_matches_recording() {
         assert_eq!(u16::decode(&mut input), Ok(GET_AUTH_SESSION_KEY));
         let request = Authenticate::decode(&mut input).unwrap();
         assert_eq!(input.remaining(), 0);
-        assert_eq!(request.other_keys, USUAL_SERVICES);
+        assert_eq!(request.other_keys, DEFAULT_SERVICES);
         assert!(!request.is_legacy);
         let challenges = Challenges { server, client: request.challenge };
         assert_eq!(prove(&recording.key, challenges), Ok(request.proof));
@@ -114,7 +114,7 @@ fn aes_reply_encodes_to_the_recorded_bytes() {
     encode_reply(&mut out, std::slice::from_ref(&session.auth), &recording.key, None, &mut rng()).unwrap();
     let mut encrypted = Vec::new();
     let secret = session.connection_secret.as_slice();
-    seal_prefixed(&mut encrypted, &session.auth.session_key, Usage::ConnectionSecret, secret, &mut rng())
+    encrypt_prefixed(&mut encrypted, &session.auth.session_key, Usage::ConnectionSecret, secret, &mut rng())
         .unwrap();
     encrypted.as_slice().encode(&mut out);
     let mut extra = Vec::new();

@@ -10,7 +10,7 @@ use mon_types::time::UTime;
 use rand_core::CryptoRng;
 
 use crate::protocol::{GET_AUTH_SESSION_KEY, ResponseHeader};
-use crate::refusal::Refusal;
+use crate::rejection::Rejection;
 use crate::rotating::{SERVICES, generate_key};
 use crate::server::AuthView;
 use crate::ticket::{AuthTicket, Ticket, TicketBlob, TicketCaps, TicketInfo, encode_reply};
@@ -32,9 +32,9 @@ pub(crate) fn encode_auth_ticket(
     key: &CryptoKey,
     old_session_key: Option<&CryptoKey>,
     rng: &mut dyn CryptoRng,
-) -> Result<CryptoKey, Refusal> {
+) -> Result<CryptoKey, Rejection> {
     ResponseHeader { request: GET_AUTH_SESSION_KEY, status: 0 }.encode(out);
-    let ticket = make(view, owner, EntityType::Auth, key, rng)?;
+    let ticket = issue_ticket(view, owner, EntityType::Auth, key, rng)?;
     let session_key = ticket.session_key.clone();
     encode_reply(out, &[ticket], key, old_session_key, rng)?;
     Ok(session_key)
@@ -49,15 +49,15 @@ pub(crate) fn encode_service_tickets(
     services: u32,
     session_key: &CryptoKey,
     rng: &mut dyn CryptoRng,
-) -> Result<usize, Refusal> {
+) -> Result<usize, Rejection> {
     let mut tickets = Vec::new();
     for service in SERVICES {
         if service == EntityType::Auth || services & service as u32 == 0 {
             continue;
         }
-        match make(view, owner, service, session_key, rng) {
+        match issue_ticket(view, owner, service, session_key, rng) {
             Ok(ticket) => tickets.push(ticket),
-            Err(Refusal::NoServiceSecret) => {}
+            Err(Rejection::NoServiceSecret) => {}
             Err(refusal) => return Err(refusal),
         }
     }
@@ -70,15 +70,15 @@ pub(crate) fn encode_service_tickets(
 /// Issues one ticket. Its session key has the type of `like`: the owner's own key, or the AUTH session key, which
 /// has that type. The blob has the type of the service's current secret. (Measured with aes and aes256k clients of
 /// a 20.2.4 cluster.)
-pub(crate) fn make(
+pub(crate) fn issue_ticket(
     view: &AuthView,
     owner: Owner<'_>,
     service: EntityType,
     like: &CryptoKey,
     rng: &mut dyn CryptoRng,
-) -> Result<Ticket, Refusal> {
-    let secrets = view.rotating.get(&service).ok_or(Refusal::NoServiceSecret)?;
-    let (secret_id, secret) = secrets.current(owner.wall).ok_or(Refusal::NoServiceSecret)?;
+) -> Result<Ticket, Rejection> {
+    let secrets = view.rotating.get(&service).ok_or(Rejection::NoServiceSecret)?;
+    let (secret_id, secret) = secrets.current(owner.wall).ok_or(Rejection::NoServiceSecret)?;
     // Services drop a secret when the next one expires. If the TTL was just raised, that is sooner than one TTL
     // from now.
     let known_until = secrets.secrets.last_key_value().map_or(owner.wall, |(_, newest)| newest.expires);
@@ -95,7 +95,7 @@ pub(crate) fn make(
         },
         session_key: session_key.clone(),
     };
-    let blob = TicketBlob::seal(&info, secret_id, &secret.key, rng)?;
+    let blob = TicketBlob::encrypt(&info, secret_id, &secret.key, rng)?;
     Ok(Ticket { service, session_key, validity, blob })
 }
 

@@ -9,13 +9,13 @@ use mon_types::entity::{EntityName, EntityType};
 use mon_types::id::GlobalId;
 use proptest::prelude::*;
 
-use crate::authorizer::{Authorizer, unproven_request};
+use crate::authorizer::{Authorizer, unauthenticated_request};
 use crate::client::{ClientHandshake, rotating_secrets};
 use crate::protocol::{Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KEY};
-use crate::refusal::Refusal;
+use crate::rejection::Rejection;
 use crate::server::{AuthView, Authenticated, IdOrigin, METHOD_CEPHX, METHOD_NONE, Step};
 use crate::testing::{
-    KINDS, NOW, Server, admin, any_bytes, at, done, hex, key, log_in, more, osd, prove_to, refused, rng,
+    KINDS, NOW, Server, admin, any_bytes, at, done, hex, key, log_in, more, osd, send_proof, rejected, rng,
     view, with_entity,
 };
 use crate::ticket::Ticket;
@@ -54,7 +54,7 @@ fn a_service_finds_owner_caps_and_session_key_in_its_ticket() {
     let (_, client) = log_in(&view, &admin(), &key(CryptoKind::Aes, 1));
     let ticket = client.tickets.iter().find(|ticket| ticket.service == EntityType::Osd).unwrap();
     let secret = view.rotating[&EntityType::Osd].find(ticket.blob.secret_id).unwrap();
-    let info = ticket.blob.open(&secret.key).unwrap();
+    let info = ticket.blob.decrypt(&secret.key).unwrap();
     assert_eq!(info.ticket.name, admin());
     assert_eq!(info.ticket.global_id, GlobalId(4101));
     assert_eq!(String::from_bytes(&info.ticket.caps.caps).as_deref(), Ok("allow class-read"));
@@ -68,7 +68,7 @@ fn in_crc_mode_there_is_no_connection_secret() {
     let mut server = Server::new(&view);
     server.secure = false;
     let client = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1));
-    assert!(matches!(prove_to(&mut server, &client), Step::NeedGlobalId));
+    assert!(matches!(send_proof(&mut server, &client), Step::NeedGlobalId));
     let authenticated = done(server.global_id(7));
     assert!(authenticated.connection_secret.is_empty());
     assert!(client.finish(GlobalId(7), &authenticated.payload).unwrap().connection_secret.is_empty());
@@ -91,22 +91,22 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_rejected() {
         let refusal_of = |view: &AuthView, name: &EntityName, fill| {
             let client = ClientHandshake::new(name.clone(), key(kind, fill));
             let mut server = Server::new(view);
-            let refusal = match prove_to(&mut server, &client) {
-                Step::NeedGlobalId => refused(server.global_id(9)),
-                step => refused(step),
+            let refusal = match send_proof(&mut server, &client) {
+                Step::NeedGlobalId => rejected(server.global_id(9)),
+                step => rejected(step),
             };
             assert_eq!(server.claimant(), Some(name), "the log can name the rejected entity");
             refusal
         };
-        assert_eq!(refusal_of(&view, &admin(), 9), Refusal::WrongKey);
+        assert_eq!(refusal_of(&view, &admin(), 9), Rejection::WrongKey);
         let nobody = EntityName::new(EntityType::Client, "nobody");
-        assert_eq!(refusal_of(&view, &nobody, 1), Refusal::UnknownEntity);
+        assert_eq!(refusal_of(&view, &nobody, 1), Rejection::UnknownEntity);
         let powerless = with_entity(&view, admin(), |auth| auth.set_caps("mon", ""));
-        assert_eq!(refusal_of(&powerless, &admin(), 1), Refusal::NoCaps);
+        assert_eq!(refusal_of(&powerless, &admin(), 1), Rejection::NoCaps);
         let other = if kind == CryptoKind::Aes { CryptoKind::Aes256k } else { CryptoKind::Aes };
         let strict = AuthView { allowed_ciphers: BTreeSet::from([other]), ..view };
-        assert_eq!(refusal_of(&strict, &admin(), 1), Refusal::Cipher(kind));
-        for refusal in [Refusal::WrongKey, Refusal::UnknownEntity, Refusal::NoCaps, Refusal::Cipher(kind)] {
+        assert_eq!(refusal_of(&strict, &admin(), 1), Rejection::Cipher(kind));
+        for refusal in [Rejection::WrongKey, Rejection::UnknownEntity, Rejection::NoCaps, Rejection::Cipher(kind)] {
             assert_eq!(refusal.code(), -13);
         }
     }
@@ -116,8 +116,8 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_rejected() {
 fn before_the_first_quorum_only_monitors_authenticate() {
     let view = AuthView { ready: false, ..view(CryptoKind::Aes, CryptoKind::Aes) };
     let client = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1));
-    let refusal = refused(Server::new(&view).request(METHOD_CEPHX, &client.request()));
-    assert_eq!((refusal.clone(), refusal.code()), (Refusal::NotReady, -16));
+    let refusal = rejected(Server::new(&view).request(METHOD_CEPHX, &client.request()));
+    assert_eq!((refusal.clone(), refusal.code()), (Rejection::NotReady, -16));
     assert!(monitor_log_in(&view, &view.mon.key).is_ok());
 }
 
@@ -135,8 +135,8 @@ fn a_pending_key_is_accepted_beside_the_present_one() {
 fn auth_none_is_accepted_only_if_configured() {
     let strict = view(CryptoKind::Aes, CryptoKind::Aes);
     let payload = ClientHandshake::new(admin(), CryptoKey::default()).request();
-    let refusal = refused(Server::new(&strict).request(METHOD_NONE, &payload));
-    assert_eq!((refusal.clone(), refusal.code()), (Refusal::Method(METHOD_NONE), -95));
+    let refusal = rejected(Server::new(&strict).request(METHOD_NONE, &payload));
+    assert_eq!((refusal.clone(), refusal.code()), (Rejection::Method(METHOD_NONE), -95));
 
     let open = AuthView { allow_none: true, ..strict };
     let mut server = Server::new(&open);
@@ -150,17 +150,17 @@ fn auth_none_is_accepted_only_if_configured() {
 fn unauthenticated_monitors_are_accepted_only_if_configured() {
     // Clients may connect without authentication here, but that does not let a peer pose as a monitor.
     let view = AuthView { allow_none: true, ..view(CryptoKind::Aes, CryptoKind::Aes) };
-    let payload = unproven_request(&"mon.a".parse().unwrap());
+    let payload = unauthenticated_request(&"mon.a".parse().unwrap());
     // The payload that mon.a of Ceph 16.2.15 sends.
     assert_eq!(payload[..], *b"\x01\x01\0\0\0\x01\0\0\0a\0\0\0\0\0\0\0\0");
     let mut server = Server::new(&view);
-    assert_eq!(refused(server.request(METHOD_NONE, &payload)), Refusal::Method(METHOD_NONE));
-    server.monitors_unproven = true;
+    assert_eq!(rejected(server.request(METHOD_NONE, &payload)), Rejection::Method(METHOD_NONE));
+    server.allow_unauthenticated_monitors = true;
     let authenticated = done(server.request(METHOD_NONE, &payload));
     assert!(authenticated.is_monitor && authenticated.session_key.is_none());
     assert_eq!((authenticated.global_id, authenticated.payload.len()), (GlobalId(0), 0));
-    let payload = unproven_request(&admin());
-    assert_eq!(refused(server.request(METHOD_NONE, &payload)), Refusal::UnknownEntity);
+    let payload = unauthenticated_request(&admin());
+    assert_eq!(rejected(server.request(METHOD_NONE, &payload)), Rejection::UnknownEntity);
 }
 
 #[test]
@@ -168,8 +168,8 @@ fn a_global_id_is_reclaimed_with_its_ticket() {
     for kind in KINDS {
         let view = view(kind, CryptoKind::Aes256k);
         let (_, first) = log_in(&view, &admin(), &key(kind, 1));
-        let client = ClientHandshake::again(admin(), key(kind, 1), &first);
-        let again = done(prove_to(&mut Server::another(&view), &client));
+        let client = ClientHandshake::reclaim(admin(), key(kind, 1), &first);
+        let again = done(send_proof(&mut Server::with_other_seed(&view), &client));
         assert_eq!((again.global_id, again.origin), (GlobalId(4101), IdOrigin::Reclaimed));
         let second = client.finish(again.global_id, &again.payload).unwrap();
         assert_ne!(second.auth.session_key, first.auth.session_key);
@@ -180,14 +180,14 @@ fn a_global_id_is_reclaimed_with_its_ticket() {
 }
 
 /// Responds to the challenge with a request modified by `change`, and returns the server's next step.
-fn crafted(view: &AuthView, id: u64, change: impl FnOnce(&mut Authenticate)) -> Step {
+fn send_modified_request(view: &AuthView, id: u64, change: impl FnOnce(&mut Authenticate)) -> Step {
     let mut server = Server::new(view);
     let mut request = vec![10];
     admin().encode(&mut request);
     GlobalId(id).encode(&mut request);
     let challenge = more(server.request(METHOD_CEPHX, &request));
     let honest =
-        ClientHandshake::new(admin(), key(CryptoKind::Aes, 1)).answer(&challenge, &mut rng()).unwrap();
+        ClientHandshake::new(admin(), key(CryptoKind::Aes, 1)).respond_to_challenge(&challenge, &mut rng()).unwrap();
     let mut authenticate = Authenticate::from_bytes(&honest[2..]).unwrap();
     change(&mut authenticate);
     let mut payload = GET_AUTH_SESSION_KEY.to_bytes().to_vec();
@@ -207,32 +207,32 @@ fn a_global_id_is_not_reclaimed_without_its_ticket() {
         move |request: &mut Authenticate| request.old_ticket = blob
     };
 
-    assert_eq!(refused(crafted(&secure, 4101, |_| {})), Refusal::TicketMissing);
-    assert_eq!(refused(crafted(&secure, 4102, show(&own.auth))), Refusal::TicketBad);
-    assert_eq!(refused(crafted(&secure, 4101, show(&other.auth))), Refusal::TicketBad);
-    assert_eq!(refused(crafted(&secure, 4101, show(&own.tickets[0]))), Refusal::TicketBad);
-    let superfluous = refused(crafted(&secure, 0, show(&own.auth)));
-    assert_eq!((superfluous.clone(), superfluous.code()), (Refusal::SuperfluousTicket, -22));
+    assert_eq!(rejected(send_modified_request(&secure, 4101, |_| {})), Rejection::TicketMissing);
+    assert_eq!(rejected(send_modified_request(&secure, 4102, show(&own.auth))), Rejection::TicketBad);
+    assert_eq!(rejected(send_modified_request(&secure, 4101, show(&other.auth))), Rejection::TicketBad);
+    assert_eq!(rejected(send_modified_request(&secure, 4101, show(&own.tickets[0]))), Rejection::TicketBad);
+    let superfluous = rejected(send_modified_request(&secure, 0, show(&own.auth)));
+    assert_eq!((superfluous.clone(), superfluous.code()), (Rejection::SuperfluousTicket, -22));
 
     // The setting helps legacy clients only, and legacy clients need the setting.
-    assert_eq!(refused(crafted(&lenient, 4101, |_| {})), Refusal::TicketMissing);
+    assert_eq!(rejected(send_modified_request(&lenient, 4101, |_| {})), Rejection::TicketMissing);
     let legacy = |request: &mut Authenticate| request.is_legacy = true;
-    assert_eq!(refused(crafted(&secure, 4101, legacy)), Refusal::TicketMissing);
-    let taken = done(crafted(&lenient, 4101, legacy));
+    assert_eq!(rejected(send_modified_request(&secure, 4101, legacy)), Rejection::TicketMissing);
+    let taken = done(send_modified_request(&lenient, 4101, legacy));
     assert_eq!((taken.global_id, taken.origin), (GlobalId(4101), IdOrigin::ReclaimedInsecurely));
 }
 
-fn monitor_log_in(view: &AuthView, mon_key: &CryptoKey) -> Result<(Authenticated, Authorizer), Refusal> {
+fn monitor_log_in(view: &AuthView, mon_key: &CryptoKey) -> Result<(Authenticated, Authorizer), Rejection> {
     let mut server = Server::new(view);
     let mut random = rng();
     let client = Authorizer::for_monitor(mon_key, view.ttl.auth, at(1), &mut random).unwrap();
     let challenge = match server.request(METHOD_CEPHX, &client.request(&mut random).unwrap()) {
         Step::More(challenge) => challenge,
-        step => return Err(refused(step)),
+        step => return Err(rejected(step)),
     };
-    match server.more(&client.answer(&challenge, &mut random).unwrap()) {
+    match server.more(&client.respond_to_challenge(&challenge, &mut random).unwrap()) {
         Step::Done(authenticated) => Ok((*authenticated, client)),
-        step => Err(refused(step)),
+        step => Err(rejected(step)),
     }
 }
 
@@ -257,14 +257,14 @@ fn an_authorizer_cannot_be_replayed_on_another_connection() {
     let client = Authorizer::for_monitor(&view.mon.key, view.ttl.auth, at(1), &mut random).unwrap();
     let request = client.request(&mut random).unwrap();
     let mut first = Server::new(&view);
-    let answer = client.answer(&more(first.request(METHOD_CEPHX, &request)), &mut random).unwrap();
+    let answer = client.respond_to_challenge(&more(first.request(METHOD_CEPHX, &request)), &mut random).unwrap();
     assert!(matches!(first.more(&answer), Step::Done(_)));
 
-    let mut second = Server::another(&view);
+    let mut second = Server::with_other_seed(&view);
     more(second.request(METHOD_CEPHX, &request));
-    assert_eq!(refused(second.more(&answer)), Refusal::WrongKey);
+    assert_eq!(rejected(second.more(&answer)), Rejection::WrongKey);
     let mut skipping = Server::new(&view);
-    assert_eq!(refused(skipping.more(&answer)), Refusal::OutOfTurn);
+    assert_eq!(rejected(skipping.more(&answer)), Rejection::UnexpectedFrame);
 }
 
 #[test]
@@ -275,14 +275,14 @@ fn a_clients_mon_ticket_does_not_make_it_a_monitor() {
     let mut random = rng();
     let authorizer = Authorizer::new(ticket, client.global_id, &mut random);
     let step = Server::new(&view).request(METHOD_CEPHX, &authorizer.request(&mut random).unwrap());
-    assert_eq!(refused(step).code(), -13);
+    assert_eq!(rejected(step).code(), -13);
 }
 
 #[test]
 fn debug_output_holds_no_key_bytes() {
     let view = view(CryptoKind::Aes256k, CryptoKind::Aes);
     let (server, client) = log_in(&view, &admin(), &key(CryptoKind::Aes256k, 1));
-    let handshake = ClientHandshake::again(admin(), key(CryptoKind::Aes256k, 1), &client);
+    let handshake = ClientHandshake::reclaim(admin(), key(CryptoKind::Aes256k, 1), &client);
     let (_, authorizer) = monitor_log_in(&view, &view.mon.key).unwrap();
     let text = format!("{view:?} {server:?} {client:?} {handshake:?} {authorizer:?} {:?}", client.auth);
     let secrets =
@@ -302,9 +302,9 @@ proptest! {
         let mut payload = vec![mode];
         payload.extend(tail);
         if let Step::More(_) = server.request(METHOD_CEPHX, &payload) {
-            prop_assert!(matches!(server.more(&next), Step::Refused(_)));
+            prop_assert!(matches!(server.more(&next), Step::Rejected(_)));
         }
-        prop_assert!(matches!(server.more(&next), Step::Refused(_)));
+        prop_assert!(matches!(server.more(&next), Step::Rejected(_)));
     }
 
     #[test]
@@ -313,13 +313,13 @@ proptest! {
         let mut server = Server::new(&view);
         let client = ClientHandshake::new(admin(), key(CryptoKind::Aes256k, 1));
         let challenge = more(server.request(METHOD_CEPHX, &client.request()));
-        let mut proof = client.answer(&challenge, &mut rng()).unwrap().to_vec();
+        let mut proof = client.respond_to_challenge(&challenge, &mut rng()).unwrap().to_vec();
         let at_byte = at_byte % proof.len();
         proof[at_byte] ^= flip;
         // Bytes 0 to 18 are request, version, challenge and proof; the version alone may change unnoticed.
         match server.more(&proof) {
             Step::NeedGlobalId => prop_assert!(at_byte == 2 || at_byte >= 19, "byte {at_byte}"),
-            Step::Refused(_) => {}
+            Step::Rejected(_) => {}
             other => prop_assert!(false, "{other:?}"),
         }
     }
@@ -327,7 +327,7 @@ proptest! {
     #[test]
     fn client_rejects_hostile_replies(challenge in any_bytes(), payload in any_bytes()) {
         let client = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1));
-        let _ = client.answer(&challenge, &mut rng());
+        let _ = client.respond_to_challenge(&challenge, &mut rng());
         prop_assert!(client.finish(GlobalId(1), &payload).is_err());
         prop_assert!(rotating_secrets(&payload, &key(CryptoKind::Aes, 1)).is_err());
     }

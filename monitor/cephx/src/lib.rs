@@ -18,7 +18,7 @@ mod handshake_test;
 pub mod msgr1;
 mod proof;
 pub mod protocol;
-pub mod refusal;
+pub mod rejection;
 pub mod rotating;
 pub mod seal;
 pub mod server;

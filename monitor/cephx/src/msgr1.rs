@@ -15,7 +15,7 @@ use mon_types::features::Features;
 use mon_types::id::GlobalId;
 
 use crate::protocol::AUTH_MODE_MON;
-use crate::refusal::Refusal;
+use crate::rejection::Rejection;
 use crate::server::{AuthView, Context, METHOD_CEPHX, METHOD_NONE, ServerHandshake, Step};
 
 /// The payload of a client's first `MAuth`.
@@ -36,16 +36,16 @@ impl Hello {
     ///
     /// # Errors
     /// The client supports no allowed method.
-    pub fn method(&self, view: &AuthView, features: Features) -> Result<u32, Refusal> {
+    pub fn method(&self, view: &AuthView, features: Features) -> Result<u32, Rejection> {
         if !view.ready {
-            Err(Refusal::NotReady)
+            Err(Rejection::NotReady)
         } else if view.allow_none && self.methods.contains(&METHOD_NONE) {
             // Linux offers cephx even without a key, and cannot fall back to another method.
             Ok(METHOD_NONE)
         } else if !self.methods.contains(&METHOD_CEPHX) {
-            Err(Refusal::Method(self.methods.first().copied().unwrap_or_default()))
+            Err(Rejection::Method(self.methods.first().copied().unwrap_or_default()))
         } else if !features.contains(Features::CEPHX_V2) {
-            Err(Refusal::CephxV1)
+            Err(Rejection::CephxV1)
         } else {
             Ok(METHOD_CEPHX)
         }

@@ -7,7 +7,7 @@ use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
 use crate::aes128;
-use crate::seal::{Cipher, SealError, cipher, enveloped};
+use crate::seal::{Cipher, SealError, cipher, encode_envelope};
 
 /// The challenges of both sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) struct Challenges {
 pub(crate) fn prove(key: &CryptoKey, challenges: Challenges) -> Result<u64, SealError> {
     let blob = (challenges.server, challenges.client);
     let mac = match cipher(key)? {
-        Cipher::Aes128(key) => aes128::encrypt(key, &enveloped(&blob)).as_slice().to_bytes(),
+        Cipher::Aes128(key) => aes128::encrypt(key, &encode_envelope(&blob)).as_slice().to_bytes(),
         Cipher::Aes256k(key) => hmac_sha256(key, &blob.to_bytes()).to_vec().into(),
     };
     Ok(mac.chunks_exact(8).fold(0, |folded, chunk| {

@@ -28,7 +28,7 @@ pub fn generate_key(kind: CryptoKind, wall: UTime, rng: &mut dyn CryptoRng) -> C
 
 /// Returns whether [`rotate`] would change the secrets.
 #[must_use]
-pub fn is_due(secrets: &RotatingSecrets, wall: UTime) -> bool {
+pub fn is_rotation_due(secrets: &RotatingSecrets, wall: UTime) -> bool {
     // Take the second oldest regardless of the time: `RotatingSecrets::current` would skip an expired secret.
     let current = secrets.secrets.values().nth(1);
     secrets.secrets.len() < ROTATING_COUNT || current.is_none_or(|secret| secret.expires <= wall)
@@ -46,13 +46,13 @@ pub fn rotate(
     let mut changed = false;
     // Three additions replace every secret, so more cannot help for any clock value or TTL.
     for _ in 0..ROTATING_COUNT {
-        if kind == CryptoKind::None || !is_due(secrets, wall) {
+        if kind == CryptoKind::None || !is_rotation_due(secrets, wall) {
             break;
         }
         let newest = secrets.secrets.values().next_back();
-        let starts = newest.map_or(wall, |newest| newest.expires.max(later(wall, ttl)));
+        let starts = newest.map_or(wall, |newest| newest.expires.max(add_duration(wall, ttl)));
         secrets.id_max += 1;
-        let added = ExpiringKey { key: generate_key(kind, wall, rng), expires: later(starts, ttl) };
+        let added = ExpiringKey { key: generate_key(kind, wall, rng), expires: add_duration(starts, ttl) };
         secrets.secrets.insert(secrets.id_max, added);
         while secrets.secrets.len() > ROTATING_COUNT {
             secrets.secrets.pop_first();
@@ -62,7 +62,7 @@ pub fn rotate(
     changed
 }
 
-fn later(wall: UTime, by: Duration) -> UTime {
+fn add_duration(wall: UTime, by: Duration) -> UTime {
     UTime::from_duration(wall.to_duration().saturating_add(by))
 }
 
@@ -103,7 +103,7 @@ mod tests {
         assert!(rotate(&mut secrets, CryptoKind::Aes, TTL, at(50_000), &mut rng()));
         let (_, current) = secrets.current(at(50_000)).unwrap();
         assert!(current.expires > at(50_000));
-        assert!(!is_due(&secrets, at(50_000)));
+        assert!(!is_rotation_due(&secrets, at(50_000)));
     }
 
     #[test]

@@ -59,13 +59,13 @@ pub enum SealError {
 ///
 /// # Errors
 /// [`SealError::UnusableKey`].
-pub fn seal(
+pub fn encrypt(
     key: &CryptoKey,
     usage: Usage,
     value: &(impl Encode + ?Sized),
     rng: &mut dyn CryptoRng,
 ) -> Result<Vec<u8>, SealError> {
-    let plain = enveloped(value);
+    let plain = encode_envelope(value);
     Ok(match cipher(key)? {
         Cipher::Aes128(key) => aes128::encrypt(key, &plain),
         Cipher::Aes256k(key) => aes256k::encrypt(key, usage as u32, &plain, rng),
@@ -76,7 +76,7 @@ pub fn seal(
 ///
 /// # Errors
 /// Any of [`SealError`].
-pub fn open<T: Decode>(key: &CryptoKey, usage: Usage, encrypted: &[u8]) -> Result<T, SealError> {
+pub fn decrypt<T: Decode>(key: &CryptoKey, usage: Usage, encrypted: &[u8]) -> Result<T, SealError> {
     let plain = match cipher(key)? {
         Cipher::Aes128(key) => aes128::decrypt(key, encrypted)?,
         Cipher::Aes256k(key) => aes256k::decrypt(key, usage as u32, encrypted)?,
@@ -90,32 +90,32 @@ pub fn open<T: Decode>(key: &CryptoKey, usage: Usage, encrypted: &[u8]) -> Resul
 }
 
 /// Encrypts a value and appends it with a length prefix.
-pub(crate) fn seal_prefixed(
+pub(crate) fn encrypt_prefixed(
     out: &mut Vec<u8>,
     key: &CryptoKey,
     usage: Usage,
     value: &(impl Encode + ?Sized),
     rng: &mut dyn CryptoRng,
 ) -> Result<(), SealError> {
-    let encrypted = seal(key, usage, value, rng)?;
+    let encrypted = encrypt(key, usage, value, rng)?;
     prefixed(out, |out| out.extend_from_slice(&encrypted));
     Ok(())
 }
 
 /// Reads and decrypts a length-prefixed value.
-pub(crate) fn open_prefixed<T: Decode>(
+pub(crate) fn decrypt_prefixed<T: Decode>(
     key: &CryptoKey,
     usage: Usage,
     input: &mut Reader<'_>,
 ) -> Result<T, SealError> {
-    open(key, usage, input.slice()?)
+    decrypt(key, usage, input.slice()?)
 }
 
 const ENVELOPE_VERSION: u8 = 1;
 const MAGIC: u64 = 0xff00_9cad_8826_aa55;
 
 /// Returns the plaintext of a value: version, magic number and encoding.
-pub(crate) fn enveloped(value: &(impl Encode + ?Sized)) -> Zeroizing<Vec<u8>> {
+pub(crate) fn encode_envelope(value: &(impl Encode + ?Sized)) -> Zeroizing<Vec<u8>> {
     let mut plain = Zeroizing::new(Vec::with_capacity(256));
     ENVELOPE_VERSION.encode(&mut plain);
     MAGIC.encode(&mut plain);
@@ -146,15 +146,15 @@ mod tests {
     #[test]
     fn both_key_types_round_trip_and_reject_the_wrong_key() {
         for (key, other) in keys_of_both_types() {
-            let encrypted = seal(&key, Usage::Authorize, &(7u64, 9u64), &mut rng()).unwrap();
-            assert_eq!(open(&key, Usage::Authorize, &encrypted), Ok((7u64, 9u64)));
-            assert_eq!(open::<(u64, u64)>(&other, Usage::Authorize, &encrypted), Err(SealError::Damaged));
+            let encrypted = encrypt(&key, Usage::Authorize, &(7u64, 9u64), &mut rng()).unwrap();
+            assert_eq!(decrypt(&key, Usage::Authorize, &encrypted), Ok((7u64, 9u64)));
+            assert_eq!(decrypt::<(u64, u64)>(&other, Usage::Authorize, &encrypted), Err(SealError::Damaged));
         }
     }
 
     #[test]
     fn an_empty_key_cannot_encrypt() {
-        let error = seal(&CryptoKey::default(), Usage::Authorize, &1u8, &mut rng());
+        let error = encrypt(&CryptoKey::default(), Usage::Authorize, &1u8, &mut rng());
         assert_eq!(error, Err(SealError::UnusableKey { kind: CryptoKind::None }));
     }
 }

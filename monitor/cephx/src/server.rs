@@ -21,15 +21,15 @@ use mon_types::time::UTime;
 use rand_core::CryptoRng;
 use zeroize::Zeroizing;
 
-use crate::authorizer::{Shown, open_authorizer};
+use crate::authorizer::{ReceivedAuthorizer, decrypt_authorizer};
 use crate::grant::{Owner, encode_auth_ticket, encode_service_tickets};
 use crate::proof::{self, Challenges};
 use crate::protocol::{
     AUTH_MODE_AUTHORIZER, AUTH_MODE_MON, Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KEY,
     ServerChallenge,
 };
-use crate::refusal::Refusal;
-use crate::seal::{Usage, seal_prefixed};
+use crate::rejection::Rejection;
+use crate::seal::{Usage, encrypt_prefixed};
 use crate::ticket::SECRET_ID_MON;
 pub use crate::view::{AuthView, TicketTtl};
 
@@ -42,7 +42,7 @@ pub struct Context<'a> {
     /// Whether the connection will be in secure mode, and needs a secret for it.
     pub secure: bool,
     /// Whether monitors may connect without authentication (`auth_cluster_required = none`).
-    pub monitors_unproven: bool,
+    pub allow_unauthenticated_monitors: bool,
     /// The source of challenges and keys.
     pub rng: &'a mut dyn CryptoRng,
 }
@@ -57,7 +57,7 @@ pub enum Step {
     /// Send `AUTH_DONE`.
     Done(Box<Authenticated>),
     /// Send `AUTH_BAD_METHOD` with [`Refusal::code`] and close.
-    Refused(Refusal),
+    Rejected(Rejection),
 }
 
 /// The result of a successful handshake.
@@ -143,7 +143,7 @@ enum State {
     Unauthenticated {
         entity: EntityName,
     },
-    Over,
+    Finished,
 }
 
 /// The entity that logs in.
@@ -190,38 +190,38 @@ impl ServerHandshake {
     /// Handles `AUTH_REQUEST`. This restarts the handshake, because a client may retry with another method after a
     /// rejection.
     pub fn request(&mut self, context: &mut Context<'_>, method: u32, payload: &[u8]) -> Step {
-        self.state = State::Over;
+        self.state = State::Finished;
         self.claimant = None;
-        self.start(context, method, payload).unwrap_or_else(Step::Refused)
+        self.start(context, method, payload).unwrap_or_else(Step::Rejected)
     }
 
     /// Handles the payload of `AUTH_REQUEST_MORE`.
     pub fn more(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Step {
-        let step = match std::mem::replace(&mut self.state, State::Over) {
+        let step = match std::mem::replace(&mut self.state, State::Finished) {
             State::Client { login, challenge } => self.check_proof(context, login, challenge, payload),
             State::Monitor { challenge } => finish_monitor(context, challenge, payload),
-            State::Start | State::Proven(_) | State::Unauthenticated { .. } | State::Over => {
-                Err(Refusal::OutOfTurn)
+            State::Start | State::Proven(_) | State::Unauthenticated { .. } | State::Finished => {
+                Err(Rejection::UnexpectedFrame)
             }
         };
-        step.unwrap_or_else(Step::Refused)
+        step.unwrap_or_else(Step::Rejected)
     }
 
     /// Continues after [`Step::NeedGlobalId`]. Without an ID, the client is rejected with a temporary error.
     pub fn global_id(&mut self, context: &mut Context<'_>, id: Option<GlobalId>) -> Step {
-        let state = std::mem::replace(&mut self.state, State::Over);
-        let Some(id) = id.filter(|id| *id != GlobalId(0)) else { return Step::Refused(Refusal::NoGlobalId) };
+        let state = std::mem::replace(&mut self.state, State::Finished);
+        let Some(id) = id.filter(|id| *id != GlobalId(0)) else { return Step::Rejected(Rejection::NoGlobalId) };
         let step = match state {
             State::Proven(proven) => finish_client(context, proven, id),
             State::Unauthenticated { entity } => Ok(finish_unauthenticated(entity, id)),
-            State::Start | State::Client { .. } | State::Monitor { .. } | State::Over => {
-                Err(Refusal::OutOfTurn)
+            State::Start | State::Client { .. } | State::Monitor { .. } | State::Finished => {
+                Err(Rejection::UnexpectedFrame)
             }
         };
-        step.unwrap_or_else(Step::Refused)
+        step.unwrap_or_else(Step::Rejected)
     }
 
-    fn start(&mut self, context: &mut Context<'_>, method: u32, payload: &[u8]) -> Result<Step, Refusal> {
+    fn start(&mut self, context: &mut Context<'_>, method: u32, payload: &[u8]) -> Result<Step, Rejection> {
         let mode = payload.first().copied();
         match (method, mode) {
             (METHOD_CEPHX, Some(AUTH_MODE_AUTHORIZER)) => self.start_monitor(context, payload),
@@ -242,25 +242,25 @@ impl ServerHandshake {
                     }
                 }
             }
-            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) if context.monitors_unproven => {
+            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) if context.allow_unauthenticated_monitors => {
                 let (_mode, entity) = <(u8, EntityName)>::decode(&mut Reader::new(payload))?;
                 self.claimant = Some(entity.clone());
                 match entity.kind {
-                    EntityType::Mon => Ok(finish_unproven_monitor()),
-                    _ => Err(Refusal::UnknownEntity),
+                    EntityType::Mon => Ok(finish_unauthenticated_monitor()),
+                    _ => Err(Rejection::UnknownEntity),
                 }
             }
-            (METHOD_CEPHX, _) => Err(Refusal::UnknownMode),
-            _ => Err(Refusal::Method(method)),
+            (METHOD_CEPHX, _) => Err(Rejection::UnknownMode),
+            _ => Err(Rejection::Method(method)),
         }
     }
 
-    fn start_monitor(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Result<Step, Refusal> {
+    fn start_monitor(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Result<Step, Rejection> {
         self.claimant = Some(EntityName::mon());
-        if context.view.mon.key.is_empty() && !context.view.ready && !context.monitors_unproven {
-            return Err(Refusal::NotReady);
+        if context.view.mon.key.is_empty() && !context.view.ready && !context.allow_unauthenticated_monitors {
+            return Err(Rejection::NotReady);
         }
-        let received = open_monitor(context.view, payload)?;
+        let received = decrypt_monitor_authorizer(context.view, payload)?;
         let challenge = context.rng.next_u64();
         let payload = received.challenge(challenge, context.rng)?;
         self.state = State::Monitor { challenge };
@@ -273,18 +273,18 @@ impl ServerHandshake {
         login: Login,
         challenge: u64,
         payload: &[u8],
-    ) -> Result<Step, Refusal> {
+    ) -> Result<Step, Rejection> {
         let mut input = Reader::new(payload);
         match u16::decode(&mut input)? {
             GET_AUTH_SESSION_KEY => {}
-            other => return Err(Refusal::UnknownRequest(other)),
+            other => return Err(Rejection::UnknownRequest(other)),
         }
         let request = Authenticate::decode(&mut input)?;
-        let auth = context.view.entity(&login.entity).ok_or(Refusal::UnknownEntity)?;
+        let auth = context.view.entity(&login.entity).ok_or(Rejection::UnknownEntity)?;
         let challenges = Challenges { server: challenge, client: request.challenge };
         let (key, used_pending_key) = proven_key(auth, challenges, request.proof)?;
         if !context.view.allowed_ciphers.contains(&key.kind()) {
-            return Err(Refusal::Cipher(key.kind()));
+            return Err(Rejection::Cipher(key.kind()));
         }
         let mut proven = Proven {
             entity: login.entity,
@@ -296,11 +296,11 @@ impl ServerHandshake {
             old_session_key: None,
         };
         match login.claimed {
-            None if request.old_ticket.sealed.is_empty() => {
+            None if request.old_ticket.encrypted.is_empty() => {
                 self.state = State::Proven(proven);
                 Ok(Step::NeedGlobalId)
             }
-            None => Err(Refusal::SuperfluousTicket),
+            None => Err(Rejection::SuperfluousTicket),
             Some(id) => {
                 proven.origin = match reclaim(context.view, &proven.entity, id, &request) {
                     Ok(session_key) => {
@@ -319,9 +319,9 @@ impl ServerHandshake {
 }
 
 impl Login {
-    fn decode(view: &AuthView, payload: &[u8]) -> Result<Self, Refusal> {
+    fn decode(view: &AuthView, payload: &[u8]) -> Result<Self, Rejection> {
         if !view.ready {
-            return Err(Refusal::NotReady);
+            return Err(Rejection::NotReady);
         }
         let mut input = Reader::new(payload);
         let (_mode, entity) = <(u8, EntityName)>::decode(&mut input)?;
@@ -332,7 +332,7 @@ impl Login {
 
 /// Returns the key that the proof was computed with, and whether it is the pending key. Both keys are always tried,
 /// to avoid a timing leak.
-fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(&CryptoKey, bool), Refusal> {
+fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(&CryptoKey, bool), Rejection> {
     let present = proof::verify(&auth.key, challenges, proof)?;
     let pending = match auth.pending() {
         Some(key) => proof::verify(key, challenges, proof)?.then_some(key),
@@ -341,7 +341,7 @@ fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(
     match pending {
         _ if present => Ok((&auth.key, false)),
         Some(key) => Ok((key, true)),
-        None => Err(Refusal::WrongKey),
+        None => Err(Rejection::WrongKey),
     }
 }
 
@@ -352,25 +352,25 @@ pub(crate) fn reclaim(
     entity: &EntityName,
     id: GlobalId,
     request: &Authenticate,
-) -> Result<CryptoKey, Refusal> {
+) -> Result<CryptoKey, Rejection> {
     let blob = &request.old_ticket;
-    if blob.sealed.is_empty() {
-        return Err(Refusal::TicketMissing);
+    if blob.encrypted.is_empty() {
+        return Err(Rejection::TicketMissing);
     }
     let secret = view.rotating.get(&EntityType::Auth).and_then(|secrets| secrets.find(blob.secret_id));
-    let info = secret.and_then(|secret| blob.open(&secret.key).ok()).ok_or(Refusal::TicketBad)?;
+    let info = secret.and_then(|secret| blob.decrypt(&secret.key).ok()).ok_or(Rejection::TicketBad)?;
     if info.ticket.global_id != id || info.ticket.name != *entity {
-        return Err(Refusal::TicketBad);
+        return Err(Rejection::TicketBad);
     }
     Ok(info.session_key)
 }
 
-fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Result<Step, Refusal> {
+fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Result<Step, Rejection> {
     let Context { view, wall, rng, secure, .. } = context;
     let caps = view.entity(&proven.entity).and_then(|auth| auth.caps_for(EntityType::Mon));
     // A peer with the `mon.` key can do everything anyway, so its keyring need not list caps.
     let own = (proven.entity == EntityName::mon()).then(|| "allow *".to_owned());
-    let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Refusal::NoCaps)?;
+    let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Rejection::NoCaps)?;
     let connection_secret = connection_secret(*secure, *rng);
 
     let Proven { entity, key, used_pending_key, other_keys, is_msgr1, origin, old_session_key } = proven;
@@ -383,7 +383,7 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
         let mut encrypted = Vec::new();
         if !is_msgr1 {
             let secret = connection_secret.as_slice();
-            seal_prefixed(&mut encrypted, &session_key, Usage::ConnectionSecret, secret, *rng)?;
+            encrypt_prefixed(&mut encrypted, &session_key, Usage::ConnectionSecret, secret, *rng)?;
         }
         encrypted.as_slice().encode(&mut payload);
         let mut extra = Vec::new();
@@ -405,14 +405,14 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
 
 /// Without authentication everything is allowed (`AuthNoneServiceHandler`).
 fn finish_unauthenticated(entity: EntityName, global_id: GlobalId) -> Step {
-    Step::Done(Box::new(Authenticated { global_id, caps: "allow *".into(), ..unproven(entity, false) }))
+    Step::Done(Box::new(Authenticated { global_id, caps: "allow *".into(), ..unauthenticated(entity, false) }))
 }
 
-fn finish_unproven_monitor() -> Step {
-    Step::Done(Box::new(unproven(EntityName::mon(), true)))
+fn finish_unauthenticated_monitor() -> Step {
+    Step::Done(Box::new(unauthenticated(EntityName::mon(), true)))
 }
 
-fn unproven(entity: EntityName, is_monitor: bool) -> Authenticated {
+fn unauthenticated(entity: EntityName, is_monitor: bool) -> Authenticated {
     Authenticated {
         entity,
         global_id: GlobalId(0),
@@ -426,21 +426,21 @@ fn unproven(entity: EntityName, is_monitor: bool) -> Authenticated {
     }
 }
 
-fn open_monitor(view: &AuthView, payload: &[u8]) -> Result<Shown, Refusal> {
+fn decrypt_monitor_authorizer(view: &AuthView, payload: &[u8]) -> Result<ReceivedAuthorizer, Rejection> {
     let mon_key = |id| (id == SECRET_ID_MON).then_some(&view.mon.key);
-    let received = open_authorizer(&mut Reader::new(payload), EntityType::Mon, mon_key)?;
+    let received = decrypt_authorizer(&mut Reader::new(payload), EntityType::Mon, mon_key)?;
     if received.info.ticket.name != EntityName::mon() {
-        return Err(Refusal::UnknownEntity);
+        return Err(Rejection::UnknownEntity);
     }
     Ok(received)
 }
 
 /// Completes a monitor's handshake. The ticket's times are ignored: the peer has proven that it has the `mon.` key
 /// now, and clock skew must not partition the monitors.
-fn finish_monitor(context: &mut Context<'_>, challenge: u64, payload: &[u8]) -> Result<Step, Refusal> {
-    let received = open_monitor(context.view, payload)?;
+fn finish_monitor(context: &mut Context<'_>, challenge: u64, payload: &[u8]) -> Result<Step, Rejection> {
+    let received = decrypt_monitor_authorizer(context.view, payload)?;
     if received.challenge_plus_one != Some(challenge.wrapping_add(1)) {
-        return Err(Refusal::WrongKey);
+        return Err(Rejection::WrongKey);
     }
     let connection_secret = connection_secret(context.secure, context.rng);
     let payload = received.reply(&connection_secret, context.rng)?;

@@ -13,14 +13,14 @@ use mon_types::id::GlobalId;
 use mon_types::time::UTime;
 use rand_core::CryptoRng;
 
-use crate::authorizer::open_authorizer;
+use crate::authorizer::decrypt_authorizer;
 use crate::grant::{Owner, encode_auth_ticket, encode_service_tickets};
 use crate::protocol::{
     Authenticate, GET_AUTH_SESSION_KEY, GET_PRINCIPAL_SESSION_KEY, GET_ROTATING_KEY, ResponseHeader,
     ServiceTicketRequest,
 };
-use crate::refusal::Refusal;
-use crate::seal::{Usage, seal_prefixed};
+use crate::rejection::Rejection;
+use crate::seal::{Usage, encrypt_prefixed};
 use crate::server::{AuthView, reclaim};
 
 /// The session's entity, as the handshake established.
@@ -35,15 +35,15 @@ pub struct Principal<'a> {
 ///
 /// # Errors
 /// A [`Refusal`], whose code is the reply's result; its payload is then empty.
-pub fn answer(
+pub fn handle_request(
     view: &AuthView,
     principal: Principal<'_>,
     payload: &[u8],
     wall: UTime,
     rng: &mut dyn CryptoRng,
-) -> Result<Bytes, Refusal> {
+) -> Result<Bytes, Rejection> {
     if !view.ready {
-        return Err(Refusal::NotReady);
+        return Err(Rejection::NotReady);
     }
     let owner = Owner { entity: principal.entity, global_id: principal.global_id, wall };
     let mut input = Reader::new(payload);
@@ -51,7 +51,7 @@ pub fn answer(
         GET_AUTH_SESSION_KEY => renew(view, owner, &mut input, rng),
         GET_PRINCIPAL_SESSION_KEY => service_tickets(view, owner, &mut input, rng),
         GET_ROTATING_KEY => rotating_secrets(view, owner, rng),
-        other => Err(Refusal::UnknownRequest(other)),
+        other => Err(Rejection::UnknownRequest(other)),
     }
 }
 
@@ -63,11 +63,11 @@ fn renew(
     owner: Owner<'_>,
     input: &mut Reader<'_>,
     rng: &mut dyn CryptoRng,
-) -> Result<Bytes, Refusal> {
+) -> Result<Bytes, Rejection> {
     let request = Authenticate::decode(input)?;
-    let auth = view.entity(owner.entity).ok_or(Refusal::UnknownEntity)?;
+    let auth = view.entity(owner.entity).ok_or(Rejection::UnknownEntity)?;
     if !view.allowed_ciphers.contains(&auth.key.kind()) {
-        return Err(Refusal::Cipher(auth.key.kind()));
+        return Err(Rejection::Cipher(auth.key.kind()));
     }
     let old_session_key = reclaim(view, owner.entity, owner.global_id, &request)?;
     let mut out = Vec::new();
@@ -86,30 +86,30 @@ fn service_tickets(
     owner: Owner<'_>,
     input: &mut Reader<'_>,
     rng: &mut dyn CryptoRng,
-) -> Result<Bytes, Refusal> {
+) -> Result<Bytes, Rejection> {
     let secrets = view.rotating.get(&EntityType::Auth);
-    let received = open_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
+    let received = decrypt_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
     let ticket = &received.info.ticket;
     if ticket.name != *owner.entity || ticket.global_id != owner.global_id {
-        return Err(Refusal::TicketBad);
+        return Err(Rejection::TicketBad);
     }
     if ticket.is_expired(owner.wall) {
-        return Err(Refusal::TicketExpired);
+        return Err(Rejection::TicketExpired);
     }
     let ServiceTicketRequest { keys } = ServiceTicketRequest::decode(input)?;
     let mut out = Vec::new();
     ResponseHeader { request: GET_PRINCIPAL_SESSION_KEY, status: 0 }.encode(&mut out);
     match encode_service_tickets(&mut out, view, owner, keys, &received.info.session_key, rng)? {
-        0 => Err(Refusal::NoServiceSecret),
+        0 => Err(Rejection::NoServiceSecret),
         _ => Ok(out.into()),
     }
 }
 
-fn rotating_secrets(view: &AuthView, owner: Owner<'_>, rng: &mut dyn CryptoRng) -> Result<Bytes, Refusal> {
-    let auth = view.entity(owner.entity).ok_or(Refusal::UnknownEntity)?;
-    let secrets = view.rotating.get(&owner.entity.kind).ok_or(Refusal::NoServiceSecret)?;
+fn rotating_secrets(view: &AuthView, owner: Owner<'_>, rng: &mut dyn CryptoRng) -> Result<Bytes, Rejection> {
+    let auth = view.entity(owner.entity).ok_or(Rejection::UnknownEntity)?;
+    let secrets = view.rotating.get(&owner.entity.kind).ok_or(Rejection::NoServiceSecret)?;
     let mut out = Vec::new();
     ResponseHeader { request: GET_ROTATING_KEY, status: 0 }.encode(&mut out);
-    seal_prefixed(&mut out, &auth.key, Usage::RotatingSecrets, secrets, rng)?;
+    encrypt_prefixed(&mut out, &auth.key, Usage::RotatingSecrets, secrets, rng)?;
     Ok(out.into())
 }

@@ -9,8 +9,8 @@ use mon_types::id::GlobalId;
 use proptest::prelude::*;
 
 use crate::client::{ClientHandshake, rotating_secrets, rotating_secrets_request};
-use crate::refusal::Refusal;
-use crate::session::{Principal, answer};
+use crate::rejection::Rejection;
+use crate::session::{Principal, handle_request};
 use crate::testing::{KINDS, NOW, admin, any_bytes, at, key, log_in, osd, rng, view};
 
 #[test]
@@ -20,15 +20,15 @@ fn more_service_tickets_are_issued_inside_the_session() {
         let (_, client) = log_in(&view, &admin(), &key(kind, 1));
         let principal = Principal { entity: &admin(), global_id: client.global_id };
         let request = client.service_tickets_request(EntityType::Mds as u32, &mut rng()).unwrap();
-        let reply = answer(&view, principal, &request, at(NOW), &mut rng()).unwrap();
+        let reply = handle_request(&view, principal, &request, at(NOW), &mut rng()).unwrap();
         let tickets = client.service_tickets(&reply).unwrap();
         assert_eq!(tickets.iter().map(|ticket| ticket.service).collect::<Vec<_>>(), [EntityType::Mds]);
         assert_eq!(tickets[0].session_key.kind(), kind);
 
-        let late = answer(&view, principal, &request, at(NOW + 72 * 3600 + 1), &mut rng());
-        assert_eq!(late, Err(Refusal::TicketExpired));
+        let late = handle_request(&view, principal, &request, at(NOW + 72 * 3600 + 1), &mut rng());
+        assert_eq!(late, Err(Rejection::TicketExpired));
         let other = Principal { entity: &osd(), global_id: client.global_id };
-        assert_eq!(answer(&view, other, &request, at(NOW), &mut rng()), Err(Refusal::TicketBad));
+        assert_eq!(handle_request(&view, other, &request, at(NOW), &mut rng()), Err(Rejection::TicketBad));
     }
 }
 
@@ -54,15 +54,15 @@ fn an_auth_ticket_is_renewed_inside_the_session() {
     let view = view(CryptoKind::Aes256k, CryptoKind::Aes256k);
     let key = key(CryptoKind::Aes256k, 1);
     let (_, first) = log_in(&view, &admin(), &key);
-    let client = ClientHandshake::again(admin(), key, &first);
-    let request = client.answer(&[1, 5, 0, 0, 0, 0, 0, 0, 0], &mut rng()).unwrap();
+    let client = ClientHandshake::reclaim(admin(), key, &first);
+    let request = client.respond_to_challenge(&[1, 5, 0, 0, 0, 0, 0, 0, 0], &mut rng()).unwrap();
     let principal = Principal { entity: &admin(), global_id: first.global_id };
-    let reply = answer(&view, principal, &request, at(NOW), &mut rng()).unwrap();
+    let reply = handle_request(&view, principal, &request, at(NOW), &mut rng()).unwrap();
     let renewed = client.finish(first.global_id, &reply).unwrap();
     assert_ne!(renewed.auth.session_key, first.auth.session_key);
     assert_eq!(renewed.tickets.len(), 3);
     let stranger = Principal { entity: &admin(), global_id: GlobalId(1) };
-    assert_eq!(answer(&view, stranger, &request, at(NOW), &mut rng()), Err(Refusal::TicketBad));
+    assert_eq!(handle_request(&view, stranger, &request, at(NOW), &mut rng()), Err(Rejection::TicketBad));
 }
 
 #[test]
@@ -71,12 +71,12 @@ fn a_daemon_gets_its_services_secrets_and_a_client_none() {
         let view = view(kind, CryptoKind::Aes);
         let ask = |entity| {
             let principal = Principal { entity: &entity, global_id: GlobalId(4101) };
-            answer(&view, principal, &rotating_secrets_request(), at(NOW), &mut rng())
+            handle_request(&view, principal, &rotating_secrets_request(), at(NOW), &mut rng())
         };
         let reply = ask(osd()).unwrap();
         assert_eq!(rotating_secrets(&reply, &key(kind, 2)).as_ref(), Ok(&view.rotating[&EntityType::Osd]));
         assert!(rotating_secrets(&reply, &key(kind, 1)).is_err());
-        assert_eq!(ask(admin()), Err(Refusal::NoServiceSecret));
+        assert_eq!(ask(admin()), Err(Rejection::NoServiceSecret));
     }
 }
 
@@ -88,6 +88,6 @@ proptest! {
         payload.extend(tail);
         let entity = admin();
         let principal = Principal { entity: &entity, global_id: GlobalId(4101) };
-        prop_assert!(answer(&view, principal, &payload, at(NOW), &mut rng()).is_err());
+        prop_assert!(handle_request(&view, principal, &payload, at(NOW), &mut rng()).is_err());
     }
 }

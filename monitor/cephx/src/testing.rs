@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
 use crate::client::{ClientHandshake, ClientSession};
-use crate::refusal::Refusal;
+use crate::rejection::Rejection;
 use crate::rotating::{SERVICES, rotate};
 use crate::server::{AuthView, Authenticated, Context, METHOD_CEPHX, ServerHandshake, Step, TicketTtl};
 
@@ -100,18 +100,18 @@ pub(crate) fn with_entity(
 pub(crate) struct Server<'a> {
     view: &'a AuthView,
     pub(crate) secure: bool,
-    pub(crate) monitors_unproven: bool,
+    pub(crate) allow_unauthenticated_monitors: bool,
     handshake: ServerHandshake,
     rng: ChaCha8Rng,
 }
 
 impl<'a> Server<'a> {
     pub(crate) fn new(view: &'a AuthView) -> Self {
-        Self { view, secure: true, monitors_unproven: false, handshake: ServerHandshake::new(), rng: rng() }
+        Self { view, secure: true, allow_unauthenticated_monitors: false, handshake: ServerHandshake::new(), rng: rng() }
     }
 
     /// Creates a server with a different random seed, and so different challenges and keys.
-    pub(crate) fn another(view: &'a AuthView) -> Self {
+    pub(crate) fn with_other_seed(view: &'a AuthView) -> Self {
         Self { rng: ChaCha8Rng::seed_from_u64(1), ..Self::new(view) }
     }
 
@@ -139,7 +139,7 @@ impl<'a> Server<'a> {
             view: self.view,
             wall: at(NOW),
             secure: self.secure,
-            monitors_unproven: self.monitors_unproven,
+            allow_unauthenticated_monitors: self.allow_unauthenticated_monitors,
             rng: &mut self.rng,
         };
         (&mut self.handshake, context)
@@ -160,24 +160,24 @@ pub(crate) fn done(step: Step) -> Authenticated {
     }
 }
 
-pub(crate) fn refused(step: Step) -> Refusal {
+pub(crate) fn rejected(step: Step) -> Rejection {
     match step {
-        Step::Refused(refusal) => refusal,
+        Step::Rejected(refusal) => refusal,
         other => panic!("expected a rejection, got {other:?}"),
     }
 }
 
 /// Runs a handshake up to the step after the proof.
-pub(crate) fn prove_to(server: &mut Server<'_>, client: &ClientHandshake) -> Step {
+pub(crate) fn send_proof(server: &mut Server<'_>, client: &ClientHandshake) -> Step {
     let challenge = more(server.request(METHOD_CEPHX, &client.request()));
-    let proof = client.answer(&challenge, &mut rng()).unwrap();
+    let proof = client.respond_to_challenge(&challenge, &mut rng()).unwrap();
     server.more(&proof)
 }
 
 pub(crate) fn log_in(view: &AuthView, name: &EntityName, key: &CryptoKey) -> (Authenticated, ClientSession) {
     let mut server = Server::new(view);
     let client = ClientHandshake::new(name.clone(), key.clone());
-    assert!(matches!(prove_to(&mut server, &client), Step::NeedGlobalId));
+    assert!(matches!(send_proof(&mut server, &client), Step::NeedGlobalId));
     let authenticated = done(server.global_id(4101));
     let session = client.finish(authenticated.global_id, &authenticated.payload).unwrap();
     (authenticated, session)

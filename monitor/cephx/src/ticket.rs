@@ -22,7 +22,7 @@ use mon_types::id::GlobalId;
 use mon_types::time::UTime;
 use rand_core::CryptoRng;
 
-use crate::seal::{SealError, Usage, open, open_prefixed, seal, seal_prefixed};
+use crate::seal::{SealError, Usage, decrypt, decrypt_prefixed, encrypt, encrypt_prefixed};
 
 /// A ticket with its session key, as its owner holds it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct TicketBlob {
     /// The ID of the rotating secret that decrypts the ticket; [`SECRET_ID_MON`] for the `mon.` key.
     pub secret_id: u64,
     /// The encrypted [`TicketInfo`].
-    pub sealed: Bytes,
+    pub encrypted: Bytes,
 }
 
 /// The secret ID of the tickets that monitors issue for each other.
@@ -98,21 +98,21 @@ impl TicketBlob {
     ///
     /// # Errors
     /// [`SealError::UnusableKey`].
-    pub fn seal(
+    pub fn encrypt(
         info: &TicketInfo,
         secret_id: u64,
         secret: &CryptoKey,
         rng: &mut dyn CryptoRng,
     ) -> Result<Self, SealError> {
-        Ok(Self { secret_id, sealed: seal(secret, Usage::TicketInfo, info, rng)?.into() })
+        Ok(Self { secret_id, encrypted: encrypt(secret, Usage::TicketInfo, info, rng)?.into() })
     }
 
     /// Decrypts a ticket with the secret that `secret_id` identifies.
     ///
     /// # Errors
     /// Any of [`SealError`].
-    pub fn open(&self, secret: &CryptoKey) -> Result<TicketInfo, SealError> {
-        open(secret, Usage::TicketInfo, &self.sealed)
+    pub fn decrypt(&self, secret: &CryptoKey) -> Result<TicketInfo, SealError> {
+        decrypt(secret, Usage::TicketInfo, &self.encrypted)
     }
 }
 
@@ -134,12 +134,12 @@ pub(crate) fn encode_reply(
             session_key: ticket.session_key.clone(),
             validity: UTime::from_duration(ticket.validity),
         };
-        seal_prefixed(out, key, Usage::ServiceTicket, &service_ticket, rng)?;
+        encrypt_prefixed(out, key, Usage::ServiceTicket, &service_ticket, rng)?;
         let blob = ticket.blob.to_bytes();
         blob_key.is_some().encode(out);
         match blob_key {
             None => blob.encode(out),
-            Some(old) => seal_prefixed(out, old, Usage::TicketBlob, &blob, rng)?,
+            Some(old) => encrypt_prefixed(out, old, Usage::TicketBlob, &blob, rng)?,
         }
     }
     Ok(())
@@ -157,9 +157,9 @@ pub(crate) fn decode_reply(
     for _ in 0..count {
         let service = EntityType::decode(input)?;
         input.version_byte("service ticket", REPLY_VERSION)?;
-        let ServiceTicket { session_key, validity } = open_prefixed(key, Usage::ServiceTicket, input)?;
+        let ServiceTicket { session_key, validity } = decrypt_prefixed(key, Usage::ServiceTicket, input)?;
         let blob = if bool::decode(input)? {
-            open_prefixed::<Bytes>(blob_key.ok_or(SealError::Damaged)?, Usage::TicketBlob, input)?
+            decrypt_prefixed::<Bytes>(blob_key.ok_or(SealError::Damaged)?, Usage::TicketBlob, input)?
         } else {
             Bytes::decode(input)?
         };

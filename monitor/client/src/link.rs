@@ -284,7 +284,7 @@ impl Handshake<'_> {
                 let Some((handshake, _)) = &self.cephx else {
                     return Err(protocol(ConnectionError::OutOfTurn));
                 };
-                let answer = handshake.answer(&payload, &mut rand::rng()).map_err(cephx)?;
+                let answer = handshake.respond_to_challenge(&payload, &mut rand::rng()).map_err(cephx)?;
                 connection.auth_request_more(&answer).map_err(protocol)?;
             }
             Event::AuthDone(done) => {
@@ -308,7 +308,7 @@ impl Handshake<'_> {
     fn request(&mut self, connection: &mut Connection) -> Result<(), ConnectionError> {
         let (entity, key) = (self.target.entity.clone(), self.target.key.clone());
         let handshake = match self.earlier {
-            Some(session) => ClientHandshake::again(entity, key, session),
+            Some(session) => ClientHandshake::reclaim(entity, key, session),
             None => ClientHandshake::new(entity, key),
         };
         let payload = handshake.request();

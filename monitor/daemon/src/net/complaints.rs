@@ -16,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use mon_cephx::refusal::Refusal;
+use mon_cephx::rejection::Rejection;
 use mon_types::addr::EntityAddr;
 use tracing::{info, warn};
 
@@ -31,7 +31,7 @@ const TEXT_BYTES_MAX: usize = 512;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Reason {
     /// A login was rejected, with this kind of error.
-    Login(Discriminant<Refusal>),
+    Login(Discriminant<Rejection>),
     /// The peer's session was not accepted.
     Session,
     /// The peer's messenger protocol or features are not supported.

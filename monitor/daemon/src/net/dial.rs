@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mon_cephx::authorizer::{Authorizer, unproven_request};
+use mon_cephx::authorizer::{Authorizer, unauthenticated_request};
 use mon_types::addr::EntityAddr;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityType;
@@ -88,13 +88,13 @@ async fn authenticate(
                     connection.auth_request(AuthMethod::CEPHX, &shared.config.cluster_modes, payload)?;
                 }
                 (None, Some(name)) => {
-                    connection.auth_request(AuthMethod::NONE, &[Mode::Crc], unproven_request(name))?;
+                    connection.auth_request(AuthMethod::NONE, &[Mode::Crc], unauthenticated_request(name))?;
                 }
                 (None, None) => return Err(ConnectionError::OutOfTurn.into()),
             },
             Event::AuthReplyMore(challenge) => {
                 let authorizer = proof.as_ref().ok_or(ConnectionError::OutOfTurn)?;
-                let answer = authorizer.answer(&challenge, &mut rand::rng())?;
+                let answer = authorizer.respond_to_challenge(&challenge, &mut rand::rng())?;
                 connection.auth_request_more(&answer)?;
             }
             Event::AuthBadMethod(refusal) => return Err(HandshakeError::RefusedUs(refusal.result)),

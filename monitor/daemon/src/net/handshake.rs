@@ -2,7 +2,7 @@
 
 use std::io;
 
-use mon_cephx::refusal::Refusal;
+use mon_cephx::rejection::Rejection;
 use mon_cephx::server::{Authenticated, Context, METHOD_NONE, ServerHandshake, Step};
 use mon_types::entity::EntityType;
 use mon_wire::auth::{AuthBadMethod, AuthMethod, AuthRequest, Mode};
@@ -27,7 +27,7 @@ pub(super) enum HandshakeError {
     /// No client can be authenticated right now, so the connection is closed, as ceph-mon does. A client treats a
     /// rejection as final, but after a closed connection it retries, also at other monitors, until its own timeout.
     #[error("{0}; the client will retry")]
-    NotNow(Refusal),
+    NotNow(Rejection),
     /// The peer rejected this monitor's authentication.
     #[error(
         "authentication refused with error {0}; check that the mon. keys are the same, and auth_cluster_required"
@@ -166,10 +166,10 @@ pub(super) async fn accept(
                 connection.auth_done(authenticated.global_id.0, mode, payload, &session_key, &secret)?;
                 done = Some(authenticated);
             }
-            Step::Refused(refusal @ (Refusal::NotReady | Refusal::NoGlobalId)) => {
+            Step::Rejected(refusal @ (Rejection::NotReady | Rejection::NoGlobalId)) => {
                 return Err(HandshakeError::NotNow(refusal));
             }
-            Step::Refused(refusal) => {
+            Step::Rejected(refusal) => {
                 refusals += 1;
                 note(shared, &connection, &server, &refusal);
                 refuse(&mut connection, shared, request.as_ref(), &refusal)?;
@@ -216,13 +216,13 @@ impl Judge<'_> {
         mode: Option<Mode>,
         step: impl FnOnce(&mut ServerHandshake, &mut Context<'_>) -> Step,
     ) -> Step {
-        let Some(mode) = mode else { return Step::Refused(Refusal::Method(0)) };
+        let Some(mode) = mode else { return Step::Rejected(Rejection::Method(0)) };
         let view = self.shared.auth.load();
         let mut context = Context {
             view: &view,
             wall: self.shared.clock.now().wall,
             secure: mode == Mode::Secure,
-            monitors_unproven: self.shared.config.unproven.is_some(),
+            allow_unauthenticated_monitors: self.shared.config.unproven.is_some(),
             rng: &mut rand::rng(),
         };
         step(self.server, &mut context)
@@ -246,7 +246,7 @@ fn refuse(
     connection: &mut Connection,
     shared: &Shared,
     request: Option<&AuthRequest>,
-    refusal: &Refusal,
+    refusal: &Rejection,
 ) -> Result<(), ConnectionError> {
     let methods = match shared.config.unproven {
         Some(_) if connection.peer_kind() == EntityType::Mon as u8 => &[METHOD_NONE],
@@ -261,7 +261,7 @@ fn refuse(
     })
 }
 
-fn note(shared: &Shared, connection: &Connection, server: &ServerHandshake, refusal: &Refusal) {
+fn note(shared: &Shared, connection: &Connection, server: &ServerHandshake, refusal: &Rejection) {
     let remote = connection.remote();
     let who = server.claimant().map(|entity| format!("{entity} from ")).unwrap_or_default();
     let reason = Reason::Login(std::mem::discriminant(refusal));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_cephx::msgr1::Hello;
-use mon_cephx::refusal::Refusal;
+use mon_cephx::rejection::Rejection;
 use mon_cephx::server::{Authenticated, ServerHandshake, Step};
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, DecodeError, Reader};
@@ -122,7 +122,7 @@ impl<'a> Login<'a> {
                 self.session.set_authenticated(authenticated.global_id.0);
                 return Ok(authenticated);
             }
-            (Err(refusal @ (Refusal::NotReady | Refusal::NoGlobalId)), _) => {
+            (Err(refusal @ (Rejection::NotReady | Rejection::NoGlobalId)), _) => {
                 return Err(HandshakeError::NotNow(refusal).into());
             }
             (Err(refusal), _) => {
@@ -150,7 +150,7 @@ impl<'a> Login<'a> {
         &mut self,
         hello: &Hello,
         is_served: bool,
-    ) -> Result<Result<Box<Authenticated>, Refusal>, LoginError> {
+    ) -> Result<Result<Box<Authenticated>, Rejection>, LoginError> {
         let shared = self.shared;
         let method = match hello.method(&shared.auth.load(), self.session.features()) {
             Ok(method) => method,
@@ -160,7 +160,7 @@ impl<'a> Login<'a> {
         let global_id = match hello.global_id {
             GlobalId(0) if is_served => {
                 let allocated = shared.requests.global_id().await.map_err(|_| HandshakeError::Stopping)?;
-                let Some(global_id) = allocated else { return Ok(Err(Refusal::NoGlobalId)) };
+                let Some(global_id) = allocated else { return Ok(Err(Rejection::NoGlobalId)) };
                 global_id
             }
             claimed => claimed,
@@ -183,7 +183,7 @@ impl<'a> Login<'a> {
                     Judge { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
                 }
                 Step::Done(authenticated) => return Ok(Ok(authenticated)),
-                Step::Refused(refusal) => return Ok(Err(refusal)),
+                Step::Rejected(refusal) => return Ok(Err(refusal)),
             };
         }
     }

@@ -186,7 +186,7 @@ impl Client {
                         connection.auth_request(AuthMethod::CEPHX, modes, handshake.request()).unwrap()
                     }
                     E::AuthReplyMore(payload) => {
-                        let answer = handshake.answer(&payload, &mut rand::rng()).unwrap();
+                        let answer = handshake.respond_to_challenge(&payload, &mut rand::rng()).unwrap();
                         connection.auth_request_more(&answer).unwrap();
                     }
                     E::AuthBadMethod(refusal) => return Err(refusal.result),

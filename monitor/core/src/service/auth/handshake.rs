@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mon_cephx::session::{Principal, answer};
+use mon_cephx::session::{Principal, handle_request};
 use mon_cephx::view::AuthView;
 use mon_types::crypto_key::CryptoKind;
 use mon_types::id::{MapEpoch, Version};
@@ -88,7 +88,7 @@ pub(crate) fn renew(
 ) -> MAuthReply {
     let Some(view) = &live.auth.published.view else { return MAuthReply::default() };
     let principal = Principal { entity: &requester.entity, global_id: requester.global_id };
-    let (result, result_bl, result_msg) = match answer(view, principal, &auth.auth_payload, now.wall, rng) {
+    let (result, result_bl, result_msg) = match handle_request(view, principal, &auth.auth_payload, now.wall, rng) {
         Ok(payload) => (0, payload, String::new()),
         Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
     };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mon_cephx::rotating::{SERVICES, is_due, rotate};
+use mon_cephx::rotating::{SERVICES, is_rotation_due, rotate};
 use mon_types::entity::EntityType;
 use mon_types::key_server::{KeyServerChange, Rotating};
 
@@ -23,7 +23,7 @@ pub(super) const COMMANDS: &[Command] = &[write(
 pub(super) fn rotate_if_due(round: &mut Round<'_>) {
     let wall = round.now.wall;
     let mut rotating = keys::current(round).rotating.clone();
-    if SERVICES.into_iter().all(|service| rotating.get(&service).is_some_and(|has| !is_due(has, wall))) {
+    if SERVICES.into_iter().all(|service| rotating.get(&service).is_some_and(|has| !is_rotation_due(has, wall))) {
         return;
     }
     let kind = policy(round).service.0;

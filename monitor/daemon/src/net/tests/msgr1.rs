@@ -75,7 +75,7 @@ impl Client1 {
         if challenge.result != 0 {
             return Some(challenge);
         }
-        let proof = cephx.answer(&challenge.result_bl, &mut rand::rng()).unwrap();
+        let proof = cephx.respond_to_challenge(&challenge.result_bl, &mut rand::rng()).unwrap();
         let done = self.auth(2, proof).await?;
         assert_eq!((challenge.protocol, challenge.global_id), (2, done.global_id));
         Some(done)
@@ -140,7 +140,7 @@ async fn a_client_logs_in_exchanges_messages_and_reclaims_its_id() {
     mon.net.close(session);
     assert_eq!(client.receive().await, None);
 
-    let again = ClientHandshake::again(info.entity.clone(), key(1), &tickets);
+    let again = ClientHandshake::reclaim(info.entity.clone(), key(1), &tickets);
     let (mut client, _) = Client1::connect(at, LINUX).await;
     let reply = client.log_in("client.admin", GlobalId(4100), &again).await.unwrap();
     again.finish(reply.global_id, &reply.result_bl).unwrap();

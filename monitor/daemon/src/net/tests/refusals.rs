@@ -3,7 +3,7 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use mon_cephx::refusal::Refusal;
+use mon_cephx::rejection::Rejection;
 use mon_wire::auth::Mode;
 
 use super::{CUT_OFF, Client, Mon, entity, key, mon, view};
@@ -40,7 +40,7 @@ async fn refusals_do_not_fill_the_log() {
         assert_eq!(refused.err(), Some(-13));
     }
     let logged = lines(&mon);
-    let wrong_key = Reason::Login(discriminant(&Refusal::WrongKey));
+    let wrong_key = Reason::Login(discriminant(&Rejection::WrongKey));
     // One line, or more if the logins took longer than the suppression interval.
     assert!((1..=3).contains(&logged.len()) && logged.iter().all(|(why, _)| *why == wrong_key), "{logged:#?}");
     assert!(logged[0].1.starts_with("client.admin from v2:127.0.0.1:"), "{logged:?}");
@@ -52,7 +52,7 @@ async fn refusals_do_not_fill_the_log() {
     let refused = Client::connect(&mon.addrs, key(2), &[Mode::Crc]).await;
     assert_eq!(refused.err(), Some(-13));
     let last = lines(&mon).pop().unwrap();
-    assert_eq!(last.0, Reason::Login(discriminant(&Refusal::UnknownEntity)), "{last:?}");
+    assert_eq!(last.0, Reason::Login(discriminant(&Rejection::UnknownEntity)), "{last:?}");
 }
 
 /// Otherwise the monitor would probe forever without logging anything.

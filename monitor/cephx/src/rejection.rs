@@ -7,7 +7,7 @@ use crate::seal::SealError;
 
 /// The reason for rejecting a peer. The text is for the monitor's log; the peer receives only the error code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     /// The cluster has not had a quorum yet.
     #[error("no quorum has formed yet")]
     NotReady,
@@ -28,7 +28,7 @@ pub enum Refusal {
     UnknownRequest(u16),
     /// A frame that is unexpected at this step of the handshake.
     #[error("the peer sent an unexpected handshake frame")]
-    OutOfTurn,
+    UnexpectedFrame,
     /// No such entity.
     #[error("no such entity")]
     UnknownEntity,
@@ -71,7 +71,7 @@ const EINVAL: i32 = 22;
 const EOPNOTSUPP: i32 = 95;
 const EAGAIN: i32 = 11;
 
-impl Refusal {
+impl Rejection {
     /// Returns the result for `AUTH_BAD_METHOD` or `MAuthReply`: the negative errno that ceph-mon uses.
     #[must_use]
     pub fn code(&self) -> i32 {
@@ -81,7 +81,7 @@ impl Refusal {
             Self::Method(_) | Self::CephxV1 => EOPNOTSUPP,
             Self::UnknownMode | Self::UnknownRequest(_) | Self::SuperfluousTicket => EINVAL,
             Self::NoServiceSecret => EIO,
-            Self::OutOfTurn
+            Self::UnexpectedFrame
             | Self::UnknownEntity
             | Self::WrongKey
             | Self::Cipher(_)
