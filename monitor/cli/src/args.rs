@@ -19,8 +19,8 @@ use mon_types::release::Release;
 
 /// A parsed `ceph-mon` command line.
 #[derive(Debug)]
-pub(crate) enum Job {
-    Do { action: Action, options: Box<Options> },
+pub(crate) enum Invocation {
+    Perform { action: Action, options: Box<Options> },
     Help,
     Version,
 }
@@ -232,11 +232,11 @@ pub(crate) struct Sources {
 
 impl Sources {
     /// Reads the configuration files and merges all sources.
-    pub(crate) fn gather(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
+    pub(crate) fn merge(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
         let mut options = Options::new(Who { id: self.id, cluster: self.cluster })
             .given_to_ceph_mon(self.as_ceph_mon)
             .in_process(short_host_name(), std::process::id());
-        let found = || usual_ceph_conf(&options.who().cluster, &variable);
+        let found = || find_default_ceph_conf(&options.who().cluster, &variable);
         let path = self.ceph_conf.or_else(|| if self.as_ceph_mon { found() } else { None });
         if let Some(path) = path {
             options.set_from_ceph_conf(CephConf::read(&path)?.entries(), &path);
@@ -270,7 +270,7 @@ fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {
 }
 
 /// Searches Ceph's default locations for the configuration file.
-fn usual_ceph_conf(cluster: &str, variable: impl Fn(&str) -> Option<String>) -> Option<PathBuf> {
+fn find_default_ceph_conf(cluster: &str, variable: impl Fn(&str) -> Option<String>) -> Option<PathBuf> {
     let file = format!("{cluster}.conf");
     let home = variable("HOME").map(|home| Path::new(&home).join(".ceph"));
     let folders = [Some(PathBuf::from("/etc/ceph")), home, Some(PathBuf::from("."))];
@@ -295,13 +295,13 @@ impl MonitorArgs {
             yaml,
             options: self.options.0,
         };
-        sources.gather(|name| std::env::var(name).ok())
+        sources.merge(|name| std::env::var(name).ok())
     }
 }
 
 impl Args for OptionFlags {
     fn augment_args(command: clap::Command) -> clap::Command {
-        command.args(mon_options::rows().map(flag))
+        command.args(mon_options::rows().map(option_flag))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
@@ -323,7 +323,7 @@ impl FromArgMatches for OptionFlags {
     }
 }
 
-fn flag(row: &'static Row) -> Arg {
+fn option_flag(row: &'static Row) -> Arg {
     let default = match row.spec(Release::Tentacle) {
         spec if spec.daemon_default.unwrap_or(spec.default).is_empty() => String::new(),
         spec => format!(" [default: {}]", spec.daemon_default.unwrap_or(spec.default)),

@@ -22,7 +22,7 @@ use mon_client::{Client, ClientError, Mode, Target, TargetError};
 pub(crate) use self::args::BenchArgs;
 
 use self::args::{
-    ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim, What,
+    ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim, Benchmark,
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
@@ -39,7 +39,7 @@ pub(crate) enum BenchError {
     Client(#[from] ClientError),
     /// The ceph-mon cluster failed.
     #[error(transparent)]
-    Stock(#[from] StockError),
+    CephMon(#[from] StockError),
     #[error(transparent)]
     Etcd(#[from] etcd::EtcdError),
     #[error("only put and get can be compared with etcd; use --peer ceph")]
@@ -47,12 +47,12 @@ pub(crate) enum BenchError {
     #[error("fake OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'")]
     NotDisposable,
     #[error("'{0}' did not finish within {1:?}; see the monitors' logs")]
-    Unfinished(&'static str, Duration),
+    TimedOut(&'static str, Duration),
     #[error("cannot parse the reply to '{command}': {why}")]
-    Unreadable { command: &'static str, why: String },
+    BadReply { command: &'static str, why: String },
     /// A required command failed.
     #[error("{command}: error {code}: {message}")]
-    Refused {
+    CommandFailed {
         /// The command's prefix.
         command: &'static str,
         /// A negative errno.
@@ -71,7 +71,7 @@ pub(crate) enum BenchError {
     NoProcess(SocketAddr),
     /// The monitor did not rejoin the quorum.
     #[error("mon.{0} is not back in the quorum after {1:?}; see its log")]
-    NoReturn(String, Duration),
+    NotRejoined(String, Duration),
     /// The monitor could not be restarted.
     #[error(transparent)]
     NotStarted(#[from] Failed),
@@ -86,27 +86,27 @@ pub(crate) enum BenchError {
 }
 
 /// A cluster under measurement.
-struct Subject {
+struct BenchCluster {
     /// The cluster's name in the results.
     name: String,
     target: Target,
-    keeper: Keeper,
+    restarter: Restarter,
 }
 
 /// Restarts a killed monitor.
-enum Keeper {
+enum Restarter {
     /// Restart with `mon dev`, if this ceph.conf belongs to a development cluster.
     Conf(PathBuf),
     /// Restart directly. The ceph-mon daemons run until this value is dropped.
-    Stock(StockTrio),
+    CephMon(StockTrio),
 }
 
-impl Keeper {
+impl Restarter {
     /// Starts the monitor at an address. Returns whether that was possible.
     fn start(&mut self, at: SocketAddr) -> Result<bool, BenchError> {
         match self {
             Self::Conf(conf) => Ok(dev::start_member(conf, at)?),
-            Self::Stock(trio) => {
+            Self::CephMon(trio) => {
                 trio.start_again(at)?;
                 Ok(true)
             }
@@ -121,15 +121,15 @@ impl Keeper {
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
     mon_daemon::startup::host::allow_many_connections();
     match args.what {
-        What::Failover(FailoverArgs { cluster, .. }) | What::Osds(OsdsArgs { cluster, .. })
+        Benchmark::Failover(FailoverArgs { cluster, .. }) | Benchmark::Osds(OsdsArgs { cluster, .. })
             if cluster.peer == Some(Peer::Etcd) =>
         {
             Err(BenchError::NotForEtcd)
         }
-        What::Osds(args) => osds(&args).await,
-        What::Put(args) => load(&args, load::Operation::Put).await,
-        What::Get(args) => load(&args, load::Operation::Get).await,
-        What::Failover(args) => failover(&args).await,
+        Benchmark::Osds(args) => osds(&args).await,
+        Benchmark::Put(args) => load(&args, load::Operation::Put).await,
+        Benchmark::Get(args) => load(&args, load::Operation::Get).await,
+        Benchmark::Failover(args) => failover(&args).await,
     }
 }
 
@@ -140,29 +140,29 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
         duration: Duration::from_secs(args.seconds),
         value_size: args.value_size as usize,
     };
-    let progress = report::progress(args.cluster.output, plan.ticks() * args.cluster.subjects());
+    let progress = report::progress(args.cluster.output, plan.ticks() * args.cluster.cluster_count());
     let mut results = Vec::new();
     let with_etcd = args.cluster.peer == Some(Peer::Etcd);
-    for which in args.cluster.which() {
-        let subject = args.cluster.subject(which)?;
+    for which in args.cluster.sources() {
+        let subject = args.cluster.open_cluster(which)?;
         progress.set_prefix(subject.name.clone());
         wait_for_quorum(&subject.target).await?;
         let mut etcd = with_etcd.then(|| EtcdTrio::start(&args.etcd)).transpose()?;
         let clients = load::prepare(&subject.target, &plan).await?;
         if let Some(etcd) = &mut etcd {
             let (measured, of_etcd) =
-                load::steps_in_turns(&clients, &etcd.connect(&plan).await?, &plan, &progress).await?;
+                load::run_steps_alternating(&clients, &etcd.connect(&plan).await?, &plan, &progress).await?;
             results.extend([(subject.name, measured), ("etcd".into(), of_etcd)]);
         } else {
             // ceph-mon takes longer to reply than a turn lasts.
-            results.push((subject.name, load::steps(&clients, &plan, &progress).await?));
+            results.push((subject.name, load::run_steps(&clients, &plan, &progress).await?));
         }
         load::clean_up(clients).await?;
     }
     if with_etcd && args.cluster.conf.is_none() {
         progress.set_prefix("etcd");
         let mut etcd = EtcdTrio::start(&args.etcd)?;
-        results.push(("etcd".into(), load::steps(&etcd.connect(&plan).await?, &plan, &progress).await?));
+        results.push(("etcd".into(), load::run_steps(&etcd.connect(&plan).await?, &plan, &progress).await?));
     }
     progress.finish_and_clear();
     report::load(args.cluster.output, &plan, args.cluster.mode, &results);
@@ -171,13 +171,13 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
 
 async fn failover(args: &FailoverArgs) -> Result<(), BenchError> {
     let plan = failover::Plan { victim: args.kill, signal: args.signal, clients: args.clients as usize };
-    let progress = report::progress(args.cluster.output, failover::TICKS * args.cluster.subjects());
+    let progress = report::progress(args.cluster.output, failover::TICKS * args.cluster.cluster_count());
     let mut results = Vec::new();
-    for which in args.cluster.which() {
-        let mut subject = args.cluster.subject(which)?;
+    for which in args.cluster.sources() {
+        let mut subject = args.cluster.open_cluster(which)?;
         progress.set_prefix(subject.name.clone());
         wait_for_quorum(&subject.target).await?;
-        let gap = failover::measure(&subject.target, &plan, &mut subject.keeper, &progress).await?;
+        let gap = failover::measure(&subject.target, &plan, &mut subject.restarter, &progress).await?;
         results.push((subject.name, gap));
     }
     progress.finish_and_clear();
@@ -187,7 +187,7 @@ async fn failover(args: &FailoverArgs) -> Result<(), BenchError> {
 
 async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     if let Some(conf) = &args.cluster.conf
-        && !dev::is_own(conf)?
+        && !dev::is_dev_cluster(conf)?
     {
         return Err(BenchError::NotDisposable);
     }
@@ -196,10 +196,10 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
         linger: Duration::from_secs(args.linger),
         duration: Duration::from_secs(args.seconds),
     };
-    let progress = report::progress(args.cluster.output, osds::TICKS * args.cluster.subjects());
+    let progress = report::progress(args.cluster.output, osds::TICKS * args.cluster.cluster_count());
     let mut results = Vec::new();
-    for which in args.cluster.which() {
-        let subject = args.cluster.subject(which)?;
+    for which in args.cluster.sources() {
+        let subject = args.cluster.open_cluster(which)?;
         progress.set_prefix(subject.name.clone());
         wait_for_quorum(&subject.target).await?;
         results.push((subject.name, osds::measure(&subject.target, plan, &progress).await?));
@@ -210,32 +210,32 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Which {
+enum ClusterSource {
     Conf,
     Peer,
 }
 
 impl ClusterArgs {
-    fn which(&self) -> impl Iterator<Item = Which> + use<> {
-        [self.conf.is_some().then_some(Which::Conf), (self.peer == Some(Peer::Ceph)).then_some(Which::Peer)]
+    fn sources(&self) -> impl Iterator<Item = ClusterSource> + use<> {
+        [self.conf.is_some().then_some(ClusterSource::Conf), (self.peer == Some(Peer::Ceph)).then_some(ClusterSource::Peer)]
             .into_iter()
             .flatten()
     }
 
-    fn subjects(&self) -> u64 {
+    fn cluster_count(&self) -> u64 {
         u64::from(self.conf.is_some()) + u64::from(self.peer.is_some())
     }
 
-    fn subject(&self, which: Which) -> Result<Subject, BenchError> {
+    fn open_cluster(&self, which: ClusterSource) -> Result<BenchCluster, BenchError> {
         let (name, conf, keyring, keeper) = match (which, &self.conf) {
-            (Which::Conf, Some(conf)) => {
-                let keeper = Keeper::Conf(conf.clone());
+            (ClusterSource::Conf, Some(conf)) => {
+                let keeper = Restarter::Conf(conf.clone());
                 ("measured".to_owned(), conf.clone(), self.keyring.clone(), keeper)
             }
-            (Which::Conf, None) | (Which::Peer, _) => {
+            (ClusterSource::Conf, None) | (ClusterSource::Peer, _) => {
                 let trio = StockTrio::start(self.peer_release)?;
                 let (conf, keyring) = (trio.conf(), trio.keyring());
-                (format!("ceph {}", self.peer_release), conf, Some(keyring), Keeper::Stock(trio))
+                (format!("ceph {}", self.peer_release), conf, Some(keyring), Restarter::CephMon(trio))
             }
         };
         let mut target = Target::from_conf(&conf, self.name.clone(), keyring.as_deref())?;
@@ -243,23 +243,23 @@ impl ClusterArgs {
             ModeArg::Secure => vec![Mode::Secure],
             ModeArg::Crc => vec![Mode::Crc],
         };
-        Ok(Subject { name, target, keeper })
+        Ok(BenchCluster { name, target, restarter: keeper })
     }
 }
 
 /// Timeout for all monitors to join the quorum. Freshly started ceph-mon daemons need up to 20 s.
-const QUORUM_WAIT: Duration = Duration::from_secs(60);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until all monitors are in the quorum, so that elections only happen where they are being measured.
 async fn wait_for_quorum(target: &Target) -> Result<(), BenchError> {
-    let client = Client::open(Target { open_timeout: QUORUM_WAIT, ..target.clone() }).await?;
+    let client = Client::open(Target { open_timeout: QUORUM_TIMEOUT, ..target.clone() }).await?;
     let started = tokio::time::Instant::now();
     let mut tries = tokio::time::interval(Duration::from_millis(50));
-    while started.elapsed() < QUORUM_WAIT {
+    while started.elapsed() < QUORUM_TIMEOUT {
         tries.tick().await;
-        if failover::Quorum::ask(&client).await?.is_complete() {
+        if failover::Quorum::query(&client).await?.is_complete() {
             return Ok(());
         }
     }
-    Err(BenchError::NoQuorum(QUORUM_WAIT))
+    Err(BenchError::NoQuorum(QUORUM_TIMEOUT))
 }

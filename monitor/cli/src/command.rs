@@ -10,7 +10,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 
-use crate::args::{Action, Cli, Command, Job, ceph_mon};
+use crate::args::{Action, Cli, Command, Invocation, ceph_mon};
 use crate::bench::{self, BenchArgs};
 use crate::ctl;
 use crate::ctl::CtlError;
@@ -87,12 +87,12 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
     // First, so that every other source of the option overrides it.
     let default = release.map(|release| format!("--default-mon-release={release}"));
     match ceph_mon::parse(default.into_iter().chain(arguments), |name| std::env::var(name).ok())? {
-        Job::Do { action, options } => perform(action, &options),
-        Job::Help => {
+        Invocation::Perform { action, options } => perform(action, &options),
+        Invocation::Help => {
             println!("{}", ceph_mon::HELP);
             Ok(Exit::Success)
         }
-        Job::Version => {
+        Invocation::Version => {
             println!("{}", host::version_text(release.unwrap_or(Release::Tentacle)));
             Ok(Exit::Success)
         }

@@ -51,7 +51,7 @@ enum DevCommand {
         mon dev status --dir /tmp/cluster -o json    exit code 1: no quorum")]
     Status {
         #[command(flatten)]
-        at: At,
+        at: ClusterDir,
         /// Output format
         #[arg(long, short = 'o', value_name = "FORMAT")]
         output: Option<Output>,
@@ -59,7 +59,7 @@ enum DevCommand {
     /// Start one more monitor and wait until it is in the quorum
     #[command(after_help = "Examples:\n  \
         mon dev add --dir /tmp/cluster")]
-    Add(At),
+    Add(ClusterDir),
     /// Remove a monitor from the cluster
     #[command(after_help = "Examples:\n  \
         mon dev remove --dir /tmp/cluster --mon b")]
@@ -85,7 +85,7 @@ enum DevCommand {
         mon dev down --dir /tmp/cluster --delete")]
     Down {
         #[command(flatten)]
-        at: At,
+        at: ClusterDir,
         /// Also delete the cluster's directory
         #[arg(long)]
         delete: bool,
@@ -96,7 +96,7 @@ enum DevCommand {
 #[derive(Debug, Args)]
 pub(crate) struct UpArgs {
     #[command(flatten)]
-    at: At,
+    at: ClusterDir,
     /// Number of monitors
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=31))]
     mons: u16,
@@ -121,7 +121,7 @@ pub(crate) enum Ciphers {
 
 /// The cluster's location.
 #[derive(Debug, Args)]
-struct At {
+struct ClusterDir {
     /// Directory of the cluster
     #[arg(long, short = 'd', value_name = "FOLDER")]
     dir: PathBuf,
@@ -130,7 +130,7 @@ struct At {
 #[derive(Debug, Args)]
 struct OneMon {
     #[command(flatten)]
-    at: At,
+    at: ClusterDir,
     /// Name of the monitor, such as `a`
     #[arg(long)]
     mon: String,
@@ -151,12 +151,12 @@ pub(crate) fn start_member(conf: &Path, at: SocketAddr) -> Result<bool, Failed> 
 }
 
 /// Returns whether `conf` is the ceph.conf of a development cluster.
-pub(crate) fn is_own(conf: &Path) -> Result<bool, Failed> {
+pub(crate) fn is_dev_cluster(conf: &Path) -> Result<bool, Failed> {
     Ok(cluster_of(conf)?.is_some())
 }
 
 fn cluster_of(conf: &Path) -> Result<Option<Cluster>, Failed> {
-    let conf = conf.canonicalize().map_err(|error| files::cannot("find", conf, &error))?;
+    let conf = conf.canonicalize().map_err(|error| files::file_error("find", conf, &error))?;
     Ok(conf.parent().map(Cluster::find).transpose()?.flatten().filter(|cluster| cluster.conf() == conf))
 }
 
@@ -177,7 +177,7 @@ pub(crate) fn run(arguments: DevArgs) -> Result<Exit, Failed> {
             process::signal(&cluster, member, signal)?;
             if signal == Signal::Kill {
                 // Otherwise a following `up` could consider the monitor still running.
-                process::expect_gone(&cluster, std::slice::from_ref(member))?;
+                process::expect_exit(&cluster, std::slice::from_ref(member))?;
             }
             eprintln!("mon.{} got {signal}", member.name);
         }

@@ -98,14 +98,14 @@ fn scheduled_backups_expire_and_the_read_only_token_gets_no_secrets() {
         .unwrap();
 
     let endpoint = Endpoint::at(dev.port + 100);
-    let metrics = endpoint.ask(Method::GET, "/metrics", &[], "").text;
+    let metrics = endpoint.request(Method::GET, "/metrics", &[], "").text;
     let age = metrics.lines().find_map(|line| line.strip_prefix("moncluster_backup_age_seconds ")).unwrap();
     assert!(
         age.parse::<f64>().unwrap() < 60.0 && metrics.contains("moncluster_backup_failures_total 0"),
         "{metrics}"
     );
     let status = |method, path, who: &str| {
-        endpoint.ask(method, path, &[("authorization", &format!("Bearer {who}-0123456789abcdef"))], "").status
+        endpoint.request(method, path, &[("authorization", &format!("Bearer {who}-0123456789abcdef"))], "").status
     };
     assert_eq!(
         ["read", "admin", "other"].map(|who| status(Method::GET, "/v1/overview", who)),

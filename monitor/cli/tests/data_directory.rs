@@ -230,7 +230,7 @@ fn unusable_stores_are_rejected() {
 }
 
 /// Returns a chroot of unmodified Ceph, and a temporary directory in its `/tmp`.
-fn stock(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
+fn ceph_chroot(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
     let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
     let root = cache.join("moncluster/stock").join(release.to_string());
@@ -244,7 +244,7 @@ fn stock(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
     }
 }
 
-fn in_stock(root: &Path, folder: &Path, script: &str) -> String {
+fn run_in_chroot(root: &Path, folder: &Path, script: &str) -> String {
     let inside = Path::new("/").join(folder.strip_prefix(root).unwrap());
     let script = format!("cd {} && {script}", inside.display());
     let output = Command::new("chroot").arg(root).args(["bash", "-ec", &script]).output().unwrap();
@@ -256,11 +256,11 @@ fn in_stock(root: &Path, folder: &Path, script: &str) -> String {
 #[test]
 fn ceph_mon_reads_a_store_created_by_moncluster() {
     for (release, name) in [(16, "pacific"), (18, "reef"), (20, "tentacle")] {
-        let Some((root, ceph_folder)) = stock(release) else { continue };
+        let Some((root, ceph_folder)) = ceph_chroot(release) else { continue };
         let folder = Folder(ceph_folder);
         std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
         expect(folder.mkfs(&["--release", name]), 0, "created");
-        let run = |script: &str| in_stock(&root, folder.0.path(), script);
+        let run = |script: &str| run_in_chroot(&root, folder.0.path(), script);
         let keys = run("ceph-monstore-tool a dump-keys");
         for key in [
             "mkfs / keyring",
@@ -283,10 +283,10 @@ fn ceph_mon_reads_a_store_created_by_moncluster() {
 #[test]
 fn moncluster_reads_a_store_created_by_ceph_mon() {
     for release in [16, 18, 20] {
-        let Some((root, folder)) = stock(release) else { continue };
+        let Some((root, folder)) = ceph_chroot(release) else { continue };
         let folder = Folder(folder);
         std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
-        in_stock(
+        run_in_chroot(
             &root,
             folder.0.path(),
             &format!(
@@ -296,7 +296,7 @@ fn moncluster_reads_a_store_created_by_ceph_mon() {
         );
         expect(folder.mkfs(&[]), 0, "already holds a monitor");
         expect(folder.extract(&[]), 0, "epoch 0");
-        let map = in_stock(&root, folder.0.path(), "monmaptool --print monmap");
+        let map = run_in_chroot(&root, folder.0.path(), "monmaptool --print monmap");
         assert!(map.contains("mon.a") && map.contains("mon.b"), "{map}");
     }
 }

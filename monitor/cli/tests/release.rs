@@ -31,7 +31,7 @@ fn start(dev: &Dev, name: &str, release: &str, more: &[&str]) -> Monitor {
     Monitor(command.env_remove("MON_RELEASE").stdin(Stdio::null()).spawn().unwrap())
 }
 
-fn ask(dev: &Dev, mut command: Value) -> Value {
+fn json_command(dev: &Dev, mut command: Value) -> Value {
     command["format"] = "json".into();
     serde_json::from_str(&dev.commands(&[command.to_string()])[0]).unwrap()
 }
@@ -39,7 +39,7 @@ fn ask(dev: &Dev, mut command: Value) -> Value {
 fn cluster_release(dev: &Dev) -> Value {
     // The leader checks the release before it commits a second write.
     dev.put(0..2);
-    ask(dev, json!({"prefix": "mon dump"}))["min_mon_release_name"].take()
+    json_command(dev, json!({"prefix": "mon dump"}))["min_mon_release_name"].take()
 }
 
 #[track_caller]
@@ -88,7 +88,7 @@ fn a_monitor_that_joins_takes_the_release_of_the_quorum() {
     assert_eq!(join("x", "tentacle", dev.port + 2).0.wait().unwrap().code(), Some(24), "{}", dev.logs());
     let _joined = join("b", "", dev.port + 1);
     let presented = moncluster_wait::until("mon.b's metadata", Duration::from_secs(60), || {
-        let all = ask(&dev, json!({"prefix": "mon metadata"}));
+        let all = json_command(&dev, json!({"prefix": "mon metadata"}));
         let b = all.as_array().unwrap().iter().find(|mon| mon["name"] == "b");
         Ok(b.and_then(|mon| mon["ceph_release"].as_str().map(str::to_owned)))
     });

@@ -11,11 +11,11 @@ use support::Dev;
 
 /// Keepalive interval and timeout of the client. It must give up on a silent monitor before the quorum does.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(200));
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn run(client: &Client, command: &str, key: &str, value: &str) -> String {
     let command = format!(r#"{{"prefix":"config-key {command}","key":"{key}","val":"{value}"}}"#);
-    let answer = tokio::time::timeout(PATIENCE, client.command(command, Bytes::new())).await;
+    let answer = tokio::time::timeout(TIMEOUT, client.command(command, Bytes::new())).await;
     let reply = answer.unwrap().unwrap();
     assert_eq!(reply.code, 0, "{}", reply.message);
     String::from_utf8_lossy(&reply.output).into_owned()

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use mon_daemon::startup::exit::{Exit, Failed};
 use mon_options::CommandLine;
 
-use crate::args::{Action, Job, Sources};
+use crate::args::{Action, Invocation, Sources};
 
 /// The `--help` text.
 pub(crate) const HELP: &str = "\
@@ -36,21 +36,21 @@ Examples:
 pub(crate) fn parse(
     arguments: impl IntoIterator<Item = String>,
     variable: impl Fn(&str) -> Option<String>,
-) -> Result<Job, Failed> {
-    let given = CommandLine::parse(&variable("CEPH_ARGS").unwrap_or_default(), arguments).map_err(usage)?;
+) -> Result<Invocation, Failed> {
+    let given = CommandLine::parse(&variable("CEPH_ARGS").unwrap_or_default(), arguments).map_err(usage_error)?;
     if given.help {
-        return Ok(Job::Help);
+        return Ok(Invocation::Help);
     }
     if given.version {
-        return Ok(Job::Version);
+        return Ok(Invocation::Version);
     }
-    let Some(id) = given.id else { return Err(usage("missing monitor name: pass --id NAME")) };
+    let Some(id) = given.id else { return Err(usage_error("missing monitor name: pass --id NAME")) };
     let action = match (given.mkfs, given.extract, given.inject) {
         (true, None, None) => Action::Mkfs { monmap: given.monmap },
         (false, Some(path), None) => Action::ExtractMonmap(path),
         (false, None, Some(path)) => Action::InjectMonmap(path),
         (false, None, None) => Action::Run { foreground: given.foreground },
-        _ => return Err(usage("only one of --mkfs, --extract-monmap and --inject-monmap at a time")),
+        _ => return Err(usage_error("only one of --mkfs, --extract-monmap and --inject-monmap at a time")),
     };
     let sources = Sources {
         id,
@@ -60,11 +60,11 @@ pub(crate) fn parse(
         yaml: None,
         options: given.options,
     };
-    let options = sources.gather(variable)?;
-    Ok(Job::Do { action, options: Box::new(options) })
+    let options = sources.merge(variable)?;
+    Ok(Invocation::Perform { action, options: Box::new(options) })
 }
 
-fn usage(message: impl std::fmt::Display) -> Failed {
+fn usage_error(message: impl std::fmt::Display) -> Failed {
     Failed::new(Exit::Usage, message)
 }
 
@@ -73,13 +73,13 @@ mod tests {
     use super::*;
     use mon_daemon::config::Settings;
 
-    fn job(line: &str) -> Result<Job, Failed> {
+    fn job(line: &str) -> Result<Invocation, Failed> {
         parse(line.split(' ').filter(|part| !part.is_empty()).map(str::to_owned), |_| None)
     }
 
     fn settings(line: &str) -> (Action, Settings) {
         match job(line).unwrap() {
-            Job::Do { action, options } => (action, Settings::from_options(&options, true).unwrap()),
+            Invocation::Perform { action, options } => (action, Settings::from_options(&options, true).unwrap()),
             other => panic!("{other:?}"),
         }
     }
@@ -160,15 +160,15 @@ mod tests {
         assert_eq!(exit("-i a --mkfs --extract-monmap m"), Exit::Usage);
         assert_eq!(exit("-n osd.1"), Exit::Usage);
         assert_eq!(exit("-i a -c /nowhere/ceph.conf"), Exit::Configuration);
-        assert!(matches!(job("--version"), Ok(Job::Version)));
-        assert!(matches!(job("-h"), Ok(Job::Help)));
+        assert!(matches!(job("--version"), Ok(Invocation::Version)));
+        assert!(matches!(job("-h"), Ok(Invocation::Help)));
     }
 
     #[test]
     fn ceph_args_come_first() {
         let variable =
             |name: &str| (name == "CEPH_ARGS").then(|| "--id z -c /dev/null --mon-lease 4".to_owned());
-        let Job::Do { options, .. } = parse(["--mon-lease=6".to_owned()], variable).unwrap() else {
+        let Invocation::Perform { options, .. } = parse(["--mon-lease=6".to_owned()], variable).unwrap() else {
             panic!()
         };
         assert_eq!(options.who().id, "z");

@@ -8,10 +8,10 @@ use super::Cli;
 const WIDTH_MAX: usize = 100;
 
 /// Collects a command and all its subcommands, each with its full command path.
-fn all(command: &Command, path: &str, found: &mut Vec<(String, Command)>) {
+fn collect_commands(command: &Command, path: &str, found: &mut Vec<(String, Command)>) {
     found.push((path.to_owned(), command.clone()));
     for below in command.get_subcommands().filter(|below| below.get_name() != "help") {
-        all(below, &format!("{path} {}", below.get_name()), found);
+        collect_commands(below, &format!("{path} {}", below.get_name()), found);
     }
 }
 
@@ -25,7 +25,7 @@ fn words(line: &str) -> Vec<&str> {
 #[test]
 fn every_command_has_examples_that_parse() {
     let mut commands = Vec::new();
-    all(&Cli::command(), "mon", &mut commands);
+    collect_commands(&Cli::command(), "mon", &mut commands);
     let names: Vec<&str> = commands.iter().map(|(path, _)| path.as_str()).collect();
     assert!(names.contains(&"mon kv put") && names.contains(&"mon dev replace"), "{names:?}");
     for (path, command) in commands {

@@ -9,11 +9,11 @@ use mon_types::entity::EntityName;
 #[derive(Debug, Args)]
 pub(crate) struct BenchArgs {
     #[command(subcommand)]
-    pub(super) what: What,
+    pub(super) what: Benchmark,
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum What {
+pub(super) enum Benchmark {
     /// Benchmark config-key writes, with one request in flight per client
     #[command(after_help = "Examples:\n  \
         mon bench put --conf /tmp/cluster/ceph.conf\n  \

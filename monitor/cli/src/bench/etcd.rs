@@ -10,8 +10,8 @@ use bytes::{BufMut, Bytes};
 use h2::client::SendRequest;
 use tokio::net::TcpStream;
 
-use super::load::{self, Operation, Plan, Repeated};
-use super::{BenchError, QUORUM_WAIT};
+use super::load::{self, Operation, Plan, LoadClient};
+use super::{BenchError, QUORUM_TIMEOUT};
 
 /// A failure to benchmark etcd.
 #[derive(Debug, thiserror::Error)]
@@ -78,12 +78,12 @@ impl EtcdTrio {
             let (member, key, value) =
                 (index % self.members.len(), load::key(index), "x".repeat(plan.value_size));
             let put =
-                tokio::time::timeout(QUORUM_WAIT, self.first_put(member, message(&[&key, &value]))).await;
+                tokio::time::timeout(QUORUM_TIMEOUT, self.first_put(member, grpc_message(&[&key, &value]))).await;
             let put = put.map_err(|_| self.not_ready())??;
             calls.push(match plan.operation {
                 Operation::Put => put,
                 Operation::Get => {
-                    Call { method: http::Uri::from_static(RANGE), message: message(&[&key]), ..put }
+                    Call { method: http::Uri::from_static(RANGE), message: grpc_message(&[&key]), ..put }
                 }
             });
         }
@@ -143,14 +143,14 @@ impl Call {
     }
 }
 
-impl Repeated for Call {
-    async fn once(&mut self) -> Result<bool, BenchError> {
+impl LoadClient for Call {
+    async fn run_once(&mut self) -> Result<bool, BenchError> {
         Ok(self.call().await?)
     }
 }
 
 /// Encodes a gRPC message whose fields 1, 2 ... are bytes: the key, and for a put the value.
-fn message(fields: &[&str]) -> Bytes {
+fn grpc_message(fields: &[&str]) -> Bytes {
     const LENGTH_DELIMITED: u8 = 2;
     let mut body = Vec::new();
     for (number, field) in (1..).zip(fields) {
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn lengths_are_varints_inside_a_frame() {
-        let put = message(&["k", &"x".repeat(300)]);
+        let put = grpc_message(&["k", &"x".repeat(300)]);
         assert_eq!((&put[..12], put.len()), (&b"\0\0\0\x01\x32\x0a\x01k\x12\xac\x02x"[..], 311));
     }
 }

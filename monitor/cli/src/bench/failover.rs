@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::load::{connect, set_command};
-use super::{BenchError, Keeper, SignalArg, Victim, listener};
+use super::{BenchError, Restarter, SignalArg, Victim, listener};
 
 /// Benchmark parameters.
 #[derive(Debug, Clone)]
@@ -45,15 +45,15 @@ pub(super) struct Gap {
 pub(super) const TICKS: u64 = 200;
 
 /// How long clients write before the signal.
-const BEFORE: Duration = Duration::from_secs(2);
+const TIME_BEFORE_SIGNAL: Duration = Duration::from_secs(2);
 /// Minimum measurement time after the signal. An outage may begin late, when a lease or a session expires.
 const AFTER_MIN: Duration = Duration::from_secs(10);
 /// Maximum measurement time after the signal.
 const AFTER_MAX: Duration = Duration::from_secs(90);
 /// Interval of quorum checks while a monitor rejoins.
-const ASK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The measurement ends once writes have flowed for this long with no gap above a tenth of it.
-const SETTLED: Duration = Duration::from_secs(3);
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// Keepalive interval and timeout. Shorter than usual, because a stopped monitor sends nothing.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(300), Duration::from_millis(1000));
@@ -68,13 +68,13 @@ type Ack = (Instant, Instant);
 pub(super) async fn measure(
     target: &Target,
     plan: &Plan,
-    restarter: &mut Keeper,
+    restarter: &mut Restarter,
     progress: &ProgressBar,
 ) -> Result<Gap, BenchError> {
     let target = Target { keepalive: KEEPALIVE, connect_timeout: KEEPALIVE.1, ..target.clone() };
     let observer = Client::open(target.clone()).await?;
-    let (monitor, addr) = choose(&observer, plan.victim).await?;
-    let pid = listener::process(addr).ok_or(BenchError::NoProcess(addr))?;
+    let (monitor, addr) = choose_victim(&observer, plan.victim).await?;
+    let pid = listener::find_process(addr).ok_or(BenchError::NoProcess(addr))?;
     let signal = |signal| {
         kill_process(pid, signal)
             .map_err(|error| BenchError::Signal { pid: pid.as_raw_nonzero().get(), error: error.into() })
@@ -83,11 +83,11 @@ pub(super) async fn measure(
     let (acks_in, mut acks) = mpsc::unbounded_channel();
     let mut writers = tokio::task::JoinSet::new();
     for (index, client) in connect(&target, plan.clients).await?.into_iter().enumerate() {
-        writers.spawn(write_on(client, index, acks_in.clone()));
+        writers.spawn(write_forever(client, index, acks_in.clone()));
     }
     progress.set_message(format!("writing, then {:?} for mon.{monitor}", plan.signal));
     let mut log = Vec::new();
-    collect(&mut acks, &mut log, Instant::now() + BEFORE, progress).await;
+    collect_acks(&mut acks, &mut log, Instant::now() + TIME_BEFORE_SIGNAL, progress).await;
 
     signal(match plan.signal {
         SignalArg::Kill => Signal::KILL,
@@ -97,13 +97,13 @@ pub(super) async fn measure(
     let signalled = Instant::now();
     loop {
         let now = Instant::now();
-        collect(&mut acks, &mut log, now + ASK_EVERY, progress).await;
+        collect_acks(&mut acks, &mut log, now + POLL_INTERVAL, progress).await;
         let after = signalled.elapsed();
         if after >= AFTER_MAX || (after >= AFTER_MIN && is_settled(&log)) {
             break;
         }
     }
-    let mut gap = judge(monitor, &log, signalled);
+    let mut gap = summarize(monitor, &log, signalled);
     progress.set_message(format!("mon.{} rejoins", gap.monitor));
     let returned = Instant::now();
     let returns = match plan.signal {
@@ -115,12 +115,12 @@ pub(super) async fn measure(
     };
     if returns {
         let mut complete_since = None;
-        while complete_since.is_none_or(|since: Instant| since.elapsed() < SETTLED) || !is_settled(&log) {
+        while complete_since.is_none_or(|since: Instant| since.elapsed() < SETTLE_TIME) || !is_settled(&log) {
             if returned.elapsed() >= AFTER_MAX {
-                return Err(BenchError::NoReturn(gap.monitor, AFTER_MAX));
+                return Err(BenchError::NotRejoined(gap.monitor, AFTER_MAX));
             }
-            collect(&mut acks, &mut log, Instant::now() + ASK_EVERY, progress).await;
-            let asked = tokio::time::timeout(ASK_EVERY, Quorum::ask(&observer)).await;
+            collect_acks(&mut acks, &mut log, Instant::now() + POLL_INTERVAL, progress).await;
+            let asked = tokio::time::timeout(POLL_INTERVAL, Quorum::query(&observer)).await;
             // The monitor may be in an election, which counts as an incomplete quorum.
             if !matches!(asked, Ok(Ok(quorum)) if quorum.is_complete()) {
                 complete_since = None;
@@ -136,7 +136,7 @@ pub(super) async fn measure(
 }
 
 /// Writes continuously until aborted.
-async fn write_on(client: Client, index: usize, acks: mpsc::UnboundedSender<Ack>) {
+async fn write_forever(client: Client, index: usize, acks: mpsc::UnboundedSender<Ack>) {
     const VALUE_SIZE: usize = 64;
     let command = set_command(index, VALUE_SIZE);
     loop {
@@ -148,7 +148,7 @@ async fn write_on(client: Client, index: usize, acks: mpsc::UnboundedSender<Ack>
     }
 }
 
-async fn collect(
+async fn collect_acks(
     acks: &mut mpsc::UnboundedReceiver<Ack>,
     log: &mut Vec<Ack>,
     until: Instant,
@@ -165,8 +165,8 @@ async fn collect(
 
 fn is_settled(log: &[Ack]) -> bool {
     let now = Instant::now();
-    let from = now - SETTLED;
-    gap(log, from, now) < SETTLED / 10
+    let from = now - SETTLE_TIME;
+    gap(log, from, now) < SETTLE_TIME / 10
 }
 
 /// Returns the longest interval without an acknowledgement between `from` and `until`.
@@ -182,7 +182,7 @@ fn gap(log: &[Ack], from: Instant, until: Instant) -> Duration {
     longest
 }
 
-fn judge(monitor: String, log: &[Ack], signalled: Instant) -> Gap {
+fn summarize(monitor: String, log: &[Ack], signalled: Instant) -> Gap {
     let ends = || log.iter().map(|ack| ack.1);
     let first = ends().min().unwrap_or(signalled);
     let before = last_before(log, signalled);
@@ -208,8 +208,8 @@ fn longest_around(log: &[Ack], happened: Instant) -> Duration {
     gap(log, last_before(log, happened), last)
 }
 
-pub(super) async fn choose(client: &Client, victim: Victim) -> Result<(String, SocketAddr), BenchError> {
-    let quorum = Quorum::ask(client).await?;
+pub(super) async fn choose_victim(client: &Client, victim: Victim) -> Result<(String, SocketAddr), BenchError> {
+    let quorum = Quorum::query(client).await?;
     let map = client.monmap().await?;
     let addrs: BTreeMap<String, SocketAddr> = map
         .by_rank()
@@ -243,10 +243,10 @@ impl Quorum {
     ///
     /// # Errors
     /// The command fails, or its output cannot be parsed.
-    pub(super) async fn ask(client: &Client) -> Result<Self, BenchError> {
+    pub(super) async fn query(client: &Client) -> Result<Self, BenchError> {
         const COMMAND: &str = "quorum_status";
         let reply = client.command(r#"{"prefix": "quorum_status", "format": "json"}"#, Bytes::new()).await?;
-        let refused = |message| BenchError::Refused { command: COMMAND, code: reply.code, message };
+        let refused = |message| BenchError::CommandFailed { command: COMMAND, code: reply.code, message };
         if reply.code != 0 {
             return Err(refused(reply.message));
         }
@@ -270,7 +270,7 @@ mod tests {
         let log: Vec<Ack> = [(0, 10), (5, 40), (20, 60), (40, 700), (60, 705), (700, 720)]
             .map(|(a, b)| (at(a), at(b)))
             .into();
-        let gap = judge("a".into(), &log, at(100));
+        let gap = summarize("a".into(), &log, at(100));
         assert_eq!(gap.longest, Duration::from_millis(640));
         assert_eq!(gap.steady, Duration::from_millis(30));
         assert_eq!(gap.slowest_write, Duration::from_millis(660));

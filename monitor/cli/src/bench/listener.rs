@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use rustix::process::Pid;
 
 /// Finds the process through `/proc/net/tcp` (address to inode) and `/proc/PID/fd` (inode to process).
-pub(super) fn process(addr: SocketAddr) -> Option<Pid> {
+pub(super) fn find_process(addr: SocketAddr) -> Option<Pid> {
     let (table, address) = match addr.ip() {
         IpAddr::V4(ip) => ("/proc/net/tcp", hex(&ip.octets())),
         IpAddr::V6(ip) => ("/proc/net/tcp6", hex(&ip.octets())),
@@ -59,7 +59,7 @@ mod tests {
         for any in ["127.0.0.1:0", "[::1]:0"] {
             // The host may not have IPv6.
             let Ok(listener) = TcpListener::bind(any) else { continue };
-            let found = process(listener.local_addr().unwrap());
+            let found = find_process(listener.local_addr().unwrap());
             assert_eq!(found, Some(rustix::process::getpid()));
         }
     }
@@ -67,6 +67,6 @@ mod tests {
     #[test]
     fn finds_no_process_on_a_closed_port() {
         let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        assert_eq!(process(addr), None);
+        assert_eq!(find_process(addr), None);
     }
 }

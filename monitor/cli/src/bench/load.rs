@@ -34,13 +34,13 @@ pub(super) struct Plan {
 }
 
 /// A client with the operation that it repeats.
-pub(super) trait Repeated: Clone + Send + 'static {
+pub(super) trait LoadClient: Clone + Send + 'static {
     /// Runs the operation once. Returns whether it succeeded.
-    fn once(&mut self) -> impl Future<Output = Result<bool, BenchError>> + Send;
+    fn run_once(&mut self) -> impl Future<Output = Result<bool, BenchError>> + Send;
 }
 
-impl Repeated for (Client, String) {
-    async fn once(&mut self) -> Result<bool, BenchError> {
+impl LoadClient for (Client, String) {
+    async fn run_once(&mut self) -> Result<bool, BenchError> {
         let (client, command) = self;
         Ok(client.command(command.clone(), Bytes::new()).await?.code == 0)
     }
@@ -78,7 +78,7 @@ const WARM_UP: Duration = Duration::from_millis(500);
 const TURN: Duration = Duration::from_millis(500);
 const WARM_UP_AGAIN: Duration = Duration::from_millis(100);
 /// Timeout for outstanding replies after a turn. ceph-mon replies to 256 clients within a few seconds.
-const LAST_ANSWER_WAIT: Duration = Duration::from_secs(60);
+const LAST_REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Plan {
     pub(super) fn clients_max(&self) -> usize {
@@ -160,12 +160,12 @@ pub(super) async fn set(client: &Client, index: usize, value_size: usize) -> Res
     if reply.code == 0 {
         return Ok(());
     }
-    Err(BenchError::Refused { command: "config-key set", code: reply.code, message: reply.message })
+    Err(BenchError::CommandFailed { command: "config-key set", code: reply.code, message: reply.message })
 }
 
 /// Runs each step with its number of clients.
-pub(super) async fn steps(
-    clients: &[impl Repeated],
+pub(super) async fn run_steps(
+    clients: &[impl LoadClient],
     plan: &Plan,
     progress: &ProgressBar,
 ) -> Result<Vec<Step>, BenchError> {
@@ -173,7 +173,7 @@ pub(super) async fn steps(
     for &count in &plan.clients {
         progress.set_message(format!("{count} clients"));
         let mut tally = Tally::default();
-        tally.turn(&clients[..count], WARM_UP, plan.duration, progress).await?;
+        tally.run_turn(&clients[..count], WARM_UP, plan.duration, progress).await?;
         steps.push(tally.into_step(count, plan));
     }
     Ok(steps)
@@ -181,9 +181,9 @@ pub(super) async fn steps(
 
 /// Runs the steps for two clusters in short alternating turns. The speed of a shared machine varies from second to
 /// second, and alternating affects both clusters equally.
-pub(super) async fn steps_in_turns(
-    first: &[impl Repeated],
-    second: &[impl Repeated],
+pub(super) async fn run_steps_alternating(
+    first: &[impl LoadClient],
+    second: &[impl LoadClient],
     plan: &Plan,
     progress: &ProgressBar,
 ) -> Result<(Vec<Step>, Vec<Step>), BenchError> {
@@ -194,8 +194,8 @@ pub(super) async fn steps_in_turns(
         let (mut warm_up, mut left) = (WARM_UP, plan.duration);
         while !left.is_zero() {
             let length = left.min(TURN);
-            of_first.turn(&first[..count], warm_up, length, progress).await?;
-            of_second.turn(&second[..count], warm_up, length, progress).await?;
+            of_first.run_turn(&first[..count], warm_up, length, progress).await?;
+            of_second.run_turn(&second[..count], warm_up, length, progress).await?;
             (warm_up, left) = (WARM_UP_AGAIN, left - length);
         }
         steps.push((of_first.into_step(count, plan), of_second.into_step(count, plan)));
@@ -205,9 +205,9 @@ pub(super) async fn steps_in_turns(
 
 impl Tally {
     /// Runs one turn. Returns when no client has a request in flight.
-    async fn turn(
+    async fn run_turn(
         &mut self,
-        clients: &[impl Repeated],
+        clients: &[impl LoadClient],
         warm_up: Duration,
         length: Duration,
         progress: &ProgressBar,
@@ -222,7 +222,7 @@ impl Tally {
             tokio::select! {
                 now = ticks.tick() => match now.checked_duration_since(until) {
                     None => progress.inc(1),
-                    Some(over) if over >= LAST_ANSWER_WAIT => return Err(BenchError::Unfinished("the load", over)),
+                    Some(over) if over >= LAST_REPLY_TIMEOUT => return Err(BenchError::TimedOut("the load", over)),
                     Some(_) => {}
                 },
                 joined = loops.join_next() => match joined {
@@ -250,10 +250,10 @@ impl Tally {
 }
 
 /// Records the latency of replies between `from` and `until`, and counts all errors.
-async fn closed_loop(mut client: impl Repeated, from: Instant, until: Instant) -> Result<Tally, BenchError> {
+async fn closed_loop(mut client: impl LoadClient, from: Instant, until: Instant) -> Result<Tally, BenchError> {
     let (mut tally, mut sent) = (Tally::default(), Instant::now());
     while sent < until {
-        let is_done = client.once().await?;
+        let is_done = client.run_once().await?;
         let answered = Instant::now();
         match is_done {
             true if (from..until).contains(&answered) => tally.latencies.push(answered - sent),

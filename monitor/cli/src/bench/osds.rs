@@ -37,7 +37,7 @@ pub(super) struct Plan {
 
 /// Benchmark results.
 #[derive(Debug, Clone)]
-pub(super) struct Figures {
+pub(super) struct Measurements {
     /// From the first connection until the map has all OSDs up.
     boot: Phase,
     /// From the first `osd pool create` until all PGs are created.
@@ -63,9 +63,9 @@ struct Phase {
 pub(super) const TICKS: u64 = 4;
 const CHANGES_PER_SECOND: u32 = 100;
 /// Timeout of each phase.
-const PHASE_MAX: Duration = Duration::from_secs(600);
+const PHASE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval of the checks for the end of a phase.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Adds fake OSDs to a cluster that has none, and measures its leader.
 ///
@@ -75,27 +75,27 @@ pub(super) async fn measure(
     target: &Target,
     plan: Plan,
     progress: &ProgressBar,
-) -> Result<Figures, BenchError> {
+) -> Result<Measurements, BenchError> {
     // Use the same timeouts as Ceph's daemons, because the monitor under test is busy.
     let timeout = Duration::from_secs(30);
     let target = Target { keepalive: (timeout / 3, timeout), connect_timeout: timeout, ..target.clone() };
     let admin = Client::open(target.clone()).await?;
-    let (_, leader) = failover::choose(&admin, Victim::Leader).await?;
+    let (_, leader) = failover::choose_victim(&admin, Victim::Leader).await?;
     let meter = Meter { admin: &admin, leader: Usage::of_listener(leader)?, progress };
     if stat(&admin, "num_osds").await? > 0 {
         return Err(BenchError::NotDisposable);
     }
     progress.set_message("registering OSDs");
     let key = layout::register(&admin, plan.count).await?;
-    let (map, of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_MAX, ..target });
+    let (map, of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_TIMEOUT, ..target });
     let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map)).await?;
-    let ((), pools) = meter.phase("pools are created", make_pools(&admin, plan.count)).await?;
-    let ((), rack) = meter.phase("a rack is lost", lose_rack(&admin, &mut osds)).await?;
-    let (latencies, changes) = meter.phase("the map changes", change(&admin, plan.duration)).await?;
+    let ((), pools) = meter.phase("pools are created", create_pools(&admin, plan.count)).await?;
+    let ((), rack) = meter.phase("a rack is lost", fail_rack(&admin, &mut osds)).await?;
+    let (latencies, changes) = meter.phase("the map changes", churn_osdmap(&admin, plan.duration)).await?;
     let resident_bytes = meter.leader.resident_bytes_max()?;
     progress.set_message("the OSDs stay connected");
     tokio::time::sleep(plan.linger).await;
-    Ok(Figures { boot, pools, rack, changes, latencies, resident_bytes })
+    Ok(Measurements { boot, pools, rack, changes, latencies, resident_bytes })
 }
 
 struct Meter<'a> {
@@ -112,8 +112,8 @@ impl Meter<'_> {
     ) -> Result<(T, Phase), BenchError> {
         self.progress.set_message(name);
         let (epoch, cpu, begun) = (stat(self.admin, "epoch").await?, self.leader.cpu()?, Instant::now());
-        let done = tokio::time::timeout(PHASE_MAX, work).await;
-        let result = done.map_err(|_| BenchError::Unfinished(name, PHASE_MAX))??;
+        let done = tokio::time::timeout(PHASE_TIMEOUT, work).await;
+        let result = done.map_err(|_| BenchError::TimedOut(name, PHASE_TIMEOUT))??;
         let (took, cpu) = (begun.elapsed(), self.leader.cpu()?.saturating_sub(cpu));
         let epochs = stat(self.admin, "epoch").await?.saturating_sub(epoch);
         self.progress.inc(1);
@@ -123,14 +123,14 @@ impl Meter<'_> {
 
 async fn boot(admin: &Client, target: &Target, map: &OsdMap) -> Result<Vec<FakeOsd>, BenchError> {
     let starts = map.existing().map(|(id, _)| FakeOsd::start(target.clone(), map.clone(), id));
-    let mut osds = some_at_a_time(starts).await?;
+    let mut osds = run_limited(starts).await?;
     osds.sort_by_key(FakeOsd::id);
     wait_until_up(admin, osds.len()).await?;
     Ok(osds)
 }
 
 /// Creates one pool of 1,024 PGs per hundred OSDs. Without a mgr, ceph-mon gives a pool no more PGs than that.
-async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
+async fn create_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
     let create = |pool| {
         let (admin, arguments) = (
             admin.clone(),
@@ -138,9 +138,9 @@ async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
         );
         async move { command(&admin, "osd pool create", arguments, Bytes::new()).await }
     };
-    some_at_a_time((0..osds.div_ceil(100)).map(create)).await?;
+    run_limited((0..osds.div_ceil(100)).map(create)).await?;
     // Poll less often, because full maps are large.
-    let mut polls = tokio::time::interval(ASK_EVERY * osds.div_ceil(100).into());
+    let mut polls = tokio::time::interval(POLL_INTERVAL * osds.div_ceil(100).into());
     while osdmap(admin).await?.pools.iter().any(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)) {
         polls.tick().await;
     }
@@ -148,18 +148,18 @@ async fn make_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
 }
 
 /// Stops the OSDs of the last rack. Three peers report each of them as refusing connections.
-async fn lose_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchError> {
+async fn fail_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchError> {
     let lost: Vec<OsdId> =
         osds.drain(osds.len() - usize::from(OSDS_PER_RACK)..).map(|osd| osd.id()).collect();
     let map = osdmap(admin).await?;
     for (target, reporter) in lost.iter().flat_map(|id| [*id; 3]).zip(osds.iter().cycle()) {
-        reporter.report(&map, target);
+        reporter.report_failure(&map, target);
     }
     wait_until_up(admin, osds.len()).await
 }
 
 /// Blocklists clients at a fixed rate, regardless of reply latency.
-async fn change(admin: &Client, duration: Duration) -> Result<Latencies, BenchError> {
+async fn churn_osdmap(admin: &Client, duration: Duration) -> Result<Latencies, BenchError> {
     let mut pace = tokio::time::interval(Duration::from_secs(1) / CHANGES_PER_SECOND);
     let mut commands = JoinSet::new();
     for nonce in 1..=duration.as_secs().saturating_mul(CHANGES_PER_SECOND.into()) {
@@ -173,7 +173,7 @@ async fn change(admin: &Client, duration: Duration) -> Result<Latencies, BenchEr
 }
 
 async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
-    let mut polls = tokio::time::interval(ASK_EVERY);
+    let mut polls = tokio::time::interval(POLL_INTERVAL);
     while stat(admin, "num_up_osds").await? != count as u64 {
         polls.tick().await;
     }
@@ -181,13 +181,13 @@ async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
 }
 
 /// Runs jobs concurrently, within the number of handshakes that a monitor accepts at once.
-async fn some_at_a_time<T: Send + 'static>(
+async fn run_limited<T: Send + 'static>(
     jobs: impl Iterator<Item = impl Future<Output = Result<T, BenchError>> + Send + 'static>,
 ) -> Result<Vec<T>, BenchError> {
-    const AT_A_TIME: usize = 200;
+    const CONCURRENCY: usize = 200;
     let (mut running, mut done) = (JoinSet::new(), Vec::new());
     for job in jobs {
-        if running.len() >= AT_A_TIME {
+        if running.len() >= CONCURRENCY {
             done.extend(running.join_next().await.and_then(Result::ok).transpose()?);
         }
         running.spawn(job);
@@ -198,13 +198,13 @@ async fn some_at_a_time<T: Send + 'static>(
 /// Returns one numeric field of `osd stat`.
 async fn stat(admin: &Client, name: &str) -> Result<u64, BenchError> {
     let output = command(admin, "osd stat", json!({"format": "json"}), Bytes::new()).await?;
-    let stat: Value = serde_json::from_slice(&output).map_err(|error| unreadable("osd stat", &error))?;
-    stat[name].as_u64().ok_or_else(|| unreadable("osd stat", &format!("no {name}")))
+    let stat: Value = serde_json::from_slice(&output).map_err(|error| bad_reply("osd stat", &error))?;
+    stat[name].as_u64().ok_or_else(|| bad_reply("osd stat", &format!("no {name}")))
 }
 
 async fn osdmap(admin: &Client) -> Result<OsdMap, BenchError> {
     let output = command(admin, "osd getmap", json!({}), Bytes::new()).await?;
-    OsdMap::from_bytes(&output).map_err(|error| unreadable("osd getmap", &error))
+    OsdMap::from_bytes(&output).map_err(|error| bad_reply("osd getmap", &error))
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -218,10 +218,10 @@ async fn command(
     let reply = admin.command(arguments.to_string(), input).await?;
     match reply.code {
         0 => Ok(reply.output),
-        code => Err(BenchError::Refused { command: prefix, code, message: reply.message }),
+        code => Err(BenchError::CommandFailed { command: prefix, code, message: reply.message }),
     }
 }
 
-fn unreadable(command: &'static str, why: &dyn std::fmt::Display) -> BenchError {
-    BenchError::Unreadable { command, why: why.to_string() }
+fn bad_reply(command: &'static str, why: &dyn std::fmt::Display) -> BenchError {
+    BenchError::BadReply { command, why: why.to_string() }
 }

@@ -78,14 +78,14 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
             ));
         }
         (None, None) => {
-            Client::new(endpoint)?.without_timeout().ask(Method::POST, "/v1/backups", &[], None)?.json()?
+            Client::new(endpoint)?.without_timeout().request(Method::POST, "/v1/backups", &[], None)?.json()?
         }
     };
     print_backup(&stored, endpoint.output, out)
 }
 
 fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result<Stored, CtlError> {
-    let reader = Reader::new(client.ask(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)?;
+    let reader = Reader::new(client.request(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)?;
     let name = Name::of(reader.manifest());
     let mut upload = target.create(&name, 0)?;
     let mut writer = Writer::new(&mut upload, reader.manifest(), secret)?;
@@ -157,7 +157,7 @@ pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) 
                 None => continue,
             },
         };
-        client.ask(Method::POST, path, &[], Some(&map))?;
+        client.request(Method::POST, path, &[], Some(&map))?;
         have = have.max(epoch);
     }
     let status: Value = client.get("/v1/restore")?;

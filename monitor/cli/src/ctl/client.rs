@@ -49,7 +49,7 @@ pub(crate) enum CtlError {
         "no {who} with an http endpoint was found in {folder}; specify one with --url, or the \
          monitors' run_dir with --run-dir"
     )]
-    NoneHere {
+    NoLocalMonitor {
         /// The monitor that was searched for.
         who: String,
         /// The directory that was searched.
@@ -82,10 +82,10 @@ pub(crate) enum CtlError {
     },
     /// The endpoint rejected the request.
     #[error("{}", .0.detail)]
-    Refused(Problem),
+    Rejected(Problem),
     /// The response cannot be parsed.
     #[error("{url} is not a monitor's endpoint, or has an incompatible version: {reason}")]
-    Strange {
+    BadResponse {
         /// The requested URL.
         url: String,
         /// The problem with the response.
@@ -106,17 +106,17 @@ fn token_trouble(shown: &bool) -> &'static str {
 }
 
 /// A response and the URL it came from.
-pub(super) struct Answer {
+pub(super) struct HttpReply {
     url: String,
     response: Response<Body>,
 }
 
 /// The default CA bundle, at its location on Debian and derivatives.
-const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
+const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Maximum size of a response body, except for watches.
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 /// Response timeout. Longer than the endpoint's own request timeout.
-const ANSWER_WITHIN: Duration = Duration::from_secs(40);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Creates an agent that trusts the given CAs (PEM), or none. Statuses outside 2xx are returned as responses, not
 /// as errors.
@@ -137,7 +137,7 @@ pub(crate) fn http_agent(authorities: Option<&[u8]>) -> Result<Agent, String> {
         .tls_config(TlsConfig::builder().root_certs(roots).build())
         .http_status_as_error(false)
         .timeout_connect(Some(Duration::from_secs(10)))
-        .timeout_recv_response(Some(ANSWER_WITHIN))
+        .timeout_recv_response(Some(RESPONSE_TIMEOUT))
         .build();
     Ok(config.into())
 }
@@ -149,7 +149,7 @@ impl Client {
             let error = |source| CtlError::File { file: file.display().to_string(), source };
             std::fs::read(file).map(Zeroizing::new).map_err(error)
         };
-        let of_system = Path::new(SYSTEM_AUTHORITIES);
+        let of_system = Path::new(SYSTEM_CA_BUNDLE);
         let url = match &endpoint.url {
             Some(url) if url.starts_with("http://") || url.starts_with("https://") => url.clone(),
             Some(url) => return Err(CtlError::Url(url.clone())),
@@ -166,7 +166,7 @@ impl Client {
             Zeroizing::new(text.lines().next().unwrap_or_default().trim().to_owned())
         });
         let url = url.trim_end_matches('/').to_owned();
-        Ok(Self { agent, url, token, timeout: Some(ANSWER_WITHIN), output: endpoint.output })
+        Ok(Self { agent, url, token, timeout: Some(RESPONSE_TIMEOUT), output: endpoint.output })
     }
 
     /// Disables the response timeout, for requests whose duration depends on the store size.
@@ -175,13 +175,13 @@ impl Client {
     }
 
     /// Sends a request. Any status other than success is an error.
-    pub(super) fn ask(
+    pub(super) fn request(
         &self,
         method: Method,
         path: &str,
         headers: &[(&str, String)],
         body: Option<&[u8]>,
-    ) -> Result<Answer, CtlError> {
+    ) -> Result<HttpReply, CtlError> {
         let url = format!("{}{path}", self.url);
         let mut request = Request::builder().method(method).uri(&url);
         if let Some(token) = &self.token {
@@ -190,13 +190,13 @@ impl Client {
         for (name, value) in headers {
             request = request.header(*name, value);
         }
-        let bad_response = |reason: String| CtlError::Strange { url: url.clone(), reason };
+        let bad_response = |reason: String| CtlError::BadResponse { url: url.clone(), reason };
         let request = request.body(body.unwrap_or_default()).map_err(|error| bad_response(error.to_string()))?;
         let sent =
             self.agent.run(self.agent.configure_request(request).timeout_recv_response(self.timeout).build());
-        let response = sent.map_err(|source| unanswered(url.clone(), source))?;
+        let response = sent.map_err(|source| transport_error(url.clone(), source))?;
         let status = response.status();
-        let answer = Answer { url: url.clone(), response };
+        let answer = HttpReply { url: url.clone(), response };
         if status.is_success() {
             return Ok(answer);
         }
@@ -205,14 +205,14 @@ impl Client {
         }
         let text = answer.bytes()?;
         match serde_json::from_slice(&text) {
-            Ok(problem) => Err(CtlError::Refused(problem)),
+            Ok(problem) => Err(CtlError::Rejected(problem)),
             Err(_) => Err(bad_response(format!("it returned {status}"))),
         }
     }
 
     /// Sends a GET request, and parses the JSON response.
     pub(super) fn get<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T, CtlError> {
-        self.ask(Method::GET, path, &[], None)?.json()
+        self.request(Method::GET, path, &[], None)?.json()
     }
 
     /// Sends a JSON request, and parses the JSON response.
@@ -220,12 +220,12 @@ impl Client {
         let headers = [("content-type", "application/json".to_owned())];
         let body = body.map(|body| body.to_string());
         let headers = if body.is_some() { &headers[..] } else { &[] };
-        self.ask(method, path, headers, body.as_ref().map(String::as_bytes))?.json()
+        self.request(method, path, headers, body.as_ref().map(String::as_bytes))?.json()
     }
 }
 
 /// Classifies a transport error as an unreachable endpoint or an untrusted certificate.
-fn unanswered(url: String, source: ureq::Error) -> CtlError {
+fn transport_error(url: String, source: ureq::Error) -> CtlError {
     let tls = match &source {
         ureq::Error::Rustls(error) => Some(error),
         // During the handshake, rustls errors are wrapped in I/O errors.
@@ -240,7 +240,7 @@ fn unanswered(url: String, source: ureq::Error) -> CtlError {
     }
 }
 
-impl Answer {
+impl HttpReply {
     /// Returns the value of a header.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
@@ -249,7 +249,7 @@ impl Answer {
     /// Reads the whole body.
     pub(super) fn bytes(self) -> Result<Vec<u8>, CtlError> {
         let mut response = self.response;
-        let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
+        let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec();
         body.map_err(|source| CtlError::Unreachable { url: self.url, source })
     }
 
@@ -261,12 +261,12 @@ impl Answer {
     pub(super) fn json<T: serde::de::DeserializeOwned>(self) -> Result<T, CtlError> {
         let url = self.url.clone();
         let bytes = self.bytes()?;
-        serde_json::from_slice(&bytes).map_err(|error| CtlError::Strange { url, reason: error.to_string() })
+        serde_json::from_slice(&bytes).map_err(|error| CtlError::BadResponse { url, reason: error.to_string() })
     }
 }
 
 /// Percent-encodes text for a path or query.
-pub(super) fn escaped(text: &str) -> String {
+pub(super) fn percent_encode(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

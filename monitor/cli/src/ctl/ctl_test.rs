@@ -147,7 +147,7 @@ async fn watch_prints_changes_and_fails_on_a_trimmed_version() {
     };
     feed.push_changes(vec![change(5, Some(b"v")), change(6, Some(&[0xff])), change(7, None)]);
     let gone = mon(&at, "kv watch --after 1").await.unwrap_err();
-    assert!(matches!(gone, CtlError::Refused(problem) if problem.status == 410));
+    assert!(matches!(gone, CtlError::Rejected(problem) if problem.status == 410));
 
     let line = format!("mon kv watch k --after 4 --url http://{}", at.address);
     let (sender, mut lines) = tokio::sync::mpsc::unbounded_channel();

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use ureq::http::{Method, StatusCode};
 
-use super::client::{Client, CtlError, escaped};
+use super::client::{Client, CtlError, percent_encode};
 use super::show::{json as print_json, table};
 use super::{KvAction, Output};
 
@@ -23,10 +23,10 @@ pub(super) fn run(client: &Client, action: KvAction, out: &mut impl Write) -> Re
         KvAction::Get { key } => get(client, &key, out),
         KvAction::Put { key, value, if_revision } => put(client, &key, value, if_revision, out),
         KvAction::Delete { key, if_revision } => {
-            let answer = client.ask(Method::DELETE, &path(&key), &condition(if_revision), None)?;
+            let answer = client.request(Method::DELETE, &path(&key), &condition_headers(if_revision), None)?;
             // An unconditional delete also succeeds if the key did not exist.
             let what = if if_revision.is_some() { "removed" } else { "not there any more" };
-            changed(client, &answer.bytes()?, what, out)
+            print_change(client, &answer.bytes()?, what, out)
         }
         KvAction::List { prefix } => list(client, &prefix, out),
         KvAction::Watch { prefix, after } => watch(client, &prefix, after, out),
@@ -34,8 +34,8 @@ pub(super) fn run(client: &Client, action: KvAction, out: &mut impl Write) -> Re
 }
 
 fn get(client: &Client, key: &str, out: &mut impl Write) -> Result<(), CtlError> {
-    let answer = client.ask(Method::GET, &path(key), &[], None).map_err(|error| match error {
-        CtlError::Refused(problem) if problem.status == StatusCode::NOT_FOUND => CtlError::NoKey(key.into()),
+    let answer = client.request(Method::GET, &path(key), &[], None).map_err(|error| match error {
+        CtlError::Rejected(problem) if problem.status == StatusCode::NOT_FOUND => CtlError::NoKey(key.into()),
         error => error,
     })?;
     let revision: Option<u64> = answer.header("etag").and_then(|tag| tag.trim_matches('"').parse().ok());
@@ -70,15 +70,15 @@ fn put(
     } else {
         value.into_bytes()
     };
-    let answer = client.ask(Method::PUT, &path(key), &condition(if_revision), Some(&value))?;
-    changed(client, &answer.bytes()?, "set", out)
+    let answer = client.request(Method::PUT, &path(key), &condition_headers(if_revision), Some(&value))?;
+    print_change(client, &answer.bytes()?, "set", out)
 }
 
 fn list(client: &Client, prefix: &str, out: &mut impl Write) -> Result<(), CtlError> {
     let mut all = Vec::new();
     let mut after = String::new();
     let version = loop {
-        let path = format!("/v1/kv?limit=10000&prefix={}&after={}", escaped(prefix), escaped(&after));
+        let path = format!("/v1/kv?limit=10000&prefix={}&after={}", percent_encode(prefix), percent_encode(&after));
         let page: Keys = client.get(&path)?;
         all.extend(page.keys);
         match page.next {
@@ -101,7 +101,7 @@ fn list(client: &Client, prefix: &str, out: &mut impl Write) -> Result<(), CtlEr
 fn watch(client: &Client, prefix: &str, after: Option<u64>, out: &mut impl Write) -> Result<(), CtlError> {
     let after = after.map(|after| format!("&after={after}")).unwrap_or_default();
     let answer =
-        client.ask(Method::GET, &format!("/v1/watch?prefix={}{after}", escaped(prefix)), &[], None)?;
+        client.request(Method::GET, &format!("/v1/watch?prefix={}{after}", percent_encode(prefix)), &[], None)?;
     let mut name = String::new();
     for line in BufReader::new(answer.reader()).lines() {
         let line = line?;
@@ -131,10 +131,10 @@ fn watch(client: &Client, prefix: &str, after: Option<u64>, out: &mut impl Write
 }
 
 fn path(key: &str) -> String {
-    format!("/v1/kv/{}", escaped(key))
+    format!("/v1/kv/{}", percent_encode(key))
 }
 
-fn condition(if_revision: Option<u64>) -> Vec<(&'static str, String)> {
+fn condition_headers(if_revision: Option<u64>) -> Vec<(&'static str, String)> {
     match if_revision {
         None => Vec::new(),
         Some(0) => vec![("if-none-match", "*".into())],
@@ -143,7 +143,7 @@ fn condition(if_revision: Option<u64>) -> Vec<(&'static str, String)> {
 }
 
 /// Prints the result of a write. Only a conditional write returns the new revision.
-fn changed(client: &Client, answer: &[u8], what: &str, out: &mut impl Write) -> Result<(), CtlError> {
+fn print_change(client: &Client, answer: &[u8], what: &str, out: &mut impl Write) -> Result<(), CtlError> {
     let answer: Value = serde_json::from_slice(answer).unwrap_or_else(|_| json!({}));
     match (client.output, answer["revision"].as_u64()) {
         (Output::Json, _) => print_json(out, &answer),

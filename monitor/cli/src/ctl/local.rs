@@ -8,13 +8,13 @@ use super::CtlError;
 use mon_daemon::http::address_file::ENDING;
 
 /// Connect timeout. A local process accepts sooner, unless it is stopped.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the URL of the named monitor, or else of the first one in name order that listens.
 pub(super) fn find(run_dir: &Path, mon: Option<&str>) -> Result<String, CtlError> {
     let wanted = mon.map(|name| format!("mon.{}", name.strip_prefix("mon.").unwrap_or(name)));
     let who = wanted.clone().unwrap_or_else(|| "monitor".into());
-    let none = || CtlError::NoneHere { who: who.clone(), folder: run_dir.display().to_string() };
+    let none = || CtlError::NoLocalMonitor { who: who.clone(), folder: run_dir.display().to_string() };
     let entries = std::fs::read_dir(run_dir).map_err(|_| none())?;
     let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     files.retain(|path| {
@@ -32,7 +32,7 @@ pub(super) fn find(run_dir: &Path, mon: Option<&str>) -> Result<String, CtlError
 
 fn listens(url: &str) -> bool {
     let address = url.split_once("://").and_then(|(_, address)| address.parse::<SocketAddr>().ok());
-    address.is_some_and(|address| TcpStream::connect_timeout(&address, ANSWER_WITHIN).is_ok())
+    address.is_some_and(|address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }
 
 #[cfg(test)]

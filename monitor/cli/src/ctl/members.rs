@@ -5,7 +5,7 @@ use std::io::Write;
 use serde_json::{Value, json};
 use ureq::http::Method;
 
-use super::client::{Client, CtlError, escaped};
+use super::client::{Client, CtlError, percent_encode};
 use super::show::{json as print_json, members};
 use super::{Guards, MemberAction, Output};
 use mon_daemon::http::view::QuorumView;
@@ -24,7 +24,7 @@ pub(super) fn run(client: &Client, action: MemberAction, out: &mut impl Write) -
             Some(body(json!({"name": name, "addr": addr}), guards)),
         )?,
         MemberAction::Replace { voter, learner, guards } => {
-            let path = format!("/v1/members/{}/replace", escaped(&voter));
+            let path = format!("/v1/members/{}/replace", percent_encode(&voter));
             client.send(Method::POST, &path, Some(body(json!({"learner": learner}), guards)))?
         }
         MemberAction::Remove { name, guards } => remove(client, "members", &name, guards)?,
@@ -50,8 +50,8 @@ fn remove(client: &Client, kind: &str, name: &str, guards: Guards) -> Result<Val
     let Guards { expected_epoch, operation_id } = guards;
     let mut query = Vec::new();
     query.extend(expected_epoch.map(|epoch| format!("expected_epoch={epoch}")));
-    query.extend(operation_id.map(|id| format!("operation_id={}", escaped(&id))));
-    let path = format!("/v1/{kind}/{}?{}", escaped(name), query.join("&"));
+    query.extend(operation_id.map(|id| format!("operation_id={}", percent_encode(&id))));
+    let path = format!("/v1/{kind}/{}?{}", percent_encode(name), query.join("&"));
     client.send(Method::DELETE, &path, None)
 }
 

@@ -27,10 +27,10 @@ pub(super) fn status(client: &Client, out: &mut impl Write) -> Result<(), CtlErr
     writeln!(out, "paxos     {paxos}")?;
     if let Some(sync) = &status.sync {
         let kind = if sync.full { "full" } else { "recent" };
-        writeln!(out, "sync      {kind}, {} keys, {} from {}", sync.keys, size(sync.bytes), sync.provider)?;
+        writeln!(out, "sync      {kind}, {} keys, {} from {}", sync.keys, format_size(sync.bytes), sync.provider)?;
     }
     let disk = &status.disk;
-    let (store, free, total) = (size(disk.bytes_store), size(disk.bytes_available), size(disk.bytes_total));
+    let (store, free, total) = (format_size(disk.bytes_store), format_size(disk.bytes_available), format_size(disk.bytes_total));
     writeln!(out, "store     {store}, {free} of {total} free")?;
     writeln!(out, "sessions  {}\n", status.sessions)?;
     members(out, &status.quorum)
@@ -98,7 +98,7 @@ impl From<&StatusView> for PaxosLine {
 }
 
 /// Formats a byte count in the largest unit that gives a value of at least 1.
-fn size(bytes: u64) -> String {
+fn format_size(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = 0;

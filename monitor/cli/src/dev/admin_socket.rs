@@ -12,10 +12,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 /// Maximum reply size. No valid reply is larger.
-const ANSWER_BYTES_MAX: u32 = 64 << 20;
+const REPLY_BYTES_MAX: u32 = 64 << 20;
 
 /// Runs a command without arguments. A monitor that does not reply within `timeout` counts as unreachable.
-pub(crate) fn ask(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<Value> {
+pub(crate) fn query(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<Value> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(timeout))?;
     stream.set_write_timeout(Some(timeout))?;
@@ -25,7 +25,7 @@ pub(crate) fn ask(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let length = u32::from_be_bytes(length);
-    if length > ANSWER_BYTES_MAX {
+    if length > REPLY_BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "the reply is too long"));
     }
     let mut answer = Vec::new();
@@ -56,9 +56,9 @@ mod tests {
             stream.write_all(answer).unwrap();
             request
         });
-        let answer = ask(&path, "mon_status", Duration::from_secs(5)).unwrap();
+        let answer = query(&path, "mon_status", Duration::from_secs(5)).unwrap();
         assert_eq!(answer["state"], "leader");
         assert_eq!(server.join().unwrap(), br#"{"prefix":"mon_status"}"#);
-        assert!(ask(&folder.path().join("none"), "mon_status", Duration::from_secs(5)).is_err());
+        assert!(query(&folder.path().join("none"), "mon_status", Duration::from_secs(5)).is_err());
     }
 }

@@ -15,19 +15,19 @@ use mon_daemon::startup::exit::{Exit, Failed};
 use mon_daemon::startup::keyring_file;
 
 /// Creates the directories, and the keys if they do not exist yet.
-pub(crate) fn make(cluster: &Cluster) -> Result<(), Failed> {
+pub(crate) fn create(cluster: &Cluster) -> Result<(), Failed> {
     for folder in [cluster.logs(), cluster.run_folder()] {
-        std::fs::create_dir_all(&folder).map_err(|error| cannot("create", &folder, &error))?;
+        std::fs::create_dir_all(&folder).map_err(|error| file_error("create", &folder, &error))?;
     }
     if cluster.mon_keyring().exists() {
         return Ok(());
     }
     let admin = EntityName::new(EntityType::Client, "admin");
-    let admin_auth = entity(cluster, &["mon", "osd", "mds", "mgr"]);
-    let mut all = Keyring::of(EntityName::mon(), entity(cluster, &["mon"]));
+    let admin_auth = generate_entity(cluster, &["mon", "osd", "mds", "mgr"]);
+    let mut all = Keyring::of(EntityName::mon(), generate_entity(cluster, &["mon"]));
     all.entities.insert(admin.clone(), admin_auth.clone());
     let write = |path: &Path, keyring: &Keyring| {
-        keyring_file::write(path, keyring).map_err(|error| cannot("write", path, &error))
+        keyring_file::write(path, keyring).map_err(|error| file_error("write", path, &error))
     };
     write(&cluster.admin_keyring(), &Keyring::of(admin, admin_auth))?;
     write(&cluster.mon_keyring(), &all)
@@ -38,15 +38,15 @@ pub(crate) fn save(cluster: &Cluster) -> Result<(), Failed> {
     let description = serde_json::to_string_pretty(cluster)
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot describe the cluster: {error}")))?;
     for (path, text) in
-        [(cluster.folder.join("dev.json"), description + "\n"), (cluster.conf(), conf(cluster))]
+        [(cluster.folder.join("dev.json"), description + "\n"), (cluster.conf(), render_conf(cluster))]
     {
-        replace_file(&path, &text).map_err(|error| cannot("write", &path, &error))?;
+        replace_file(&path, &text).map_err(|error| file_error("write", &path, &error))?;
     }
     Ok(())
 }
 
 /// Builds the error for a failed file operation, with a hint.
-pub(crate) fn cannot(what: &str, path: &Path, error: &io::Error) -> Failed {
+pub(crate) fn file_error(what: &str, path: &Path, error: &io::Error) -> Failed {
     let (exit, hint) = match error.kind() {
         io::ErrorKind::StorageFull => (Exit::NoSpace, "free some space"),
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
@@ -66,7 +66,7 @@ fn replace_file(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Generates a key with full caps for `services`. Ceph 16 and 18 clients can only read keys of the old type.
-fn entity(cluster: &Cluster, services: &[&str]) -> EntityAuth {
+fn generate_entity(cluster: &Cluster, services: &[&str]) -> EntityAuth {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let created = UTime::from_duration(now);
     let key = if cluster.strict_ciphers {
@@ -83,7 +83,7 @@ fn entity(cluster: &Cluster, services: &[&str]) -> EntityAuth {
 
 /// Renders ceph.conf. Without a `[global]` keyring, clients would search `/etc/ceph`. With one, the monitors need
 /// their own.
-fn conf(cluster: &Cluster) -> String {
+fn render_conf(cluster: &Cluster) -> String {
     let hosts: Vec<String> =
         cluster.members.iter().filter(|m| !m.learner).map(|m| format!("[v2:{}]", m.socket())).collect();
     let folder = cluster.folder.display();
@@ -143,7 +143,7 @@ mod tests {
         }
         cluster.members[2].learner = true;
         save(&cluster).unwrap();
-        make(&cluster).unwrap();
+        create(&cluster).unwrap();
         let mut options = Options::new(Who { id: "c".into(), cluster: "ceph".into() });
         options.set_from_ceph_conf(CephConf::read(&cluster.conf()).unwrap().entries(), &cluster.conf());
         let settings = Settings::from_options(&options, true).unwrap();

@@ -13,9 +13,9 @@ use mon_daemon::startup::exit::{Exit, Failed};
 
 /// Ceph 20's warnings about keys that Ceph 16 and 18 clients can read. A development cluster uses such keys on
 /// purpose.
-const KEY_TYPES: [&str; 3] =
+const KEY_TYPE_WARNINGS: [&str; 3] =
     ["AUTH_INSECURE_CLIENT_KEY_TYPE", "AUTH_INSECURE_KEYS_ALLOWED", "AUTH_INSECURE_KEYS_CREATABLE"];
-const PATIENCE: Duration = Duration::from_secs(30);
+const MUTE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Mutes the key type warnings, which a new cluster would otherwise show from the start for the requested key type.
 pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
@@ -34,7 +34,7 @@ pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| failed(&error))?;
     let mute = async {
         let client = Client::open(target).await.map_err(|error| failed(&error))?;
-        for code in KEY_TYPES {
+        for code in KEY_TYPE_WARNINGS {
             let command = json!({ "prefix": "health mute", "code": code, "sticky": true }).to_string();
             let reply = client.command(command, Bytes::new()).await.map_err(|error| failed(&error))?;
             if reply.code < 0 {
@@ -44,6 +44,6 @@ pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
         Ok(())
     };
     runtime
-        .block_on(async { tokio::time::timeout(PATIENCE, mute).await })
+        .block_on(async { tokio::time::timeout(MUTE_TIMEOUT, mute).await })
         .map_err(|_| failed(&"timed out"))?
 }

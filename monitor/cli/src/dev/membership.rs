@@ -7,24 +7,24 @@ use mon_types::entity::{EntityName, EntityType};
 use serde_json::{Value, json};
 
 use crate::dev::cluster::Cluster;
-use crate::dev::files::{self, cannot};
+use crate::dev::files::{self, file_error};
 use crate::dev::process::{self, POLL_INTERVAL, Signal};
 use crate::dev::progress::Step;
 use crate::dev::status::{MemberState, all_in_quorum, wait};
-use crate::dev::up::{first_monmap, make_data, start};
+use crate::dev::up::{initial_monmap, create_data_dir, start};
 use mon_daemon::startup::exit::{Exit, Failed};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Adds a voter. It starts with the other monitors' addresses, syncs, and requests to join.
 pub(crate) fn add(cluster: &mut Cluster) -> Result<(), Failed> {
-    let monmap = first_monmap(cluster)?;
+    let monmap = initial_monmap(cluster)?;
     let member = cluster.next_member();
-    make_data(cluster, &member, &monmap)?;
+    create_data_dir(cluster, &member, &monmap)?;
     cluster.members.push(member.clone());
     files::save(cluster)?;
     start(cluster, &member)?;
-    wait(cluster, &format!("waiting for mon.{} to join", member.name), PATIENCE, all_in_quorum)?;
+    wait(cluster, &format!("waiting for mon.{} to join", member.name), STEP_TIMEOUT, all_in_quorum)?;
     Ok(())
 }
 
@@ -33,20 +33,20 @@ pub(crate) fn remove(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     let member = cluster.member(name)?.clone();
     let what = format!("removing mon.{}", member.name);
     command(cluster, &what, &json!({ "prefix": "mon rm", "name": member.name }))?;
-    forget(cluster, &member.name)
+    purge_member(cluster, &member.name)
 }
 
 /// Replaces a member. The new one follows as a learner until it is in sync, then the two are swapped in one monmap
 /// epoch.
 pub(crate) fn replace(cluster: &mut Cluster, old: &str) -> Result<(), Failed> {
     let old = cluster.member(old)?.clone();
-    let monmap = first_monmap(cluster)?;
+    let monmap = initial_monmap(cluster)?;
     let mut new = cluster.next_member();
     new.learner = true;
     let what = format!("announcing mon.{} as a learner", new.name);
     let addr = format!("v2:{}/0", new.socket());
     command(cluster, &what, &json!({ "prefix": "mon learner add", "name": new.name, "addr": addr }))?;
-    make_data(cluster, &new, &monmap)?;
+    create_data_dir(cluster, &new, &monmap)?;
     cluster.members.push(new.clone());
     files::save(cluster)?;
     start(cluster, &new)?;
@@ -61,25 +61,25 @@ pub(crate) fn replace(cluster: &mut Cluster, old: &str) -> Result<(), Failed> {
     for member in cluster.members.iter_mut().filter(|member| member.name == new.name) {
         member.learner = false;
     }
-    forget(cluster, &old.name)?;
-    wait(cluster, "waiting for the quorum", PATIENCE, all_in_quorum)?;
+    purge_member(cluster, &old.name)?;
+    wait(cluster, "waiting for the quorum", STEP_TIMEOUT, all_in_quorum)?;
     Ok(())
 }
 
 /// Stops the process of a removed member, deletes its data, and drops it from `dev.json`.
-fn forget(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
+fn purge_member(cluster: &mut Cluster, name: &str) -> Result<(), Failed> {
     let member = cluster.member(name)?.clone();
     // A monitor exits when it learns of its removal, but not while it is stopped by SIGSTOP.
     let _ = process::signal(cluster, &member, Signal::Cont);
     let members = [member];
-    for member in process::wait_until_gone(cluster, &members, Duration::from_secs(3)) {
+    for member in process::wait_for_exit(cluster, &members, Duration::from_secs(3)) {
         let _ = process::signal(cluster, member, Signal::Kill);
     }
-    process::expect_gone(cluster, &members)?;
+    process::expect_exit(cluster, &members)?;
     let [member] = members;
     let data = cluster.data(&member);
     if data.exists() {
-        std::fs::remove_dir_all(&data).map_err(|error| cannot("delete", &data, &error))?;
+        std::fs::remove_dir_all(&data).map_err(|error| file_error("delete", &data, &error))?;
     }
     cluster.members.retain(|other| other.name != member.name);
     files::save(cluster)?;
@@ -96,7 +96,7 @@ fn wait_for_one(
 ) -> Result<Vec<MemberState>, Failed> {
     let mut only = cluster.clone();
     only.members.retain(|member| member.name == name);
-    wait(&only, what, PATIENCE, holds)
+    wait(&only, what, STEP_TIMEOUT, holds)
 }
 
 /// Runs a Ceph CLI command as client.admin, and retries on EAGAIN and EBUSY.
@@ -114,14 +114,14 @@ fn command(cluster: &Cluster, what: &str, command: &Value) -> Result<(), Failed>
         loop {
             let reply = client.command(command.to_string(), bytes::Bytes::new()).await;
             let reply = reply.map_err(|error| failed(error.to_string()))?;
-            if !is_not_now(&reply) || start.elapsed() >= PATIENCE {
+            if !is_retryable(&reply) || start.elapsed() >= STEP_TIMEOUT {
                 return Ok::<_, Failed>(reply);
             }
             step.update(&reply.message);
             tokio::time::sleep(POLL_INTERVAL * 4).await;
         }
     };
-    let answer = runtime.block_on(async { tokio::time::timeout(PATIENCE * 2, run).await });
+    let answer = runtime.block_on(async { tokio::time::timeout(STEP_TIMEOUT * 2, run).await });
     let reply: CommandReply = match answer {
         Ok(reply) => reply?,
         Err(_) => return Err(failed("no monitor answered; is there a quorum?".into())),
@@ -134,6 +134,6 @@ fn command(cluster: &Cluster, what: &str, command: &Value) -> Result<(), Failed>
 }
 
 /// Returns whether the reply is EAGAIN or EBUSY, as for a learner that is not synced yet, or during an election.
-fn is_not_now(reply: &CommandReply) -> bool {
+fn is_retryable(reply: &CommandReply) -> bool {
     matches!(reply.code, -11 | -16)
 }

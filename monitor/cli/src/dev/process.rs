@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, kill_process};
 
 use crate::dev::cluster::{Cluster, Member};
-use crate::dev::files::cannot;
+use crate::dev::files::file_error;
 use mon_daemon::startup::exit::{Exit, Failed};
 
 /// The signals that tests send.
@@ -52,7 +52,7 @@ impl FromStr for Signal {
 pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed> {
     let stderr_path = cluster.stderr(member);
     let stderr =
-        std::fs::File::create(&stderr_path).map_err(|error| cannot("write", &stderr_path, &error))?;
+        std::fs::File::create(&stderr_path).map_err(|error| file_error("write", &stderr_path, &error))?;
     let program = std::env::current_exe()
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot find the mon executable: {error}")))?;
     let child = Command::new(&program)
@@ -73,12 +73,12 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<Child, Failed>
         })?;
     let pid_file = cluster.pid_file(member);
     std::fs::write(&pid_file, format!("{}\n", child.id()))
-        .map_err(|error| cannot("write", &pid_file, &error))?;
+        .map_err(|error| file_error("write", &pid_file, &error))?;
     Ok(child)
 }
 
 /// Returns the member's PID if it is running.
-pub(crate) fn running(cluster: &Cluster, member: &Member) -> Option<Pid> {
+pub(crate) fn running_pid(cluster: &Cluster, member: &Member) -> Option<Pid> {
     let text = std::fs::read_to_string(cluster.pid_file(member)).ok()?;
     let number: i32 = text.trim().parse().ok()?;
     let proc = Path::new("/proc").join(number.to_string());
@@ -98,7 +98,7 @@ pub(crate) fn running(cluster: &Cluster, member: &Member) -> Option<Pid> {
 
 /// Sends a signal to a member that must be running.
 pub(crate) fn signal(cluster: &Cluster, member: &Member, signal: Signal) -> Result<(), Failed> {
-    let Some(pid) = running(cluster, member) else {
+    let Some(pid) = running_pid(cluster, member) else {
         return Err(Failed::new(
             Exit::Failure,
             format!(
@@ -119,14 +119,14 @@ pub(crate) fn signal(cluster: &Cluster, member: &Member, signal: Signal) -> Resu
 }
 
 /// Waits until all `members` have exited, and returns those still running at the timeout.
-pub(crate) fn wait_until_gone<'a>(
+pub(crate) fn wait_for_exit<'a>(
     cluster: &Cluster,
     members: &'a [Member],
     timeout: Duration,
 ) -> Vec<&'a Member> {
     let deadline = Instant::now() + timeout;
     loop {
-        let left: Vec<_> = members.iter().filter(|member| running(cluster, member).is_some()).collect();
+        let left: Vec<_> = members.iter().filter(|member| running_pid(cluster, member).is_some()).collect();
         if left.is_empty() || Instant::now() >= deadline {
             return left;
         }
@@ -135,8 +135,8 @@ pub(crate) fn wait_until_gone<'a>(
 }
 
 /// Waits for killed members to exit. A process that hangs in the kernel still holds its ports and its store.
-pub(crate) fn expect_gone(cluster: &Cluster, members: &[Member]) -> Result<(), Failed> {
-    let Some(member) = wait_until_gone(cluster, members, Duration::from_secs(30)).pop() else {
+pub(crate) fn expect_exit(cluster: &Cluster, members: &[Member]) -> Result<(), Failed> {
+    let Some(member) = wait_for_exit(cluster, members, Duration::from_secs(30)).pop() else {
         return Ok(());
     };
     let message =

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::dev::admin_socket;
 use crate::dev::cluster::{Cluster, Member};
-use crate::dev::process::{POLL_INTERVAL, running};
+use crate::dev::process::{POLL_INTERVAL, running_pid};
 use crate::dev::progress::Step;
 use mon_daemon::startup::exit::{Exit, Failed};
 
@@ -30,7 +30,7 @@ pub(crate) struct MemberState {
 }
 
 /// Timeout of an admin socket query.
-const PATIENCE: Duration = Duration::from_millis(500);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Queries all members.
 pub(crate) fn states(cluster: &Cluster) -> Vec<MemberState> {
@@ -44,9 +44,9 @@ pub(crate) fn states(cluster: &Cluster) -> Vec<MemberState> {
 
 /// Queries one member.
 pub(crate) fn state_of(cluster: &Cluster, member: &Member) -> MemberState {
-    let pid = running(cluster, member).map(|pid| pid.as_raw_nonzero().get());
+    let pid = running_pid(cluster, member).map(|pid| pid.as_raw_nonzero().get());
     let answer =
-        pid.and_then(|_| admin_socket::ask(&cluster.admin_socket(member), "mon_status", PATIENCE).ok());
+        pid.and_then(|_| admin_socket::query(&cluster.admin_socket(member), "mon_status", QUERY_TIMEOUT).ok());
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let state = match (&answer, pid) {
         (Some(answer), _) => text(&answer["state"]),
@@ -136,7 +136,7 @@ pub(crate) fn wait(
             states.iter().map(|state| format!("{} {}", state.name, state.state)).collect();
         if let Some(ended) = states.iter().find(|state| state.pid.is_none()) {
             drop(step);
-            return Err(why_ended(cluster, &ended.name));
+            return Err(exited_error(cluster, &ended.name));
         }
         if start.elapsed() >= timeout {
             drop(step);
@@ -158,7 +158,7 @@ pub(crate) fn all_in_quorum(states: &[MemberState]) -> bool {
     states.iter().all(is_in)
 }
 
-fn why_ended(cluster: &Cluster, name: &str) -> Failed {
+fn exited_error(cluster: &Cluster, name: &str) -> Failed {
     let stderr =
         cluster.member(name).ok().and_then(|member| std::fs::read_to_string(cluster.stderr(member)).ok());
     let stderr = stderr.unwrap_or_default();

@@ -15,7 +15,7 @@ use mon_types::release::Release;
 use mon_types::time::UTime;
 
 use crate::dev::cluster::{Cluster, Member};
-use crate::dev::files::{self, cannot};
+use crate::dev::files::{self, file_error};
 use crate::dev::process::{self, Signal};
 use crate::dev::status::{all_in_quorum, wait};
 use crate::dev::{Ciphers, UpArgs, health, installed};
@@ -23,15 +23,15 @@ use mon_daemon::startup::exit::{Exit, Failed};
 use mon_daemon::startup::host;
 use mon_daemon::startup::keyring_file;
 
-const QUORUM_PATIENCE: Duration = Duration::from_secs(60);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 /// Below the ephemeral range (32768 to 60999), in which any outgoing connection can take the port of a stopped monitor.
 const BASE_PORT: u16 = 13300;
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Creates what is missing, starts stopped members, and waits for the quorum.
 pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
     let folder = &arguments.at.dir;
-    std::fs::create_dir_all(folder).map_err(|error| cannot("create", folder, &error))?;
+    std::fs::create_dir_all(folder).map_err(|error| file_error("create", folder, &error))?;
     let found = Cluster::find(folder)?;
     let is_new = found.is_none();
     let cluster = match found {
@@ -54,19 +54,19 @@ pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
             cluster
         }
         None => {
-            refuse_what_is_not_ours(folder)?;
-            plan(folder, arguments)?
+            require_empty_dir(folder)?;
+            new_cluster(folder, arguments)?
         }
     };
     // Write `dev.json` first: it marks the directory as a development cluster.
     files::save(&cluster)?;
-    files::make(&cluster)?;
-    let monmap = first_monmap(&cluster)?;
+    files::create(&cluster)?;
+    let monmap = initial_monmap(&cluster)?;
     for member in &cluster.members {
-        make_data(&cluster, member, &monmap)?;
+        create_data_dir(&cluster, member, &monmap)?;
     }
     start_stopped(&cluster)?;
-    wait(&cluster, "waiting for the quorum", QUORUM_PATIENCE, all_in_quorum)?;
+    wait(&cluster, "waiting for the quorum", QUORUM_TIMEOUT, all_in_quorum)?;
     if is_new {
         health::mute_key_types(&cluster)?;
     }
@@ -76,8 +76,8 @@ pub(crate) fn up(arguments: &UpArgs) -> Result<(), Failed> {
 
 /// Rejects a non-empty directory. It may contain a ceph.conf and a keyring that are in use, and `mon dev down
 /// --delete` would delete everything in it.
-fn refuse_what_is_not_ours(folder: &Path) -> Result<(), Failed> {
-    let mut entries = std::fs::read_dir(folder).map_err(|error| cannot("read", folder, &error))?;
+fn require_empty_dir(folder: &Path) -> Result<(), Failed> {
+    let mut entries = std::fs::read_dir(folder).map_err(|error| file_error("read", folder, &error))?;
     if entries.next().is_none() {
         return Ok(());
     }
@@ -97,15 +97,15 @@ pub(crate) fn down(cluster: &Cluster, delete: bool) -> Result<(), Failed> {
             let _ = process::signal(cluster, member, signal);
         }
     }
-    for member in process::wait_until_gone(cluster, &cluster.members, STOP_PATIENCE) {
+    for member in process::wait_for_exit(cluster, &cluster.members, STOP_TIMEOUT) {
         eprintln!("mon.{} did not exit in time: killing it", member.name);
         let _ = process::signal(cluster, member, Signal::Kill);
     }
-    process::expect_gone(cluster, &cluster.members)?;
+    process::expect_exit(cluster, &cluster.members)?;
     if delete {
         for folder in [cluster.run_folder(), cluster.folder.clone()] {
             if folder.exists() {
-                std::fs::remove_dir_all(&folder).map_err(|error| cannot("delete", &folder, &error))?;
+                std::fs::remove_dir_all(&folder).map_err(|error| file_error("delete", &folder, &error))?;
             }
         }
         println!("stopped and deleted");
@@ -119,7 +119,7 @@ pub(crate) fn down(cluster: &Cluster, delete: bool) -> Result<(), Failed> {
 /// Starts the members that are not running.
 pub(crate) fn start_stopped(cluster: &Cluster) -> Result<(), Failed> {
     for member in &cluster.members {
-        if process::running(cluster, member).is_none() {
+        if process::running_pid(cluster, member).is_none() {
             start(cluster, member)?;
         }
     }
@@ -145,29 +145,29 @@ pub(crate) fn start(cluster: &Cluster, member: &Member) -> Result<(), Failed> {
 }
 
 /// Creates a member's data directory, unless it exists.
-pub(crate) fn make_data(cluster: &Cluster, member: &Member, monmap: &MonMap) -> Result<(), Failed> {
+pub(crate) fn create_data_dir(cluster: &Cluster, member: &Member, monmap: &MonMap) -> Result<(), Failed> {
     let data = cluster.data(member);
     if data.join("made").exists() {
         return Ok(());
     }
     let keyring = keyring_file::read(&cluster.mon_keyring())?;
     let own = keyring.entities.get(&EntityName::mon()).cloned().unwrap_or_default();
-    std::fs::create_dir_all(&data).map_err(|error| cannot("create", &data, &error))?;
+    std::fs::create_dir_all(&data).map_err(|error| file_error("create", &data, &error))?;
     let own_keyring = data.join("keyring");
     keyring_file::write(&own_keyring, &Keyring::of(EntityName::mon(), own))
-        .map_err(|error| cannot("write", &own_keyring, &error))?;
-    host::note_creation(&data, cluster.release).map_err(|error| cannot("write in", &data, &error))?;
+        .map_err(|error| file_error("write", &own_keyring, &error))?;
+    host::note_creation(&data, cluster.release).map_err(|error| file_error("write in", &data, &error))?;
     let store = mon_rocksdb::create(&data, TableFormat::for_release(cluster.release.number().0))?;
     store.apply(&[mon_core::mkfs::mkfs(monmap, &keyring)], true)?;
     drop(store);
     let made = data.join("made");
-    std::fs::write(&made, "").map_err(|error| cannot("write", &made, &error))?;
+    std::fs::write(&made, "").map_err(|error| file_error("write", &made, &error))?;
     eprintln!("created mon.{} in {}", member.name, data.display());
     Ok(())
 }
 
 /// Builds the initial monmap, through which the members find each other.
-pub(crate) fn first_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
+pub(crate) fn initial_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
     let now = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
     let now = UTime::from_duration(now.unwrap_or_default());
     let policy = if cluster.strict_ciphers { CipherPolicy::strict() } else { CipherPolicy::compatible() };
@@ -188,8 +188,8 @@ pub(crate) fn first_monmap(cluster: &Cluster) -> Result<MonMap, Failed> {
     Ok(monmap)
 }
 
-fn plan(folder: &Path, arguments: &UpArgs) -> Result<Cluster, Failed> {
-    let folder = folder.canonicalize().map_err(|error| cannot("find", folder, &error))?;
+fn new_cluster(folder: &Path, arguments: &UpArgs) -> Result<Cluster, Failed> {
+    let folder = folder.canonicalize().map_err(|error| file_error("find", folder, &error))?;
     let strict = arguments.ciphers == Ciphers::Strict;
     // Only Tentacle has the key type that strict mode needs.
     let installed = || if strict { None } else { installed::release() };
@@ -232,8 +232,8 @@ mod tests {
         let mut cluster = Cluster::new(folder.path().into(), Release::Reef, false, 5000);
         let member = cluster.next_member();
         cluster.members.push(member.clone());
-        files::make(&cluster).unwrap();
-        make_data(&cluster, &member, &first_monmap(&cluster).unwrap()).unwrap();
+        files::create(&cluster).unwrap();
+        create_data_dir(&cluster, &member, &initial_monmap(&cluster).unwrap()).unwrap();
         let entries: Vec<_> = host::creation(&cluster.data(&member)).collect();
         let [version, created] = entries.as_slice() else { panic!("{entries:?}") };
         assert_eq!(*version, ("ceph_version_when_created".to_owned(), host::version_text(Release::Reef)));

@@ -29,11 +29,11 @@ pub(super) struct SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks = [release, monitors, clients, gateways, options];
+    let checks = [check_release, check_monitors, check_clients, check_gateways, check_options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
-fn release(facts: &Facts) -> Vec<String> {
+fn check_release(facts: &Facts) -> Vec<String> {
     let map = &facts.monmap;
     let Some(release) = Release::from_number(map.min_mon_release) else {
         let [oldest, .., newest] = Release::ALL;
@@ -56,7 +56,7 @@ fn release(facts: &Facts) -> Vec<String> {
     problems
 }
 
-fn monitors(facts: &Facts) -> Vec<String> {
+fn check_monitors(facts: &Facts) -> Vec<String> {
     let quorum = facts.status["quorum_names"].as_array().map(Vec::as_slice).unwrap_or_default();
     let mut problems = Vec::new();
     for (name, info) in &facts.monmap.mons {
@@ -72,7 +72,7 @@ fn monitors(facts: &Facts) -> Vec<String> {
     problems
 }
 
-fn clients(facts: &Facts) -> Vec<String> {
+fn check_clients(facts: &Facts) -> Vec<String> {
     let required = Features::REQUIRED_OF_MSGR1_CLIENTS | Features::CEPHX_V2;
     let mut problems = Vec::new();
     for (kind, groups) in facts.features.as_object().into_iter().flatten() {
@@ -92,13 +92,13 @@ fn clients(facts: &Facts) -> Vec<String> {
 }
 
 /// Gateways register in the service map. `nvme-gw show` would need the names of their pool and group.
-fn gateways(facts: &Facts) -> Vec<String> {
+fn check_gateways(facts: &Facts) -> Vec<String> {
     let registered = facts.status.pointer("/servicemap/services/nvmeof");
     let problem = "NVMe-oF gateways are in use, which moncluster does not support: keep ceph-mon";
     registered.map(|_| problem.to_owned()).into_iter().collect()
 }
 
-fn options(facts: &Facts) -> Vec<String> {
+fn check_options(facts: &Facts) -> Vec<String> {
     let is_for_monitors = |section: &str| ["global", "mon"].contains(&section) || section.starts_with("mon.");
     let problem = |SetOption { source, section, name }: &SetOption| match opt::support(name) {
         Support::NoEffect(reason) => Some(format!(
@@ -123,7 +123,7 @@ mod tests {
     }
 
     /// Returns the problems of a healthy Reef cluster after `change` is applied.
-    fn after(change: impl FnOnce(&mut Facts)) -> String {
+    fn problems_after(change: impl FnOnce(&mut Facts)) -> String {
         let mut monmap = MonMap {
             min_mon_release: ReleaseNumber(18),
             persistent_features: MonFeatures::all(Release::Reef),
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_healthy_cluster_has_no_problem() {
-        assert_eq!(after(|_| ()), "");
+        assert_eq!(problems_after(|_| ()), "");
     }
 
     #[test]
@@ -156,19 +156,19 @@ mod tests {
         let v1_only = MonInfo::new("b", "v1:10.0.0.2:6789".parse().unwrap());
         let old_kernel = json!({"client": [{"features": "0x107b84a842aca", "num": 2}]});
         for (found, expected) in [
-            (after(|facts| facts.monmap.min_mon_release = ReleaseNumber(15)), "at release 15"),
-            (after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
-            (after(|facts| facts.monmap.persistent_features.0 |= 1 << 40), "(0x10000000000)"),
-            (after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()), "finish the upgrade"),
+            (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(15)), "at release 15"),
+            (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
+            (problems_after(|facts| facts.monmap.persistent_features.0 |= 1 << 40), "(0x10000000000)"),
+            (problems_after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()), "finish the upgrade"),
             (
-                after(|facts| drop(facts.monmap.mons.insert("b".into(), v1_only))),
+                problems_after(|facts| drop(facts.monmap.mons.insert("b".into(), v1_only))),
                 "mon.b has no msgr2 address",
             ),
-            (after(|facts| facts.status["quorum_names"] = json!([])), "mon.a is out of quorum"),
-            (after(|facts| facts.features = old_kernel), "2 client session(s)"),
-            (after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
+            (problems_after(|facts| facts.status["quorum_names"] = json!([])), "mon.a is out of quorum"),
+            (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
+            (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
-                after(|facts| facts.options.push(option("mon.a", "mon_memory_target"))),
+                problems_after(|facts| facts.options.push(option("mon.a", "mon_memory_target"))),
                 "mon_memory_target has no effect",
             ),
         ] {

@@ -15,7 +15,7 @@ pub struct Endpoint {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpReply {
     pub status: u16,
     /// The revision in the `ETag`.
     pub revision: Option<u64>,
@@ -31,7 +31,7 @@ impl Endpoint {
         Self { agent: config.into(), port }
     }
 
-    pub fn ask(&self, method: Method, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    pub fn request(&self, method: Method, path: &str, headers: &[(&str, &str)], body: &str) -> HttpReply {
         let url = format!("http://127.0.0.1:{}{path}", self.port);
         let mut request = Request::builder().method(method).uri(&url);
         for (name, value) in headers {
@@ -40,7 +40,7 @@ impl Endpoint {
         let request = request.body(body.as_bytes()).unwrap();
         let mut response = self.agent.run(request).unwrap_or_else(|error| panic!("{url}: {error}"));
         let tag = response.headers().get("etag").and_then(|tag| tag.to_str().ok()).map(str::to_owned);
-        Answer {
+        HttpReply {
             status: response.status().as_u16(),
             revision: tag.and_then(|tag| tag.trim_matches('"').parse().ok()),
             text: response.body_mut().read_to_string().unwrap(),
@@ -48,13 +48,13 @@ impl Endpoint {
     }
 
     pub fn get(&self, path: &str) -> Value {
-        let answer = self.ask(Method::GET, path, &[], "");
+        let answer = self.request(Method::GET, path, &[], "");
         assert_eq!(answer.status, 200, "{path}: {}", answer.text);
         answer.json()
     }
 
-    pub fn post(&self, path: &str, body: &Value) -> Answer {
-        self.ask(Method::POST, path, &[("content-type", "application/json")], &body.to_string())
+    pub fn post(&self, path: &str, body: &Value) -> HttpReply {
+        self.request(Method::POST, path, &[("content-type", "application/json")], &body.to_string())
     }
 
     /// Follows server-sent events from now on.
@@ -66,7 +66,7 @@ impl Endpoint {
     }
 }
 
-impl Answer {
+impl HttpReply {
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
     }

@@ -24,7 +24,7 @@ pub struct Dev {
 
 impl Dev {
     /// Returns a cluster that is not started yet.
-    pub fn of(port: u16) -> Self {
+    pub fn with_port(port: u16) -> Self {
         Self { folder: tempfile::tempdir().unwrap(), port }
     }
 
@@ -34,7 +34,7 @@ impl Dev {
     }
 
     pub fn up(mons: &str, more: &[&str]) -> Self {
-        let dev = Self::of(free_ports());
+        let dev = Self::with_port(free_ports());
         let port = dev.port.to_string();
         let mut arguments = vec!["up", "--mons", mons, "--base-port", &port];
         arguments.extend(more);

@@ -46,7 +46,7 @@ impl FakeOsd {
         let release = [Release::Pacific, Release::Quincy, Release::Reef, Release::Squid];
         let release = release.into_iter().find(|release| release.number() >= map.require_osd_release);
         client.send(MOSDBoot {
-            paxos: at(map.epoch),
+            paxos: paxos_header(map.epoch),
             superblock: Superblock {
                 cluster: map.fsid,
                 whoami: id,
@@ -61,7 +61,7 @@ impl FakeOsd {
             osd_features: Features::all(release.unwrap_or(Release::Tentacle)).0,
             ..MOSDBoot::default()
         });
-        let task = tokio::spawn(live(client.clone(), map.epoch));
+        let task = tokio::spawn(run_session(client.clone(), map.epoch));
         Ok(Self { id, client, task })
     }
 
@@ -70,9 +70,9 @@ impl FakeOsd {
     }
 
     /// Reports that `target` refuses connections.
-    pub(super) fn report(&self, map: &OsdMap, target: OsdId) {
+    pub(super) fn report_failure(&self, map: &OsdMap, target: OsdId) {
         self.client.send(MOSDFailure {
-            paxos: at(map.epoch),
+            paxos: paxos_header(map.epoch),
             fsid: map.fsid,
             target,
             target_addrs: map.addrs(target).map(|addrs| addrs.client.clone()).unwrap_or_default(),
@@ -90,7 +90,7 @@ impl Drop for FakeOsd {
 }
 
 /// Follows the OSD map from `epoch` on, sends beacons, and acknowledges each PG creation request.
-async fn live(client: Client, mut epoch: MapEpoch) {
+async fn run_session(client: Client, mut epoch: MapEpoch) {
     let mut messages = client.subscribe(&[("osd_pg_creates", Version(0))]);
     let every = |time: Duration| interval_at(Instant::now() + time.mul_f64(rand::random()), time);
     let (mut maps, mut beacons) = (every(MAP_INTERVAL), every(BEACON_INTERVAL));
@@ -107,7 +107,7 @@ async fn live(client: Client, mut epoch: MapEpoch) {
                 }
                 Some(Message::OsdPgCreate2(order)) => {
                     for shard in order.pgs.keys() {
-                        client.send(MOSDPGCreated { paxos: at(order.epoch), pg: shard.pg });
+                        client.send(MOSDPGCreated { paxos: paxos_header(order.epoch), pg: shard.pg });
                     }
                 }
                 Some(_) => {}
@@ -120,11 +120,11 @@ async fn live(client: Client, mut epoch: MapEpoch) {
                 let once = SubscribeItem { start: Version(epoch.next().0.into()), flags: SubscribeItem::ONETIME };
                 client.send(MMonSubscribe { what: [("osdmap".into(), once)].into(), hostname: String::new() });
             }
-            _ = beacons.tick() => client.send(MOSDBeacon { paxos: at(epoch), ..MOSDBeacon::default() }),
+            _ = beacons.tick() => client.send(MOSDBeacon { paxos: paxos_header(epoch), ..MOSDBeacon::default() }),
         }
     }
 }
 
-fn at(epoch: MapEpoch) -> PaxosServiceMessage {
+fn paxos_header(epoch: MapEpoch) -> PaxosServiceMessage {
     PaxosServiceMessage::at(Version(epoch.0.into()))
 }

@@ -6,7 +6,7 @@ use mon_osdmap::crush::{CrushMap, Location};
 use mon_types::crypto_key::CryptoKey;
 use serde_json::json;
 
-use super::{BenchError, command, osdmap, some_at_a_time, unreadable};
+use super::{BenchError, command, osdmap, run_limited, bad_reply};
 
 const OSDS_PER_HOST: u16 = 10;
 pub(super) const OSDS_PER_RACK: u16 = 40;
@@ -25,7 +25,7 @@ pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, Be
         let (admin, input) = (admin.clone(), input.clone());
         async move { command(&admin, "osd new", json!({"uuid": uuid::Uuid::new_v4(), "id": id}), input).await }
     };
-    some_at_a_time((0..count).map(new)).await?;
+    run_limited((0..count).map(new)).await?;
 
     let map = osdmap(admin).await?;
     let mut crush = CrushMap::clone(&map.crush);
@@ -34,8 +34,8 @@ pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, Be
         let place = [("host", host), ("rack", rack), ("root", "default".into())];
         let place = Location(place.map(|(kind, name)| (kind.to_owned(), name)).into());
         let placed = crush.set_item(id.into(), WEIGHT, &format!("osd.{id}"), &place);
-        placed.map_err(|error| unreadable("osd getmap", &error))?;
+        placed.map_err(|error| bad_reply("osd getmap", &error))?;
     }
     command(admin, "osd setcrushmap", json!({}), crush.to_bytes(map.encode_features()).into()).await?;
-    secret.parse().map_err(|error| unreadable(NEW_KEY, &error))
+    secret.parse().map_err(|error| bad_reply(NEW_KEY, &error))
 }

@@ -2,12 +2,12 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Figures, Plan};
+use super::{Measurements, Plan};
 use crate::bench::Output;
 use crate::bench::report::{ms, table};
 
-pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Figures)]) {
-    let mut columns: Vec<_> = results.iter().map(|(name, figures)| (name.as_str(), named(figures))).collect();
+pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Measurements)]) {
+    let mut columns: Vec<_> = results.iter().map(|(name, figures)| (name.as_str(), named_values(figures))).collect();
     let ratios = match columns.as_slice() {
         [(_, first), (_, second)] => Some(
             first.iter().zip(second).map(|((key, first), (_, second))| (key.clone(), first / second)).collect(),
@@ -36,7 +36,7 @@ pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Fi
                 [title.as_str()].into_iter().chain(columns.iter().map(|(name, _)| *name)).collect();
             let mut table = table(&header);
             for (row, (key, _)) in columns.iter().take(1).flat_map(|(_, all)| all).enumerate() {
-                let cells = columns.iter().map(|(_, all)| shown(all[row].1));
+                let cells = columns.iter().map(|(_, all)| format_value(all[row].1));
                 table.add_row([key.replace('_', " ")].into_iter().chain(cells).collect::<Vec<_>>());
             }
             println!("{table}");
@@ -44,8 +44,8 @@ pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Fi
     }
 }
 
-fn named(figures: &Figures) -> Vec<(String, f64)> {
-    let Figures { boot, pools, rack, changes, latencies, resident_bytes } = figures;
+fn named_values(figures: &Measurements) -> Vec<(String, f64)> {
+    let Measurements { boot, pools, rack, changes, latencies, resident_bytes } = figures;
     let mut all = Vec::new();
     for (name, phase) in [("boot", boot), ("pools", pools), ("rack", rack), ("changes", changes)] {
         all.push((format!("{name}_ms"), ms(phase.took)));
@@ -59,6 +59,6 @@ fn named(figures: &Figures) -> Vec<(String, f64)> {
     all
 }
 
-fn shown(value: f64) -> String {
+fn format_value(value: f64) -> String {
     if value >= 10.0 || value.fract() == 0.0 { format!("{value:.0}") } else { format!("{value:.2}") }
 }

@@ -17,7 +17,7 @@ const TICK: Duration = Duration::from_millis(10);
 
 impl Usage {
     pub(super) fn of_listener(addr: SocketAddr) -> Result<Self, BenchError> {
-        Ok(Self { addr, pid: listener::process(addr).ok_or(BenchError::NoProcess(addr))? })
+        Ok(Self { addr, pid: listener::find_process(addr).ok_or(BenchError::NoProcess(addr))? })
     }
 
     /// Returns the user and system time of all threads.
