@@ -53,7 +53,7 @@ impl CephConf {
     pub fn read(path: &Path) -> Result<Self, BadConf> {
         let bytes = std::fs::read(path)
             .map_err(|error| format!("{error}; name another file, or let this user read it"))
-            .and_then(|bytes| match marked_encoding(&bytes) {
+            .and_then(|bytes| match bom_encoding(&bytes) {
                 Some(encoding) => Err(format!(
                     "it is {encoding}, which makes Ceph's own programs exit; save it as UTF-8 without a byte-order mark"
                 )),
@@ -84,7 +84,7 @@ impl CephConf {
 }
 
 /// Returns the encoding that a byte-order mark indicates. Editors on other systems write the mark and hide it.
-fn marked_encoding(bytes: &[u8]) -> Option<&'static str> {
+fn bom_encoding(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [0xef, 0xbb, 0xbf, ..] => Some("UTF-8 with a byte-order mark (BOM)"),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some("UTF-16, by its byte-order mark (BOM)"),

@@ -38,14 +38,14 @@ pub struct CommandReply {
     pub output: Bytes,
 }
 
-type Answer = oneshot::Sender<Result<CommandReply, ClientError>>;
+type ReplySender = oneshot::Sender<Result<CommandReply, ClientError>>;
 
 /// A request from a handle to the background task.
 enum Request {
     /// A command for the quorum, resent until it is answered.
-    Command { command: String, input: Bytes, answer: Answer },
+    Command { command: String, input: Bytes, answer: ReplySender },
     /// A command for the connected monitor.
-    Tell { command: String, input: Bytes, answer: Answer },
+    Tell { command: String, input: Bytes, answer: ReplySender },
     /// A message that is sent once.
     Send(Box<Envelope>),
     /// A subscription that lasts until the receiver is dropped.
@@ -84,7 +84,7 @@ impl Client {
             monmap: monmap_out,
             pending: VecDeque::new(),
             subscribers: Vec::new(),
-            what: BTreeMap::new(),
+            subscriptions: BTreeMap::new(),
             last_tid: 0,
         };
         let started = Instant::now();
@@ -95,7 +95,7 @@ impl Client {
                 Err(last) if started.elapsed() >= waited => {
                     return Err(ClientError::Unreachable { monitors, waited, last: Box::new(last) });
                 }
-                Err(_) => task.hunt.pause().await,
+                Err(_) => task.hunt.back_off().await,
             }
         };
         tokio::spawn(task.run(link));
@@ -113,7 +113,7 @@ impl Client {
         input: Bytes,
     ) -> Result<CommandReply, ClientError> {
         let command = command.into();
-        self.ask(|answer| Request::Command { command, input, answer }).await
+        self.send_request(|answer| Request::Command { command, input, answer }).await
     }
 
     /// Runs a command on the connected monitor (`ceph tell`). Like any command, it is resent to the next monitor if
@@ -123,7 +123,7 @@ impl Client {
     /// See [`Client::command`].
     pub async fn tell(&self, command: impl Into<String>, input: Bytes) -> Result<CommandReply, ClientError> {
         let command = command.into();
-        self.ask(|answer| Request::Tell { command, input, answer }).await
+        self.send_request(|answer| Request::Tell { command, input, answer }).await
     }
 
     /// Subscribes by name (`osdmap`, `log-info`, `kv:prefix` ...), each starting at the given version. The returned
@@ -170,7 +170,7 @@ impl Client {
         shown.clone().ok_or(ClientError::Closed)
     }
 
-    async fn ask(&self, request: impl FnOnce(Answer) -> Request) -> Result<CommandReply, ClientError> {
+    async fn send_request(&self, request: impl FnOnce(ReplySender) -> Request) -> Result<CommandReply, ClientError> {
         let (answer, reply) = oneshot::channel();
         self.requests.send(request(answer)).map_err(|_| ClientError::Closed)?;
         reply.await.map_err(|_| ClientError::Closed)?
@@ -180,7 +180,7 @@ impl Client {
 /// A request that awaits its reply.
 struct Pending {
     message: RawMessage,
-    answer: Answer,
+    answer: ReplySender,
 }
 
 struct Task {
@@ -195,12 +195,12 @@ struct Task {
     pending: VecDeque<Pending>,
     subscribers: Vec<mpsc::UnboundedSender<Message>>,
     /// The subscriptions other than the monmap.
-    what: BTreeMap<String, SubscribeItem>,
+    subscriptions: BTreeMap<String, SubscribeItem>,
     last_tid: u64,
 }
 
 /// The reason that a link stopped being served.
-enum End {
+enum StopReason {
     /// The last `Client` handle was dropped.
     Dropped,
     Lost(LinkError),
@@ -210,24 +210,24 @@ impl Task {
     async fn run(mut self, mut link: Link) {
         loop {
             match self.serve(&mut link).await {
-                End::Dropped => return,
-                End::Lost(error) => tracing::debug!(%error, "session lost, hunting"),
+                StopReason::Dropped => return,
+                StopReason::Lost(error) => tracing::debug!(%error, "session lost, hunting"),
             }
             drop(link);
             self.monitor.send_replace(None);
             if !self.resend {
-                self.give_up(&ClientError::Lost);
+                self.fail_pending(&ClientError::Lost);
             }
             link = loop {
                 match self.connect().await {
                     Ok(link) => break link,
-                    Err(error) if error.is_final() => self.give_up(&ClientError::Refused(error)),
+                    Err(error) if error.is_final() => self.fail_pending(&ClientError::Refused(error)),
                     Err(_) => {}
                 }
                 if self.inbox.is_closed() {
                     return;
                 }
-                self.hunt.pause().await;
+                self.hunt.back_off().await;
             };
         }
     }
@@ -235,17 +235,17 @@ impl Task {
     /// Runs one round of hunting, then subscribes and resends all pending requests.
     async fn connect(&mut self) -> Result<Link, LinkError> {
         let known_as = self.hunt.global_id();
-        let mut link = self.hunt.round().await?;
+        let mut link = self.hunt.try_monitors().await?;
         if self.hunt.global_id() != known_as {
-            self.give_up(&ClientError::Lost);
+            self.fail_pending(&ClientError::Lost);
         }
-        let mut what = self.what.clone();
+        let mut what = self.subscriptions.clone();
         what.insert("monmap".into(), SubscribeItem::default());
         link.send(&MMonSubscribe { what, hostname: String::new() }.into())?;
         // Commands must carry the fsid, which comes from the monmap.
         while self.fsid.is_none() {
             let message = link.next().await?;
-            self.handle(&link, message)?;
+            self.handle_message(&link, message)?;
         }
         for pending in &self.pending {
             link.send_raw(pending.message.clone())?;
@@ -254,22 +254,22 @@ impl Task {
         Ok(link)
     }
 
-    async fn serve(&mut self, link: &mut Link) -> End {
+    async fn serve(&mut self, link: &mut Link) -> StopReason {
         loop {
             let result = tokio::select! {
-                message = link.next() => message.and_then(|message| self.handle(link, message)),
+                message = link.next() => message.and_then(|message| self.handle_message(link, message)),
                 request = self.inbox.recv() => match request {
-                    Some(request) => self.begin(link, request),
-                    None => return End::Dropped,
+                    Some(request) => self.handle_request(link, request),
+                    None => return StopReason::Dropped,
                 },
             };
             if let Err(error) = result {
-                return End::Lost(error);
+                return StopReason::Lost(error);
             }
         }
     }
 
-    fn begin(&mut self, link: &mut Link, request: Request) -> Result<(), LinkError> {
+    fn handle_request(&mut self, link: &mut Link, request: Request) -> Result<(), LinkError> {
         let fsid = self.fsid.unwrap_or_default();
         let (message, answer) = match request {
             Request::Command { command, input, answer } => {
@@ -282,7 +282,7 @@ impl Task {
             Request::Send(message) => return link.send(&message),
             Request::Subscribe { what, messages } => {
                 self.subscribers.push(messages);
-                self.what.extend(what.clone());
+                self.subscriptions.extend(what.clone());
                 return link.send(&MMonSubscribe { what, hostname: String::new() }.into());
             }
         };
@@ -293,28 +293,28 @@ impl Task {
         sent
     }
 
-    fn handle(&mut self, link: &Link, envelope: Envelope) -> Result<(), LinkError> {
+    fn handle_message(&mut self, link: &Link, envelope: Envelope) -> Result<(), LinkError> {
         match envelope.message {
             Message::MonCommandAck(ack) => {
                 let reply = CommandReply { code: ack.code, message: ack.message, output: ack.output };
-                self.answer(envelope.tid, reply);
+                self.complete_request(envelope.tid, reply);
             }
             Message::CommandReply(reply) => {
                 let reply = CommandReply { code: reply.code, message: reply.message, output: reply.output };
-                self.answer(envelope.tid, reply);
+                self.complete_request(envelope.tid, reply);
             }
             message => {
                 if let Message::MonMap(map) = &message {
-                    self.learn_monmap(link, &map.monmap)?;
+                    self.handle_monmap(link, &map.monmap)?;
                 }
-                self.note_progress(&message);
+                self.advance_subscription(&message);
                 self.subscribers.retain(|subscriber| subscriber.send(message.clone()).is_ok());
             }
         }
         Ok(())
     }
 
-    fn learn_monmap(&mut self, link: &Link, encoded: &[u8]) -> Result<(), LinkError> {
+    fn handle_monmap(&mut self, link: &Link, encoded: &[u8]) -> Result<(), LinkError> {
         let monitor = link.monitor();
         let map =
             MonMap::from_bytes(encoded).map_err(|error| LinkError::Message { monitor, kind: 4, error })?;
@@ -322,25 +322,25 @@ impl Task {
             return Err(LinkError::OtherCluster { monitor, fsid: map.fsid });
         }
         self.fsid = Some(map.fsid);
-        self.hunt.learn(map.by_rank().filter_map(|(_, info)| info.addrs.msgr2_socket()).collect());
+        self.hunt.set_monitors(map.by_rank().filter_map(|(_, info)| info.addrs.msgr2_socket()).collect());
         self.monmap.send_replace(Some(map));
         Ok(())
     }
 
     /// Advances a subscription's start version, so that it resumes there after a reconnect.
-    fn note_progress(&mut self, message: &Message) {
+    fn advance_subscription(&mut self, message: &Message) {
         let (name, version) = match message {
             Message::OsdMap(maps) => ("osdmap".to_owned(), u64::from(maps.newest_map)),
             Message::KvData(data) => (format!("kv:{}", data.prefix), data.version.0),
             Message::FsMap(map) => ("fsmap".to_owned(), u64::from(map.epoch)),
             _ => return,
         };
-        if let Some(item) = self.what.get_mut(&name) {
+        if let Some(item) = self.subscriptions.get_mut(&name) {
             item.start = item.start.max(Version(version + 1));
         }
     }
 
-    fn answer(&mut self, tid: u64, reply: CommandReply) {
+    fn complete_request(&mut self, tid: u64, reply: CommandReply) {
         // A request that was sent twice may be answered twice.
         let found = self.pending.binary_search_by_key(&tid, |pending| pending.message.tid);
         if let Some(pending) = found.ok().and_then(|at| self.pending.remove(at)) {
@@ -349,7 +349,7 @@ impl Task {
         }
     }
 
-    fn give_up(&mut self, error: &ClientError) {
+    fn fail_pending(&mut self, error: &ClientError) {
         for pending in std::mem::take(&mut self.pending) {
             // The caller may have stopped waiting.
             let _ = pending.answer.send(Err(error.clone()));

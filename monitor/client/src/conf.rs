@@ -17,7 +17,7 @@ pub(crate) struct Conf {
 }
 
 impl Conf {
-    pub(crate) fn of(file: &CephConf, entity: &EntityName) -> Self {
+    pub(crate) fn for_entity(file: &CephConf, entity: &EntityName) -> Self {
         let sections = ["global".to_owned(), entity.kind.as_str().to_owned(), entity.to_string()];
         let settings = sections.iter().flat_map(|section| file.section(section));
         let mons = file.sections().filter(|section| section.starts_with("mon."));
@@ -97,12 +97,12 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
         let file = CephConf::read(file.path()).unwrap();
-        let keyring = |entity: &EntityName| Conf::of(&file, entity).value("keyring", entity).unwrap();
+        let keyring = |entity: &EntityName| Conf::for_entity(&file, entity).value("keyring", entity).unwrap();
         assert_eq!(keyring(&admin), "/tmp/client.admin.keyring");
         assert_eq!(keyring(&other), "ceph.other");
         assert_eq!(keyring(&mon), "general");
-        assert_eq!(Conf::of(&file, &mon).value("mon_host", &mon).unwrap(), "10.0.0.1");
-        assert_eq!(Conf::of(&file, &mon).monitors(&mon), ["10.0.0.1:3300".parse().unwrap()]);
+        assert_eq!(Conf::for_entity(&file, &mon).value("mon_host", &mon).unwrap(), "10.0.0.1");
+        assert_eq!(Conf::for_entity(&file, &mon).monitors(&mon), ["10.0.0.1:3300".parse().unwrap()]);
     }
 
     #[test]
@@ -111,7 +111,7 @@ mod tests {
         std::fs::write(file.path(), "[mon.a]\nmon addr = 10.0.0.1:6789\n[mon.b]\nmon addr = 10.0.0.2:3301\n")
             .unwrap();
         let admin: EntityName = "client.admin".parse().unwrap();
-        let found = Conf::of(&CephConf::read(file.path()).unwrap(), &admin).monitors(&admin);
+        let found = Conf::for_entity(&CephConf::read(file.path()).unwrap(), &admin).monitors(&admin);
         assert_eq!(found, ["10.0.0.1:3300".parse().unwrap(), "10.0.0.2:3301".parse().unwrap()]);
     }
 }

@@ -20,37 +20,37 @@ pub(crate) struct Hunt {
     /// The monitor addresses from the latest monmap, or from the target.
     monitors: Vec<SocketAddr>,
     /// The previously connected monitor, which is tried last.
-    left: Option<SocketAddr>,
+    previous: Option<SocketAddr>,
     session: Option<ClientSession>,
-    wait: Duration,
+    backoff: Duration,
 }
 
 /// The initial backoff between rounds over all monitors. It doubles up to `BACKOFF_MAX`.
-const WAIT_MIN: Duration = Duration::from_millis(20);
-const WAIT_MAX: Duration = Duration::from_millis(500);
+const BACKOFF_MIN: Duration = Duration::from_millis(20);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 impl Hunt {
     pub(crate) fn new(target: Target, daemon: Option<EntityAddr>) -> Self {
         let monitors = target.monitors.clone();
-        Self { target, daemon, monitors, left: None, session: None, wait: WAIT_MIN }
+        Self { target, daemon, monitors, previous: None, session: None, backoff: BACKOFF_MIN }
     }
 
     /// Replaces the monitor addresses with those of a new monmap.
-    pub(crate) fn learn(&mut self, monitors: Vec<SocketAddr>) {
+    pub(crate) fn set_monitors(&mut self, monitors: Vec<SocketAddr>) {
         if !monitors.is_empty() {
             self.monitors = monitors;
         }
     }
 
     /// Tries every monitor once, in random order, with the previously connected one last.
-    pub(crate) async fn round(&mut self) -> Result<Link, LinkError> {
+    pub(crate) async fn try_monitors(&mut self) -> Result<Link, LinkError> {
         let mut last = LinkError::NoMonitors;
-        for monitor in self.order() {
+        for monitor in self.connect_order() {
             match Link::open(monitor, &self.target, self.daemon, self.session.as_ref()).await {
                 Ok((link, session)) => {
                     self.session = Some(session);
-                    self.left = Some(monitor);
-                    self.wait = WAIT_MIN;
+                    self.previous = Some(monitor);
+                    self.backoff = BACKOFF_MIN;
                     return Ok(link);
                 }
                 Err(error) => {
@@ -72,17 +72,17 @@ impl Hunt {
     }
 
     /// Sleeps for the current backoff, then doubles it.
-    pub(crate) async fn pause(&mut self) {
-        tokio::time::sleep(self.wait).await;
-        self.wait = (self.wait * 2).min(WAIT_MAX);
+    pub(crate) async fn back_off(&mut self) {
+        tokio::time::sleep(self.backoff).await;
+        self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
     }
 
-    fn order(&self) -> Vec<SocketAddr> {
+    fn connect_order(&self) -> Vec<SocketAddr> {
         let mut order = self.monitors.clone();
         order.shuffle(&mut rand::rng());
         let first = self.target.first.and_then(|index| self.target.monitors.get(index));
         // Stable: keeps the random order within the three classes.
-        order.sort_by_key(|monitor| match (self.left, first) {
+        order.sort_by_key(|monitor| match (self.previous, first) {
             (Some(left), _) => u8::from(left == *monitor) * 2,
             (None, Some(first)) => u8::from(first != monitor),
             (None, None) => 0,

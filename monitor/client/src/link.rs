@@ -63,13 +63,13 @@ impl Link {
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, ClientSession), LinkError> {
         let waited = target.connect_timeout;
-        match tokio::time::timeout(waited, Self::open_patiently(monitor, target, daemon, earlier)).await {
+        match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, daemon, earlier)).await {
             Ok(result) => result,
             Err(_) => Err(LinkError::Slow { monitor, waited }),
         }
     }
 
-    async fn open_patiently(
+    async fn open_without_timeout(
         monitor: SocketAddr,
         target: &Target,
         daemon: Option<EntityAddr>,
@@ -134,7 +134,7 @@ impl Link {
                     SessionEvent::Opened(_) => return Ok(()),
                     SessionEvent::Message(_) | SessionEvent::Alive => {}
                     SessionEvent::Down(error) | SessionEvent::Closed(error) => {
-                        return Err(self.protocol(error));
+                        return Err(self.protocol_error(error));
                     }
                 }
             }
@@ -154,7 +154,7 @@ impl Link {
 
     /// Queues a message that is already encoded.
     pub(crate) fn send_raw(&mut self, message: RawMessage) -> Result<(), LinkError> {
-        self.session.send(self.now, message).map_err(|error| self.protocol(error.into()))
+        self.session.send(self.now, message).map_err(|error| self.protocol_error(error.into()))
     }
 
     /// Returns the next message. Cancel-safe.
@@ -165,7 +165,7 @@ impl Link {
                     SessionEvent::Message(raw) => return self.decode(&raw),
                     SessionEvent::Opened(_) | SessionEvent::Alive => {}
                     SessionEvent::Down(error) | SessionEvent::Closed(error) => {
-                        return Err(self.protocol(error));
+                        return Err(self.protocol_error(error));
                     }
                 }
             }
@@ -231,7 +231,7 @@ impl Link {
         Poll::Ready(())
     }
 
-    fn protocol(&self, error: ConnectionError) -> LinkError {
+    fn protocol_error(&self, error: ConnectionError) -> LinkError {
         LinkError::Protocol { monitor: self.monitor, error: Box::new(error) }
     }
 }

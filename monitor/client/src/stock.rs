@@ -69,7 +69,7 @@ impl StockTrio {
     /// # Errors
     /// Fails if the release has no root file system, or if one of its programs fails.
     pub fn start(release: u8) -> Result<Self, StockError> {
-        let folder = roots();
+        let folder = roots_folder();
         let root = folder.join(release.to_string());
         if !root.join("usr/bin/ceph-mon").exists() {
             return Err(StockError::NoRoot { release, folder });
@@ -85,7 +85,7 @@ impl StockTrio {
         let addrs = free_addrs().map_err(|error| StockError::Io { what: "free ports".into(), error })?;
         let mons = NAMES.iter().zip(addrs).map(|(name, addr)| StockMon { name, addr, child: None }).collect();
         let mut trio = Self { root, folder, mons };
-        trio.make()?;
+        trio.mkfs()?;
         for index in 0..trio.mons.len() {
             trio.start_mon(index)?;
         }
@@ -142,9 +142,9 @@ impl StockTrio {
     }
 
     /// Creates the keys, the monmap and the data directories.
-    fn make(&self) -> Result<(), StockError> {
+    fn mkfs(&self) -> Result<(), StockError> {
         let hosts: Vec<String> = self.mons.iter().map(|mon| format!("[v2:{}]", mon.addr)).collect();
-        let inside = self.inside();
+        let inside = self.chroot_folder();
         let inside = inside.display();
         let fsid = "2f1c38a6-6c1d-4b51-9d5e-0d9f3a6f7c11";
         let conf = format!(
@@ -220,12 +220,12 @@ impl StockTrio {
     /// signals reach it.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new("chroot");
-        command.arg(&self.root).args(["env", "-C"]).arg(self.inside()).arg(program).stdin(Stdio::null());
+        command.arg(&self.root).args(["env", "-C"]).arg(self.chroot_folder()).arg(program).stdin(Stdio::null());
         command
     }
 
     /// Returns the trio's folder as seen from inside the chroot.
-    fn inside(&self) -> PathBuf {
+    fn chroot_folder(&self) -> PathBuf {
         let path = self.folder.path();
         path.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |rest| Path::new("/").join(rest))
     }
@@ -242,7 +242,7 @@ impl Drop for StockTrio {
 }
 
 /// Returns the folder that holds the root file systems of all releases.
-fn roots() -> PathBuf {
+fn roots_folder() -> PathBuf {
     let cache = std::env::var_os("XDG_CACHE_HOME")
         .map(PathBuf::from)
         .unwrap_or_else(|| Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(".cache"));

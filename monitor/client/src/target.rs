@@ -100,7 +100,7 @@ impl Target {
     /// # Errors
     /// Fails if a file is unreadable or invalid, or if the monitors or the key are missing.
     pub fn from_conf(path: &Path, entity: EntityName, keyring: Option<&Path>) -> Result<Self, TargetError> {
-        let conf = Conf::of(&CephConf::read(path)?, &entity);
+        let conf = Conf::for_entity(&CephConf::read(path)?, &entity);
         let monitors = conf.monitors(&entity);
         if monitors.is_empty() {
             return Err(TargetError::NoMonitors(path.to_owned()));

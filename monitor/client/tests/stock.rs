@@ -16,7 +16,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 /// Longer than ceph-mon needs to form a quorum, or to re-form it after losing a monitor (15 s).
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pacific() {
@@ -45,7 +45,7 @@ async fn exercise(release: u8) {
     let admin = "client.admin".parse().unwrap();
     let keyring = trio.keyring();
     let mut target = Target::from_conf(&trio.conf(), admin, Some(&keyring)).unwrap();
-    target.open_timeout = PATIENCE;
+    target.open_timeout = TIMEOUT;
 
     let client = open_in_quorum(&target).await;
     assert_eq!(client.monmap().await.unwrap().size(), 3);
@@ -55,13 +55,13 @@ async fn exercise(release: u8) {
         let one_mode = Client::open(Target { modes: vec![mode], ..target.clone() }).await.unwrap();
         assert_eq!(run(&one_mode, r#"{"prefix": "config-key exists", "key": "k"}"#).await.code, 0);
     }
-    a_wrong_key_is_refused(&target).await;
-    a_killed_monitor_costs_nothing_but_time(&client, &mut trio).await;
+    wrong_key_is_rejected(&target).await;
+    command_survives_killed_monitor(&client, &mut trio).await;
 }
 
 /// Opens a client once all three monitors are in the quorum.
 async fn open_in_quorum(target: &Target) -> Client {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     let mut tries = tokio::time::interval(Duration::from_millis(100));
     loop {
         tries.tick().await;
@@ -77,7 +77,7 @@ async fn open_in_quorum(target: &Target) -> Client {
 
 async fn run(client: &Client, command: &str) -> CommandReply {
     let running = client.command(command, Bytes::new());
-    tokio::time::timeout(PATIENCE, running).await.expect("no reply in time").unwrap()
+    tokio::time::timeout(TIMEOUT, running).await.expect("no reply in time").unwrap()
 }
 
 async fn commands_with_input_and_output(client: &Client) {
@@ -98,21 +98,21 @@ async fn config_changes_reach_a_subscriber(client: &Client) {
     let mut seen = BTreeSet::new();
     assert_eq!(run(client, r#"{"prefix": "config-key set", "key": "sub/x", "val": "1"}"#).await.code, 0);
     while !seen.contains("sub/x") {
-        let message = tokio::time::timeout(PATIENCE, messages.recv()).await.expect("no update in time").unwrap();
+        let message = tokio::time::timeout(TIMEOUT, messages.recv()).await.expect("no update in time").unwrap();
         if let Message::KvData(data) = message {
             seen.extend(data.data.into_keys());
         }
     }
 }
 
-async fn a_wrong_key_is_refused(target: &Target) {
+async fn wrong_key_is_rejected(target: &Target) {
     let key =
         CryptoKey::new(target.key.kind(), UTime::default(), vec![7; target.key.kind().secret_len()]).unwrap();
     let refused = Client::open(Target { key, ..target.clone() }).await;
     assert!(matches!(refused, Err(ClientError::Refused(_))), "{refused:?}");
 }
 
-async fn a_killed_monitor_costs_nothing_but_time(client: &Client, trio: &mut StockTrio) {
+async fn command_survives_killed_monitor(client: &Client, trio: &mut StockTrio) {
     let before = client.monitor().expect("connected");
     trio.signal(before, Signal::KILL).unwrap();
     let set = run(client, r#"{"prefix": "config-key set", "key": "after", "val": "kill"}"#).await;
