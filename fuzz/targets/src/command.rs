@@ -23,7 +23,7 @@ pub(crate) fn command(input: &[u8]) {
 
 /// Fuzzes a peer's command table, and a single signature.
 pub(crate) fn signature(input: &[u8]) {
-    let _ = Table::from_sharing(input);
+    let _ = Table::decode_from_victory(input);
     let Ok(text) = std::str::from_utf8(input) else { return };
     if let Some(signature) = Signature::parse(text) {
         assert!(!signature.prefix().is_empty());

@@ -8,7 +8,7 @@ mod settings;
 use std::time::Duration;
 
 pub use self::identity::Identity;
-pub use self::settings::{HistoryLimits, ManagerTimes, Settings};
+pub use self::settings::{HistoryLimits, ManagerTimeouts, Settings};
 
 /// The settings of the core.
 #[derive(Debug, Clone, PartialEq)]
@@ -20,7 +20,7 @@ pub struct Config {
     pub election_timeout: Duration,
     /// Election timeout when the candidate is a ceph-mon, which waits this long for a missing member. Default 5 s
     /// (`mon_election_timeout`).
-    pub election_timeout_stock: Duration,
+    pub election_timeout_ceph_mon: Duration,
     /// Minimum and maximum of the randomized backoff after a failed election; it doubles from one to the other.
     /// Default 50 ms to 8 s.
     pub election_backoff: (Duration, Duration),
@@ -31,14 +31,14 @@ pub struct Config {
     pub heartbeat_interval: Duration,
     /// Time without a message from the leader after which its peons call an election. Default 1 s
     /// (`mon_leader_silence_max`). Unless it is raised, 0.4 s suffice while heartbeats arrive on time.
-    pub leader_silence_max: Duration,
+    pub leader_timeout: Duration,
     /// Time without a message from a peon after which the leader continues without it. Default 2 s
     /// (`mon_peon_silence_max`).
-    pub peon_silence_max: Duration,
+    pub peon_timeout: Duration,
     /// Interval of pings between monitors, in any state. Default 1 s (`mon_elector_ping_timeout` / 2).
     pub ping_interval: Duration,
     /// Time without a response after which a peer counts as dead. Default 2 s (`mon_elector_ping_timeout`).
-    pub ping_silence_max: Duration,
+    pub ping_timeout: Duration,
 
     /// The longest disk sync that elections and heartbeats wait for; 0 keeps timeouts fixed. Default 5 s.
     pub sync_time_max: Duration,
@@ -53,7 +53,7 @@ pub struct Config {
     /// Default 10 s (`mon_lease` * `mon_lease_ack_timeout_factor`).
     pub lease_ack_timeout: Duration,
     /// Longest time that a lease could remain in use under earlier settings of this process. Default 0.
-    pub lease_formerly: Duration,
+    pub previous_lease_max: Duration,
     /// Time that a leader waits for replies to a collect or begin in a quorum with ceph-mon. Default 10 s
     /// (`mon_lease` * `mon_accept_timeout_factor`).
     pub accept_timeout: Duration,
@@ -106,7 +106,7 @@ pub struct Config {
 
     /// Whether to behave like ceph-mon even among moncluster monitors: use its rule for commits and reads, and send
     /// no messages that it lacks. Default false.
-    pub stock_rule: bool,
+    pub ceph_mon_rule: bool,
     /// Whether to follow as a learner, instead of requesting to join, when this monitor is not in the monmap.
     /// Default false.
     pub learner: bool,
@@ -121,7 +121,7 @@ impl Config {
     /// Returns the longest time that a partitioned member may serve reads after others have left its quorum. Its
     /// leader renews leases until acknowledgements time out, and that timeout only starts at the next renewal.
     pub(crate) fn old_lease_max(&self) -> Duration {
-        (self.lease_renew_interval + self.lease_ack_timeout + self.lease).max(self.lease_formerly)
+        (self.lease_renew_interval + self.lease_ack_timeout + self.lease).max(self.previous_lease_max)
     }
 }
 
@@ -132,20 +132,20 @@ impl Default for Config {
         Self {
             probe_interval: ms(500),
             election_timeout: sec(1),
-            election_timeout_stock: sec(5),
+            election_timeout_ceph_mon: sec(5),
             election_backoff: (ms(50), sec(8)),
             step_down_abstain: sec(5),
             heartbeat_interval: ms(150),
-            leader_silence_max: sec(1),
-            peon_silence_max: sec(2),
+            leader_timeout: sec(1),
+            peon_timeout: sec(2),
             ping_interval: sec(1),
-            ping_silence_max: sec(2),
+            ping_timeout: sec(2),
             sync_time_max: sec(5),
             sync_time_warn: ms(500),
             lease: sec(5),
             lease_renew_interval: sec(3),
             lease_ack_timeout: sec(10),
-            lease_formerly: Duration::ZERO,
+            previous_lease_max: Duration::ZERO,
             accept_timeout: sec(10),
             resend_interval: ms(500),
             paxos_min: 500,
@@ -164,7 +164,7 @@ impl Default for Config {
             connection_score_halflife: 43_200.0,
             elector_ignore_propose_margin: 0.0005,
             connection_score_persist_interval: 10,
-            stock_rule: false,
+            ceph_mon_rule: false,
             learner: false,
             follows_release: false,
             services: Settings::default(),

@@ -141,7 +141,7 @@ impl Consensus {
         let consensus = Self {
             extra_peers: identity.extra_probe_peers.iter().cloned().collect(),
             foreign_monitors: BTreeSet::new(),
-            liveness: Liveness::new(config.ping_silence_max),
+            liveness: Liveness::new(config.ping_timeout),
             disks: disks::Disks::default(),
             probe: Probe::default(),
             sync: None,
@@ -381,7 +381,7 @@ impl Consensus {
     /// Returns how many committed values each member lacked at its last heartbeat. Empty except on a leader without
     /// ceph-mon peons.
     pub(crate) fn peon_lags(&self) -> BTreeMap<Rank, u64> {
-        let Some(view) = self.view.as_ref().filter(|view| view.we_lead && view.all_ours) else {
+        let Some(view) = self.view.as_ref().filter(|view| view.is_leader && view.all_moncluster) else {
             return BTreeMap::new();
         };
         let last = self.last_committed();

@@ -16,7 +16,7 @@ pub trait Driver {
     fn handle(&mut self, event: Event) -> Vec<Effect>;
 
     /// Executes an effect that no longer waits for a write.
-    fn carry_out(&mut self, effect: Effect);
+    fn execute_effect(&mut self, effect: Effect);
 
     /// Runs one iteration of the loop.
     fn feed(&mut self, event: Event) {
@@ -34,7 +34,7 @@ pub trait Driver {
     fn dispatch(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             if let Some(effect) = self.durability().and_then(|queue| queue.admit(effect)) {
-                self.carry_out(effect);
+                self.execute_effect(effect);
             }
         }
     }

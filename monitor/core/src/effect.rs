@@ -83,7 +83,7 @@ pub enum Effect {
     AdminReply { request: RequestId, reply: CommandReply },
     /// Run a command about the process itself, such as `log reopen`. The requester's caps were checked.
     ProcessCommand {
-        asker: Asker,
+        reply_target: ReplyTarget,
         /// One of [`crate::command::socket`].
         command: &'static str,
         arguments: BTreeMap<String, serde_json::Value>,
@@ -108,7 +108,7 @@ pub enum Effect {
 
 /// The receiver of the reply to an [`Effect::ProcessCommand`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Asker {
+pub enum ReplyTarget {
     /// The admin socket or the HTTP endpoint.
     Request(RequestId),
     /// A client that used `ceph tell`.

@@ -68,7 +68,7 @@ pub enum Event {
     DaemonProbed { probe: DaemonProbe, result: ProbeResult },
 
     /// A handshake needs a new global ID. The reply is `Effect::GlobalId`.
-    GlobalIdWanted { request: RequestId },
+    GlobalIdRequested { request: RequestId },
     /// A request from the admin socket or the HTTP endpoint. The reply is `Effect::AdminReply`.
     Admin { request: RequestId, command: AdminCommand },
     /// A new measurement of the usage of the store's disk.
@@ -84,7 +84,7 @@ impl Event {
     /// thread.
     #[must_use]
     pub fn from_client(session: SessionId, message: Box<Envelope>, release: Release) -> Self {
-        match Parsed::ahead(release, &message.message) {
+        match Parsed::parse_ahead(release, &message.message) {
             Some(parsed) => Self::ClientCommand { session, message, parsed },
             None => Self::ClientMessage { session, message },
         }
@@ -93,7 +93,7 @@ impl Event {
     /// Creates the event for a message from another monitor, like [`Event::from_client`].
     #[must_use]
     pub fn from_peer(peer: AddrVec, message: Box<Envelope>, release: Release) -> Self {
-        match Parsed::ahead(release, &message.message) {
+        match Parsed::parse_ahead(release, &message.message) {
             Some(parsed) => Self::PeerCommand { peer, message, parsed },
             None => Self::PeerMessage { peer, message },
         }

@@ -1,7 +1,7 @@
 //! Names of the messages, subscriptions and commands that the monitor handles, for the check against
 //! `data/conformance.tsv`.
 
-use crate::command::socket::{self, About};
+use crate::command::socket::{self, HandledBy};
 use crate::operations::DIGEST_SUBSCRIPTION;
 use crate::service;
 
@@ -16,5 +16,5 @@ pub fn subscriptions() -> impl Iterator<Item = &'static str> {
 
 /// Returns the admin socket commands, except those that only report that they are unsupported.
 pub fn admin_commands() -> impl Iterator<Item = &'static str> {
-    socket::all().iter().filter(|command| command.about != About::Unsupported).map(|command| command.words)
+    socket::all().iter().filter(|command| command.handled_by != HandledBy::Unsupported).map(|command| command.words)
 }

@@ -26,9 +26,9 @@ pub enum Computed {
     /// The reply to a command that prints a whole map.
     Reply(CommandReply),
     /// The mapping of all PGs to OSDs.
-    Groups(Arc<GroupsByOsd>),
+    PgIndex(Arc<GroupsByOsd>),
     /// The remainder of the next Paxos value: the epoch of a large OSD map.
-    Rest(Result<Transaction, Halt>),
+    ValueRemainder(Result<Transaction, Halt>),
 }
 
 impl Job {
@@ -40,8 +40,8 @@ impl Job {
         Self::new(move || Computed::Reply(work()))
     }
 
-    pub(crate) fn rest(work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static) -> Self {
-        Self { is_urgent: true, ..Self::new(move || Computed::Rest(work())) }
+    pub(crate) fn value_remainder(work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static) -> Self {
+        Self { is_urgent: true, ..Self::new(move || Computed::ValueRemainder(work())) }
     }
 
     /// Runs the job. This may take seconds, on all threads of rayon's current pool.

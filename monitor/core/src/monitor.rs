@@ -35,7 +35,7 @@ use crate::service::command::help;
 /// Returns the command table of a release as a leader shares it with its quorum, with moncluster's help texts.
 #[must_use]
 pub fn command_table(release: Release) -> Bytes {
-    Table::for_release(release).sharing(help)
+    Table::for_release(release).encode_for_victory(help)
 }
 
 /// A monitor's whole state. The same events, clock readings and seed produce the same effects.
@@ -161,7 +161,7 @@ fn route(
             operations.daemon_probed(cx, probe, result);
             Ok(())
         }
-        Event::GlobalIdWanted { request } => {
+        Event::GlobalIdRequested { request } => {
             operations.global_id_wanted(cx, request);
             Ok(())
         }

@@ -279,7 +279,7 @@ impl Operations {
     /// # Errors
     /// When the store is damaged.
     pub fn quorum_formed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) -> Result<(), Halt> {
-        self.count(if view.we_lead { "election_win" } else { "election_lose" });
+        self.count(if view.is_leader { "election_win" } else { "election_lose" });
         self.state.quorum_formed(cx, view);
         self.highest.forget();
         if !self.uncertain.is_empty() || auth::needs_read(&self.state.live) {
@@ -355,7 +355,7 @@ impl Operations {
         let settings = &self.state.settings;
         match self.state.quorum {
             Some(_) => settings.tick_interval,
-            None => (settings.quorum_wait / 5).min(settings.tick_interval),
+            None => (settings.quorum_timeout / 5).min(settings.tick_interval),
         }
     }
 

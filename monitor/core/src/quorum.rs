@@ -19,7 +19,7 @@ pub struct QuorumView {
     pub epoch: Epoch,
     pub leader: Rank,
     pub leader_addrs: AddrVec,
-    pub we_lead: bool,
+    pub is_leader: bool,
     /// Whether this monitor follows without a vote.
     pub learner: bool,
     pub members: BTreeSet<Rank>,
@@ -32,7 +32,7 @@ pub struct QuorumView {
     /// The metadata that members reported (`ceph mon metadata`). Only the leader has it.
     pub metadata: BTreeMap<Rank, BTreeMap<String, String>>,
     /// Whether no member is a ceph-mon, so that features beyond Ceph's can be used.
-    pub all_ours: bool,
+    pub all_moncluster: bool,
     /// Whether every monitor of the monmap has reported that it reads packed results. Only the leader knows.
     pub all_read_packed: bool,
 }
@@ -94,7 +94,7 @@ pub struct Difference {
     pub leader: Rank,
     pub member: Rank,
     /// The leader's result, only for prefixes that differ.
-    pub ours: ScrubResult,
+    pub leader_result: ScrubResult,
     /// The member's result for the same prefixes.
-    pub theirs: ScrubResult,
+    pub member_result: ScrubResult,
 }

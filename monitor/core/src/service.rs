@@ -189,7 +189,7 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn we_lead(&self) -> bool {
-        self.quorum.is_some_and(|quorum| quorum.we_lead)
+        self.quorum.is_some_and(|quorum| quorum.is_leader)
     }
 }
 
@@ -225,7 +225,7 @@ impl Here<'_> {
 
     /// Sends a message to the leader, if another member leads and this one has a vote.
     pub(crate) fn tell_leader(&mut self, message: impl Into<Box<Envelope>>) {
-        if let Some(quorum) = self.view.quorum.filter(|quorum| !quorum.we_lead && !quorum.learner) {
+        if let Some(quorum) = self.view.quorum.filter(|quorum| !quorum.is_leader && !quorum.learner) {
             self.out.send(&quorum.leader_addrs, message, None);
         }
     }

@@ -79,7 +79,7 @@ pub struct OsdCounts {
     pub total: u32,
     pub up: u32,
     #[serde(rename = "in")]
-    pub inside: u32,
+    pub in_count: u32,
 }
 
 /// A monitor of the monmap, or a learner.

@@ -269,13 +269,13 @@ fn core_config(options: &Options) -> Result<CoreConfig, InvalidOption> {
     Ok(CoreConfig {
         probe_interval: options.get(opt::MON_PROBE_TIMEOUT),
         election_timeout: options.get(opt::MON_CANDIDATE_TIMEOUT),
-        election_timeout_stock: options.get(opt::MON_ELECTION_TIMEOUT),
+        election_timeout_ceph_mon: options.get(opt::MON_ELECTION_TIMEOUT),
         heartbeat_interval: options.get(opt::MON_HEARTBEAT_INTERVAL),
-        leader_silence_max: options.get(opt::MON_LEADER_SILENCE_MAX),
-        peon_silence_max: options.get(opt::MON_PEON_SILENCE_MAX),
+        leader_timeout: options.get(opt::MON_LEADER_SILENCE_MAX),
+        peon_timeout: options.get(opt::MON_PEON_SILENCE_MAX),
         ping_interval: ping_silence_max
             / u32::from(options.integer::<u8>(opt::MON_ELECTOR_PING_DIVISOR)?.max(1)),
-        ping_silence_max,
+        ping_timeout: ping_silence_max,
         lease,
         lease_renew_interval: of_lease(opt::MON_LEASE_RENEW_INTERVAL_FACTOR),
         lease_ack_timeout: of_lease(opt::MON_LEASE_ACK_TIMEOUT_FACTOR),

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::driver::{Driver, DurabilityQueue};
-use mon_core::effect::{Asker, CommandReply, Effect, Halt, KvVersion, Level};
+use mon_core::effect::{ReplyTarget, CommandReply, Effect, Halt, KvVersion, Level};
 use mon_core::event::Event;
 use mon_core::mgr_client::MgrEffect;
 use mon_core::monitor::Monitor;
@@ -165,7 +165,7 @@ impl Engine {
     }
 
     /// Compacts the store in the background, and replies when it is done.
-    fn compact(&self, asker: Asker) {
+    fn compact(&self, asker: ReplyTarget) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
         info!("compacting the store on request");
         self.storage.compact(Box::new(move |compacted| {
@@ -202,7 +202,7 @@ impl Driver for Engine {
         self.monitor.effects().collect()
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => {
                 self.storage.write(id, transaction, sync);
@@ -223,8 +223,8 @@ impl Driver for Engine {
             Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
             Effect::GlobalId { request, id } => self.requests.answer_global_id(request, id),
             Effect::AdminReply { request, reply } => self.requests.answer_command(request, reply),
-            Effect::ProcessCommand { asker, command: process::COMPACT, .. } => self.compact(asker),
-            Effect::ProcessCommand { asker, command, arguments } => {
+            Effect::ProcessCommand { reply_target: asker, command: process::COMPACT, .. } => self.compact(asker),
+            Effect::ProcessCommand { reply_target: asker, command, arguments } => {
                 // `log flush` and `log reopen` rely on this flush.
                 self.outlets.log_file.flush();
                 let readings = self.readings();
@@ -259,10 +259,10 @@ impl Driver for Engine {
     }
 }
 
-fn answer(requests: &Requests, net: &NetHandle, asker: Asker, reply: CommandReply) {
+fn answer(requests: &Requests, net: &NetHandle, asker: ReplyTarget, reply: CommandReply) {
     match asker {
-        Asker::Request(request) => requests.answer_command(request, reply),
-        Asker::Client { session, tid } => {
+        ReplyTarget::Request(request) => requests.answer_command(request, reply),
+        ReplyTarget::Client { session, tid } => {
             net.reply(session, Message::from(MCommandReply::from(reply)).with_tid(tid));
         }
     }

@@ -176,7 +176,7 @@ impl Focus {
                     length_min: Duration::from_secs(14),
                     length_max: Duration::from_secs(longest),
                 };
-                plan.config.stock_rule = true;
+                plan.config.ceph_mon_rule = true;
                 plan.drift_ppm = 0;
                 plan.voters = 3;
                 plan.spares = 0;
@@ -211,7 +211,7 @@ impl Focus {
             Self::LeaseCuts => {
                 perform(Class::LeaseCut, plan);
                 plan.menu.gap = Duration::from_secs(20);
-                plan.config.stock_rule = true;
+                plan.config.ceph_mon_rule = true;
                 plan.drift_ppm = 0;
                 plan.voters = 5;
                 plan.keys = 1;
@@ -251,7 +251,7 @@ fn perform(class: Class, plan: &mut Plan) {
         length_min: Duration::ZERO,
         length_max: Duration::from_secs(1),
     };
-    plan.config.stock_rule = false;
+    plan.config.ceph_mon_rule = false;
     plan.weather = Weather::FAIR;
     plan.spares = 0;
 }

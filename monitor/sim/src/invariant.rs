@@ -210,7 +210,7 @@ impl Invariants {
     /// not hold in a quorum with a ceph-mon.
     #[must_use]
     pub fn all(services: bool, config: &Config) -> Self {
-        let ceph_mon_rule = config.stock_rule;
+        let ceph_mon_rule = config.ceph_mon_rule;
         let mut list: Vec<Box<dyn Invariant>> = vec![
             Box::<durability::Durability>::default(),
             Box::<promises::Promises>::default(),

@@ -93,8 +93,8 @@ impl Plan {
         }
         let mut menu = Menu::choose(&mut rng);
         let mut drift_ppm = if rng.random_bool(0.5) { 0 } else { rng.random_range(1..1_000) };
-        config.stock_rule = rng.random_bool(0.12);
-        if config.stock_rule {
+        config.ceph_mon_rule = rng.random_bool(0.12);
+        if config.ceph_mon_rule {
             // Leases assume clocks that run alike, and no message that is delayed for longer than a lease.
             drift_ppm = 0;
             menu.length_max = menu.length_max.min(Duration::from_secs(4));
@@ -143,7 +143,7 @@ impl Plan {
             self.menu.weights.insert(Class::FullDisk, rng.random_range(1..10));
         }
         // Use the rules for a quorum with a ceph-mon: leases, and every member must accept.
-        self.config.stock_rule = rng.random_bool(0.2);
+        self.config.ceph_mon_rule = rng.random_bool(0.2);
         self.focus = Focus::choose(&mut rng);
         self.focus.shape(&mut self, &mut rng);
         self
@@ -156,7 +156,7 @@ impl Plan {
     #[must_use]
     pub fn plays_stock(&self, node: usize) -> bool {
         let (mixed, which) = (self.seed % 2 == 1, self.seed / 2 % 3);
-        self.config.stock_rule && (!mixed || node as u64 % 3 == which)
+        self.config.ceph_mon_rule && (!mixed || node as u64 % 3 == which)
     }
 
     /// Extends the plan to a whole Ceph cluster. Daemons time out after seconds, so that a run has many failovers.
@@ -168,14 +168,14 @@ impl Plan {
         self.voters = self.voters.min(5);
         self.menu.gap = self.menu.gap.max(Duration::from_millis(rng.random_range(500..5_000)));
         // In a quorum with a ceph-mon, a command may be applied twice.
-        self.config.stock_rule = false;
+        self.config.ceph_mon_rule = false;
         // Maps are large: a sync by a few bytes at a time would take the whole run.
         self.config.sync_payload_keys_max *= 50;
         self.config.sync_payload_bytes_max *= 100;
         let services = &mut self.config.services;
         services.tick_interval = Duration::from_millis(rng.random_range(500..2_000));
         if self.seed.is_multiple_of(2) {
-            services.osdmap_entries_in_turn_max = 0;
+            services.osdmap_inline_entries_max = 0;
         }
         services.manager.beacon_grace = Duration::from_secs(6);
         let options = [

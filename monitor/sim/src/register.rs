@@ -87,7 +87,7 @@ impl Process for Registers {
                 | Event::ClientCommand { .. }
                 | Event::ClientAlive { .. }
                 | Event::ClientClosed { .. }
-                | Event::GlobalIdWanted { .. }
+                | Event::GlobalIdRequested { .. }
                 | Event::Admin { .. }
                 | Event::Computed(_)
                 | Event::Disk(_)
@@ -102,7 +102,7 @@ impl Process for Registers {
     fn ask(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request) {
         self.with_cx(now, store, |this, cx| {
             let in_quorum = this.consensus.view().is_some();
-            let leads = this.consensus.view().is_some_and(|view| view.we_lead);
+            let leads = this.consensus.view().is_some_and(|view| view.is_leader);
             match request {
                 Request::Client(key, Action::Read) if in_quorum => {
                     let read = this.consensus.request_read(cx)?;

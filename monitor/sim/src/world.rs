@@ -175,7 +175,7 @@ impl<P: Process> World<P> {
         let seed: [u8; 32] = self.rng.random();
         let mut config = self.plan.config.clone();
         config.learner = self.nodes[node].learner;
-        config.stock_rule = self.plan.plays_stock(node);
+        config.ceph_mon_rule = self.plan.plays_stock(node);
         let machine = &mut self.nodes[node];
         if machine.process.is_some() || machine.gone {
             return;

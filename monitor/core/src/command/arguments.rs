@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use mon_types::kv::Key;
 use serde_json::Value;
 
-use crate::command::sent::{Given, Sent};
+use crate::command::raw::{RawArgument, RawCommand};
 use crate::command::signature::{Kind, Param, Signature};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
 
 /// Modules whose arguments are checked by type only. Their handlers validate the values, as in ceph-mon, and return
 /// the error codes that programs expect. ceph-mgr also sets values that no signature lists (`pg_num_actual`).
-const LOOSE: [&str; 3] = ["osd", "mds", "fs"];
+const TYPE_CHECK_ONLY_MODULES: [&str; 3] = ["osd", "mds", "fs"];
 
 /// A command's checked arguments.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -83,9 +83,9 @@ impl Arguments {
     ///
     /// # Errors
     /// The first argument that does not match.
-    pub fn check(desc: &CommandDesc, sent: &Sent) -> Result<Self, CommandError> {
+    pub fn check(desc: &CommandDesc, sent: &RawCommand) -> Result<Self, CommandError> {
         let command = &desc.signature;
-        let strict = !LOOSE.contains(&desc.module.as_str());
+        let strict = !TYPE_CHECK_ONLY_MODULES.contains(&desc.module.as_str());
         let mut values = Vec::with_capacity(sent.iter().count().saturating_sub(1).min(command.params.len()));
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
             let read = match sent.get(&param.name).filter(|given| !given.is_null()) {
@@ -96,17 +96,17 @@ impl Arguments {
                     });
                 }
                 None => continue,
-                Some(given) if param.repeated => list(command, param, &given.to_json(), strict)?,
-                Some(Given::Text(text)) if param.kind == Kind::Text && param.allows_characters(text) => {
+                Some(given) if param.repeated => parse_list(command, param, &given.to_json(), strict)?,
+                Some(RawArgument::Text(text)) if param.kind == Kind::Text && param.allows_characters(text) => {
                     Argument::Text(text.clone())
                 }
-                Some(given) => one(command, param, &given.to_json(), strict)?,
+                Some(given) => parse_value(command, param, &given.to_json(), strict)?,
             };
             values.push((param.name.as_str().into(), read));
         }
         // A command may have a parameter `format` with another meaning. ceph-mon also reads it as the output
         // format.
-        let format = sent.get("format").and_then(Given::as_str).unwrap_or_default();
+        let format = sent.get("format").and_then(RawArgument::as_str).unwrap_or_default();
         Ok(Self { values, format: Format::parse(format), xml: Layout::of(format) })
     }
 
@@ -243,23 +243,23 @@ impl Format {
     }
 }
 
-fn list(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+fn parse_list(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
     match value {
         Value::Array(all) => {
             if strict && all.is_empty() && param.required {
                 return Err(CommandError::Missing { command: command.prefix(), name: param.name.clone() });
             }
             all.iter()
-                .map(|value| one(command, param, value, strict))
+                .map(|value| parse_value(command, param, value, strict))
                 .collect::<Result<_, _>>()
                 .map(Argument::List)
         }
-        single => Ok(Argument::List(vec![one(command, param, single, strict)?])),
+        single => Ok(Argument::List(vec![parse_value(command, param, single, strict)?])),
     }
 }
 
 /// Parses one value. Old clients send numbers and switches as text.
-fn one(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+fn parse_value(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
     let wrong = |wanted| CommandError::Type { command: command.prefix(), name: param.name.clone(), wanted };
     let outside = |value: &dyn ToString, wanted: String| CommandError::Value {
         command: command.prefix(),
@@ -342,7 +342,7 @@ mod tests {
     use crate::command::table::Table;
     use crate::command::xml::Layout;
 
-    fn refusal(command: &str) -> String {
+    fn error_text(command: &str) -> String {
         Table::for_release(Release::Reef).validate(command).unwrap_err().to_string()
     }
 
@@ -396,7 +396,7 @@ mod tests {
             (r#"{"prefix":"log last","level":"loud"}"#, "it must be one of debug, info, sec, warn, error"),
         ];
         for (command, text) in cases {
-            let said = refusal(command);
+            let said = error_text(command);
             assert!(said.contains(text), "{command}: {said}");
         }
     }

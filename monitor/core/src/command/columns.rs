@@ -2,7 +2,7 @@
 
 /// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Side {
+pub(crate) enum Align {
     Left,
     /// Right-aligned cells with a left-aligned heading.
     Right,
@@ -12,13 +12,13 @@ pub(crate) enum Side {
 
 /// A text table, built row by row.
 #[derive(Debug)]
-pub(crate) struct Columns {
-    columns: Vec<(String, Side)>,
+pub(crate) struct TextTable {
+    columns: Vec<(String, Align)>,
     rows: Vec<Vec<String>>,
 }
 
-impl Columns {
-    pub(crate) fn new(columns: &[(&str, Side)]) -> Self {
+impl TextTable {
+    pub(crate) fn new(columns: &[(&str, Align)]) -> Self {
         let columns = columns.iter().map(|(heading, side)| ((*heading).to_owned(), *side)).collect();
         Self { columns, rows: Vec::new() }
     }
@@ -35,16 +35,16 @@ impl Columns {
             cells.chain([self.columns[column].0.chars().count()]).max().unwrap_or_default()
         };
         let widths: Vec<usize> = (0..self.columns.len()).map(width).collect();
-        let line = |cells: Vec<(String, Side)>| {
+        let line = |cells: Vec<(String, Align)>| {
             let padded = cells.into_iter().zip(&widths).map(|((text, side), width)| match side {
-                Side::Left => format!("{text:<width$}"),
-                Side::Right | Side::AllRight => format!("{text:>width$}"),
+                Align::Left => format!("{text:<width$}"),
+                Align::Right | Align::AllRight => format!("{text:>width$}"),
             });
             padded.collect::<Vec<_>>().join("  ") + "\n"
         };
         let headings = self.columns.iter().map(|(heading, side)| match side {
-            Side::Left | Side::Right => (heading.clone(), Side::Left),
-            Side::AllRight => (heading.clone(), Side::AllRight),
+            Align::Left | Align::Right => (heading.clone(), Align::Left),
+            Align::AllRight => (heading.clone(), Align::AllRight),
         });
         let headings = headings.collect();
         let rows = self.rows.iter().map(|row| {

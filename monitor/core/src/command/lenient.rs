@@ -4,11 +4,11 @@ use serde::de::DeserializeOwned;
 
 /// Parses JSON that may have comments and trailing commas.
 pub(crate) fn parse<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<T> {
-    serde_json::from_slice(&strict(text))
+    serde_json::from_slice(&to_strict_json(text))
 }
 
 /// Replaces comments and trailing commas by spaces, so that positions in errors stay right.
-fn strict(text: &[u8]) -> Vec<u8> {
+fn to_strict_json(text: &[u8]) -> Vec<u8> {
     let mut out = text.to_vec();
     let (mut at, mut comma) = (0, None);
     while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {

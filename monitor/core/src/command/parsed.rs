@@ -4,41 +4,41 @@ use mon_types::message::{MMonCommand, Message, Payload};
 use mon_types::release::Release;
 
 use super::arguments::{Arguments, CommandError};
-use super::sent::Sent;
+use super::raw::RawCommand;
 use super::table::{CommandDesc, Table};
 
 /// A command that is a JSON object.
 #[derive(Debug, Clone)]
 pub struct Parsed {
-    pub(crate) sent: Sent,
+    pub(crate) sent: RawCommand,
     /// The matching command description and the validated arguments.
     pub(crate) checked: Result<(&'static CommandDesc, Arguments), CommandError>,
 }
 
 /// Size limit for parsing ahead. A parsed command uses many times the memory of its text, and only the text is
 /// accounted for while it is queued for the core.
-const AHEAD_BYTES_MAX: usize = 512;
+const PARSE_AHEAD_BYTES_MAX: usize = 512;
 
 impl Parsed {
     pub(crate) fn of(table: &'static Table, command: &MMonCommand) -> Result<Self, CommandError> {
         let sent = match &command.cmd[..] {
-            [whole] => Sent::parse(whole),
-            parts => Sent::parse(&parts.concat()),
+            [whole] => RawCommand::parse(whole),
+            parts => RawCommand::parse(&parts.concat()),
         }?;
         Ok(Self { checked: table.check(&sent), sent })
     }
 
     /// Parses a short command, including one forwarded by a peon. Returns `None` for other messages, which the core
     /// parses itself.
-    pub(crate) fn ahead(release: Release, message: &Message) -> Option<Box<Self>> {
+    pub(crate) fn parse_ahead(release: Release, message: &Message) -> Option<Box<Self>> {
         let of_short = |message: &Message| {
             let Message::MonCommand(command) = message else { return None };
-            let is_short = command.cmd.iter().map(String::len).sum::<usize>() <= AHEAD_BYTES_MAX;
+            let is_short = command.cmd.iter().map(String::len).sum::<usize>() <= PARSE_AHEAD_BYTES_MAX;
             is_short.then(|| Self::of(Table::for_release(release), command).ok().map(Box::new))?
         };
         match message {
             Message::Forward(forward) if forward.message.raw.kind == MMonCommand::KIND => {
-                let is_small = forward.message.raw.payload_len() <= 2 * AHEAD_BYTES_MAX;
+                let is_small = forward.message.raw.payload_len() <= 2 * PARSE_AHEAD_BYTES_MAX;
                 of_short(&is_small.then(|| forward.message.envelope().ok())??.message)
             }
             message => of_short(message),
@@ -69,7 +69,7 @@ mod tests {
             entity_name: EntityName::mon(),
         };
         let [direct, forwarded] = [command, forward.into()].map(|message| {
-            Parsed::ahead(Release::Tentacle, &message)
+            Parsed::parse_ahead(Release::Tentacle, &message)
                 .map(|it| it.checked.map(|(desc, _)| desc.signature.prefix()))
         });
         assert_eq!(direct, forwarded);
@@ -81,7 +81,7 @@ mod tests {
         let set = |value: &str| format!(r#"{{"prefix": "config-key set", "key": "k", "val": "{value}"}}"#);
         assert_eq!(ahead(&set("v")), Some(Ok("config-key set".into())));
         assert_eq!(ahead(r#"{"prefix": "what"}"#), Some(Err(CommandError::Unknown("what".into()))));
-        assert_eq!(ahead(&set(&"v".repeat(AHEAD_BYTES_MAX))), None);
+        assert_eq!(ahead(&set(&"v".repeat(PARSE_AHEAD_BYTES_MAX))), None);
         assert_eq!(ahead("no JSON"), None);
     }
 }

@@ -10,14 +10,14 @@ pub struct SocketCommand {
     pub words: &'static str,
     params: &'static [Param],
     pub help: &'static str,
-    pub about: About,
+    pub handled_by: HandledBy,
     /// Whether the command changes the monitor's behavior. Such commands are written to the audit log.
-    pub changes: bool,
+    pub is_mutating: bool,
 }
 
 /// The subject of a command, which selects the component that handles it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum About {
+pub enum HandledBy {
     /// Monitor state: handled by the core.
     Monitor,
     /// The process's options, logs and counters: handled by the daemon.
@@ -28,27 +28,27 @@ pub enum About {
 
 /// An argument: name, Ceph's type, and how often it may occur.
 #[derive(Debug, Clone, Copy)]
-struct Param(&'static str, &'static str, Times);
+struct Param(&'static str, &'static str, Arity);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Times {
+enum Arity {
     Once,
     Optional,
     Many,
 }
 
-use Times::{Many, Once, Optional};
+use Arity::{Many, Once, Optional};
 
 const fn monitor(words: &'static str, help: &'static str) -> SocketCommand {
-    SocketCommand { words, params: &[], help, about: About::Monitor, changes: false }
+    SocketCommand { words, params: &[], help, handled_by: HandledBy::Monitor, is_mutating: false }
 }
 
 const fn process(words: &'static str, help: &'static str) -> SocketCommand {
-    SocketCommand { words, params: &[], help, about: About::Process, changes: false }
+    SocketCommand { words, params: &[], help, handled_by: HandledBy::Process, is_mutating: false }
 }
 
 const fn unsupported(words: &'static str, why: &'static str) -> SocketCommand {
-    SocketCommand { words, params: &[], help: why, about: About::Unsupported, changes: false }
+    SocketCommand { words, params: &[], help: why, handled_by: HandledBy::Unsupported, is_mutating: false }
 }
 
 impl SocketCommand {
@@ -57,8 +57,8 @@ impl SocketCommand {
         self
     }
 
-    const fn changing(mut self) -> Self {
-        self.changes = true;
+    const fn mutating(mut self) -> Self {
+        self.is_mutating = true;
         self
     }
 
@@ -84,10 +84,10 @@ const LOGGER: [Param; 2] =
 const COMMANDS: &[SocketCommand] = &[
     monitor("add_bootstrap_peer_hint", "add a peer address to probe during bootstrap")
         .with(&[Param("addr", "CephIPAddr", Once)])
-        .changing(),
+        .mutating(),
     monitor("add_bootstrap_peer_hintv", "add a peer address vector to probe during bootstrap")
         .with(&[Param("addrv", "CephString", Once)])
-        .changing(),
+        .mutating(),
     process("compact", "compact the store and wait for completion"),
     process("config diff", "show the options that differ from their defaults"),
     process("config diff get", "show how an option differs from its default").with(&[Param(
@@ -99,13 +99,13 @@ const COMMANDS: &[SocketCommand] = &[
     process("config help", "describe one option, or all options").with(&[Param("var", "CephString", Optional)]),
     process("config set", "override an option until the daemon exits")
         .with(&[Param("var", "CephString", Once), Param("val", "CephString", Many)])
-        .changing(),
+        .mutating(),
     process("config show", "show all options"),
     process("config unset", "remove the runtime override of an option")
         .with(&[Param("var", "CephString", Once)])
-        .changing(),
+        .mutating(),
     monitor("connection scores dump", "show the connectivity scores of the monitors"),
-    monitor("connection scores reset", "reset the connectivity scores of the monitors").changing(),
+    monitor("connection scores reset", "reset the connectivity scores of the monitors").mutating(),
     process("counter dump", "show counters with their labels"),
     process("counter schema", "show the schema of the labeled counters"),
     monitor("dump_historic_ops", "show recently completed operations"),
@@ -121,7 +121,7 @@ const COMMANDS: &[SocketCommand] = &[
     monitor("help", "show all commands"),
     process("injectargs", "override options until the daemon exits")
         .with(&[Param("injected_args", "CephString", Many)])
-        .changing(),
+        .mutating(),
     process("log dump", "flush the log; there is no in-memory log to dump"),
     process("log flush", "flush the log"),
     process("log reopen", "reopen the log file"),
@@ -137,10 +137,10 @@ const COMMANDS: &[SocketCommand] = &[
     process("perf histogram schema", "show the histogram counter schema"),
     process("perf reset", "reset one logger's counters, or all").with(&[Param("var", "CephString", Once)]),
     process("perf schema", "show the perf counter schema").with(&LOGGER),
-    monitor("quorum enter", "rejoin the quorum").changing(),
+    monitor("quorum enter", "rejoin the quorum").mutating(),
     monitor("quorum exit", "leave the quorum and stay out of it")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
-        .changing(),
+        .mutating(),
     monitor("quorum_status", "show the quorum"),
     unsupported("raise", "not supported: send the signal with kill(1)").with(&[Param(
         "signal",
@@ -152,7 +152,7 @@ const COMMANDS: &[SocketCommand] = &[
         .with(&[Param("devid", "CephString", Optional)]),
     monitor("sync_force", "force a full sync from another monitor at the next start")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])
-        .changing(),
+        .mutating(),
     monitor("version", "show the version"),
 ];
 
@@ -167,8 +167,8 @@ pub fn find(words: &str) -> Option<&'static SocketCommand> {
 }
 
 /// Returns the names of the commands that the daemon handles.
-pub fn about_process() -> impl Iterator<Item = &'static str> {
-    COMMANDS.iter().filter(|command| command.about == About::Process).map(|command| command.words)
+pub fn process_commands() -> impl Iterator<Item = &'static str> {
+    COMMANDS.iter().filter(|command| command.handled_by == HandledBy::Process).map(|command| command.words)
 }
 
 /// Returns the help text of each command.

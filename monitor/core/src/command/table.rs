@@ -16,7 +16,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use crate::command::arguments::{Arguments, CommandError};
-use crate::command::sent::Sent;
+use crate::command::raw::RawCommand;
 use crate::command::signature::{Kind, Signature};
 
 /// Description of a command.
@@ -85,7 +85,7 @@ pub struct Table {
 }
 
 /// Hidden parameters of Ceph commands: moncluster's additions, and one that MDS daemons send as confirmation.
-const ADDED: [&str; 3] = ["operation_id", "confirm", "fast_read"];
+const HIDDEN_PARAMS: [&str; 3] = ["operation_id", "confirm", "fast_read"];
 
 impl Table {
     /// Returns ceph-mon's commands for `release`, plus moncluster's additions.
@@ -112,7 +112,7 @@ impl Table {
     ///
     /// # Errors
     /// When the bytes are not a command table.
-    pub fn from_sharing(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub fn decode_from_victory(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let commands = input.envelope("MonCommand list", 2, |_, body| {
             let count = usize::from(u16::decode(body)?);
@@ -160,7 +160,7 @@ impl Table {
             if let Some(known) = commands
                 .iter_mut()
                 .find(|known| known.hidden.words.is_empty() && known.signature.prefix() == prefix)
-                && signature.params.iter().any(|param| ADDED.contains(&param.name.as_str()))
+                && signature.params.iter().any(|param| HIDDEN_PARAMS.contains(&param.name.as_str()))
             {
                 known.hidden = signature;
                 continue;
@@ -200,14 +200,14 @@ impl Table {
     /// # Errors
     /// If the command is invalid; the error is human-readable. The result code is almost always EINVAL.
     pub fn validate(&self, command: &str) -> Result<(&CommandDesc, Arguments), CommandError> {
-        self.check(&Sent::parse(command)?)
+        self.check(&RawCommand::parse(command)?)
     }
 
     /// Checks the arguments of an already parsed command.
     ///
     /// # Errors
     /// As [`Table::validate`].
-    pub fn check(&self, sent: &Sent) -> Result<(&CommandDesc, Arguments), CommandError> {
+    pub fn check(&self, sent: &RawCommand) -> Result<(&CommandDesc, Arguments), CommandError> {
         let Some(prefix) = sent.prefix() else {
             return Err(CommandError::Malformed("no prefix".to_owned()));
         };
@@ -273,7 +273,7 @@ impl Table {
 
     /// Encodes the table for the VICTORY message, without manager commands: `ENCODE(2,1) { u16 n, n * {signature,
     /// help, module, perm, "cli,rest"}, n * u64 flags }`.
-    pub fn sharing(&self, help: impl Fn(&CommandDesc) -> String) -> Bytes {
+    pub fn encode_for_victory(&self, help: impl Fn(&CommandDesc) -> String) -> Bytes {
         let shared: Vec<_> = self.commands.iter().filter(|c| !c.flags.contains(Flags::MGR)).collect();
         let mut out = Vec::new();
         envelope(&mut out, 2, 1, |body| {
@@ -422,7 +422,7 @@ mod tests {
     fn victory_table_round_trips() {
         for release in Release::ALL {
             let table = Table::for_release(release);
-            let read = Table::from_sharing(&table.sharing(|_| String::new())).unwrap();
+            let read = Table::decode_from_victory(&table.encode_for_victory(|_| String::new())).unwrap();
             let key = |c: &CommandDesc| (c.signature.clone(), c.module.clone(), c.perm.clone(), c.flags);
             let local: Vec<_> =
                 table.commands().iter().filter(|c| !c.flags.contains(Flags::MGR)).map(key).collect();
@@ -432,9 +432,9 @@ mod tests {
 
     #[test]
     fn a_truncated_table_is_an_error_at_every_byte() {
-        let bytes = Table::for_release(Release::Reef).sharing(|_| String::new());
+        let bytes = Table::for_release(Release::Reef).encode_for_victory(|_| String::new());
         for length in (0..bytes.len()).step_by(97).chain(0..64) {
-            assert!(Table::from_sharing(&bytes[..length]).is_err(), "{length}");
+            assert!(Table::decode_from_victory(&bytes[..length]).is_err(), "{length}");
         }
     }
 

@@ -5,12 +5,12 @@ const DECIMAL: [&str; 7] = ["", "k", "M", "G", "T", "P", "E"];
 
 /// Formats a size in bytes, such as `1.3 GiB`.
 pub(crate) fn bytes(number: u64) -> String {
-    shown(number, 1024, BINARY)
+    with_unit(number, 1024, BINARY)
 }
 
 /// Formats a count, such as `1.34k`.
 pub(crate) fn count(number: u64) -> String {
-    shown(number, 1000, DECIMAL)
+    with_unit(number, 1000, DECIMAL)
 }
 
 /// Formats a percentage; `0` if it is below 0.01.
@@ -18,7 +18,7 @@ pub(crate) fn percent(percent: f32) -> String {
     if percent < 0.01 { "0".into() } else { format!("{percent:.2}") }
 }
 
-fn shown(number: u64, base: u64, units: [&str; 7]) -> String {
+fn with_unit(number: u64, base: u64, units: [&str; 7]) -> String {
     let (mut scale, mut unit, mut last) = (1, units[0], units.iter().skip(1));
     while number / scale >= base
         && let Some(next) = last.next()

@@ -39,7 +39,7 @@ impl Layout {
 /// output is returned unchanged.
 pub(crate) fn reply(arguments: &Arguments, root: Option<&str>, reply: CommandReply) -> CommandReply {
     match (arguments.xml(), root) {
-        (Some(layout), Some(root)) => rewritten(root, layout, reply),
+        (Some(layout), Some(root)) => convert_to_xml(root, layout, reply),
         _ => reply,
     }
 }
@@ -48,12 +48,12 @@ pub(crate) fn reply(arguments: &Arguments, root: Option<&str>, reply: CommandRep
 #[must_use]
 pub fn socket_reply(words: &str, format: Option<&Value>, reply: CommandReply) -> CommandReply {
     match Layout::of_argument(format) {
-        Some(layout) => rewritten(socket_root(words), layout, reply),
+        Some(layout) => convert_to_xml(socket_root(words), layout, reply),
         None => reply,
     }
 }
 
-fn rewritten(whole: &str, layout: Layout, reply: CommandReply) -> CommandReply {
+fn convert_to_xml(whole: &str, layout: Layout, reply: CommandReply) -> CommandReply {
     match serde_json::from_slice(&reply.output) {
         Ok(value @ (Value::Object(_) | Value::Array(_))) => {
             let mut writer = Writer { layout, path: Vec::new(), out: String::new() };
@@ -94,11 +94,11 @@ impl<'a> Writer<'a> {
             Value::Null => {}
             Value::Bool(_) | Value::Number(_) => self.out.push_str(&value.to_string()),
             Value::String(text) => escape(text, &mut self.out),
-            Value::Array(all) => self.inside(name, |writer| {
+            Value::Array(all) => self.write_children(name, |writer| {
                 let name = xml_names::element(&writer.path, all.first().is_some_and(Value::is_object));
                 all.iter().for_each(|value| writer.element(name, value));
             }),
-            Value::Object(all) => self.inside(name, |writer| {
+            Value::Object(all) => self.write_children(name, |writer| {
                 all.iter().for_each(|(name, value)| writer.element(name, value));
             }),
         }
@@ -106,7 +106,7 @@ impl<'a> Writer<'a> {
         self.end_line();
     }
 
-    fn inside(&mut self, name: &'a str, write: impl FnOnce(&mut Self)) {
+    fn write_children(&mut self, name: &'a str, write: impl FnOnce(&mut Self)) {
         self.end_line();
         self.path.push(name);
         write(self);

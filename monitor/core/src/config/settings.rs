@@ -29,7 +29,7 @@ pub struct Settings {
     pub allow_none: bool,
     /// Whether monitors may connect without authentication. The handshake applies this, and a health check reports
     /// it. Default false (`auth_cluster_required`).
-    pub monitors_unproven: bool,
+    pub allow_unauthenticated_monitors: bool,
     /// Ticket lifetimes.
     pub ticket_ttl: TicketTtl,
     /// Number of global IDs reserved at a time. Default 10000 (`mon_globalid_prealloc`).
@@ -48,13 +48,13 @@ pub struct Settings {
     pub operations_bytes_max: usize,
     /// Time that an operation waits for a quorum before its session is closed, so that the client tries another
     /// monitor. Default 5 s (`mon_lease`).
-    pub quorum_wait: Duration,
+    pub quorum_timeout: Duration,
 
     /// Maximum number of operations in one Paxos value. Default 1024.
     pub value_operations_max: usize,
     /// Number of OSDs and placement exceptions above which a background job builds the next OSD map epoch. Default
     /// 100.
-    pub osdmap_entries_in_turn_max: usize,
+    pub osdmap_inline_entries_max: usize,
     /// Number of consecutive OSD map epochs before changes are paced. Default 12.
     pub osdmap_burst: u32,
     /// Minimum bytes of recent write results to keep, so that a resent write is not executed again; up to twice as
@@ -72,12 +72,12 @@ pub struct Settings {
 
     /// Whether each command is traced at debug level, which is wasted work if no log records that level. Default
     /// false.
-    pub tells_commands: bool,
+    pub trace_commands: bool,
     /// Limits of the history for `dump_historic_ops` and related commands.
     pub history: HistoryLimits,
 
     /// Timeouts for managers.
-    pub manager: ManagerTimes,
+    pub manager: ManagerTimeouts,
 
     /// Percentage of free disk below which the monitor warns. Default 30 (`mon_data_avail_warn`).
     pub disk_warn_percent: u64,
@@ -108,7 +108,7 @@ pub struct HistoryLimits {
 
 /// Grace periods for managers, and the blocklist duration for a replaced manager.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ManagerTimes {
+pub struct ManagerTimeouts {
     /// A manager without a beacon for this long is replaced. Default 30 s (`mon_mgr_beacon_grace`).
     pub beacon_grace: Duration,
     /// Time without an active manager after which the health warning becomes an error. Default 60 s
@@ -120,7 +120,7 @@ pub struct ManagerTimes {
     pub blocklist_interval: Duration,
 }
 
-impl Default for ManagerTimes {
+impl Default for ManagerTimeouts {
     fn default() -> Self {
         Self {
             beacon_grace: Duration::from_secs(30),
@@ -151,7 +151,7 @@ impl Default for Settings {
             emergency_allowed_ciphers: Vec::new(),
             allow_insecure_reclaim: false,
             allow_none: false,
-            monitors_unproven: false,
+            allow_unauthenticated_monitors: false,
             ticket_ttl: TicketTtl::default(),
             global_id_block: 10_000,
             sessions_max: 20_000,
@@ -159,18 +159,18 @@ impl Default for Settings {
             session_operations_max: 1024,
             operations_max: 50_000,
             operations_bytes_max: 256 << 20,
-            quorum_wait: Duration::from_secs(5),
+            quorum_timeout: Duration::from_secs(5),
             value_operations_max: 1024,
-            osdmap_entries_in_turn_max: 100,
+            osdmap_inline_entries_max: 100,
             osdmap_burst: 12,
             results_kept_bytes: 16 << 20,
             results_packed_min: 8,
             value_bytes_max: 4 << 20,
             kv_value_bytes_max: 64 << 10,
             log_entries_max: 10_000,
-            tells_commands: false,
+            trace_commands: false,
             history: HistoryLimits::default(),
-            manager: ManagerTimes::default(),
+            manager: ManagerTimeouts::default(),
             disk_warn_percent: 30,
             disk_error_percent: 5,
             tick_interval: Duration::from_secs(5),

@@ -403,7 +403,7 @@ impl Elector {
     }
 
     fn put_peer_info(&self, now: Duration, input: &ElectionInput<'_>, m: &mut MMonElection, all_ours: bool) {
-        if !self.config.stock_rule {
+        if !self.config.ceph_mon_rule {
             let standing = self.candidate_status(now);
             let (first, last, leases) = (input.first, input.last, input.leases);
             PeerInfo { first, last, all_moncluster: all_ours, status: standing, leases, reads_packed: true }.put(&mut m.metadata);
@@ -431,7 +431,7 @@ impl Elector {
             mon_features: input.identity.mon_features,
             release: input.identity.release as u8,
             metadata: input.identity.metadata.clone(),
-            is_moncluster: !self.config.stock_rule,
+            is_moncluster: !self.config.ceph_mon_rule,
             reads_packed: true,
             leases: input.leases,
             last: input.last,

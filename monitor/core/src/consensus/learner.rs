@@ -60,14 +60,14 @@ impl Consensus {
             epoch: m.epoch,
             leader: m.leader,
             leader_addrs: from.clone(),
-            we_lead: false,
+            is_leader: false,
             learner: true,
             members: m.quorum.clone(),
             features: self.identity.features,
             mon_features: self.identity.mon_features,
             release_min: self.identity.release as u8,
             metadata: BTreeMap::new(),
-            all_ours: true,
+            all_moncluster: true,
             all_read_packed: false,
         };
         let following = self.following.clone();

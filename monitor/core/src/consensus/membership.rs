@@ -197,7 +197,7 @@ impl Consensus {
             && old.strategy == new.strategy
             && old.ranks.iter().all(|name| old.is_barred(name) == new.is_barred(name))
             && old.by_rank().zip(new.by_rank()).all(|((_, a), (_, b))| a.addrs == b.addrs);
-        let has_ceph_mon = self.view.as_ref().is_some_and(|view| !view.all_ours);
+        let has_ceph_mon = self.view.as_ref().is_some_and(|view| !view.all_moncluster);
         if same && !has_ceph_mon {
             return Ok(());
         }

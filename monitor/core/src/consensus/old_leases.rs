@@ -80,7 +80,7 @@ impl Consensus {
 
     /// Erases the lease marker once the leases of the last such quorum have expired.
     pub(crate) fn tick_old_leases(&mut self, cx: &mut Cx<'_>) {
-        let given = self.view.as_ref().is_some_and(|view| !view.all_ours);
+        let given = self.view.as_ref().is_some_and(|view| !view.all_moncluster);
         if !self.old_leases.may_be_held || given {
             return;
         }

@@ -67,7 +67,7 @@ impl Consensus {
     }
 
     pub(super) fn tick_timecheck(&mut self, cx: &mut Cx<'_>) {
-        let Some(view) = self.view.as_ref().filter(|view| view.we_lead) else { return };
+        let Some(view) = self.view.as_ref().filter(|view| view.is_leader) else { return };
         let (epoch, me) = (view.epoch, view.leader);
         let peers = self.quorum_peers();
         self.timecheck.tick(cx, &self.config, (epoch, self.elector.epoch_write()), me, &peers);

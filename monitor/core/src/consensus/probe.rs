@@ -82,7 +82,7 @@ impl Consensus {
         m.required_features = self.required_features().0;
         m.paxos_first_version = self.paxos.first_committed();
         m.paxos_last_version = self.paxos.last_committed();
-        if !self.config.stock_rule {
+        if !self.config.ceph_mon_rule {
             m.past = self.recent_checksums(cx.store, until)?;
         }
         Ok(m)

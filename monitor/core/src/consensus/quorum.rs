@@ -35,7 +35,7 @@ impl Consensus {
             quorum: view.map(|view| &view.members),
             leader: view.map(|view| view.leader),
             leader_alive: lives,
-            all_moncluster: view.is_some_and(|view| view.all_ours),
+            all_moncluster: view.is_some_and(|view| view.all_moncluster),
             leases: self.old_leases.may_be_held(),
         };
         run(&mut self.elector, cx, &mut input)
@@ -103,14 +103,14 @@ impl Consensus {
             epoch: elected.epoch,
             leader: elected.leader,
             leader_addrs: self.members.addrs_of(elected.leader).cloned().unwrap_or_default(),
-            we_lead,
+            is_leader: we_lead,
             learner: false,
             members: elected.quorum.clone(),
             features: elected.features,
             mon_features: elected.mon_features,
             release_min: elected.release_min,
             metadata: elected.metadata,
-            all_ours: elected.all_moncluster,
+            all_moncluster: elected.all_moncluster,
             all_read_packed: elected.all_read_packed,
         };
         let rule = if elected.all_moncluster { Rule::Majority } else { Rule::CephMon };
@@ -205,7 +205,7 @@ impl Consensus {
             return Ok(());
         }
         let since = *self.active_since.get_or_insert(cx.now.mono);
-        if cx.now.mono >= since + self.config.leader_silence_max {
+        if cx.now.mono >= since + self.config.leader_timeout {
             self.paxos.propose(cx, Transaction::new())?;
         }
         Ok(())
@@ -215,7 +215,7 @@ impl Consensus {
         let wait = self.can_propose()
             && self.paxos.has_first_value_extra()
             && self.paxos.last_committed() > Version(0);
-        wait.then(|| self.active_since.map_or(Duration::ZERO, |since| since + self.config.leader_silence_max))
+        wait.then(|| self.active_since.map_or(Duration::ZERO, |since| since + self.config.leader_timeout))
     }
 
     /// Handles a peer that has exited or is unreachable.
@@ -266,7 +266,7 @@ impl Consensus {
     /// Handles the loss of a peon. A moncluster-only quorum continues while a majority remains. Any other needs a
     /// new election.
     pub(crate) fn peon_lost(&mut self, cx: &mut Cx<'_>, rank: Rank) -> Result<(), Halt> {
-        let Some(view) = self.view.as_ref().filter(|view| view.we_lead && view.members.contains(&rank))
+        let Some(view) = self.view.as_ref().filter(|view| view.is_leader && view.members.contains(&rank))
         else {
             return Ok(());
         };
@@ -280,7 +280,7 @@ impl Consensus {
         }
         cx.out.log(Level::Warn, format!("rank {rank} is gone"));
         self.election_cause.record(&format!("rank {rank} is gone"));
-        if !view.all_ours {
+        if !view.all_moncluster {
             return self.bootstrap_to_election(cx);
         }
         self.election_cause.quorum_formed();

@@ -92,7 +92,7 @@ impl Scrub {
 impl Consensus {
     /// Starts a scrub on the leader, unless one is in progress.
     pub(super) fn start_scrub(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        if self.view.as_ref().is_some_and(|view| view.we_lead) && self.scrub.running.is_none() {
+        if self.view.as_ref().is_some_and(|view| view.is_leader) && self.scrub.running.is_none() {
             self.scrub.next = None;
             self.scrub.running = Some(Running { due: cx.now.mono, ..Running::default() });
             self.start_scrub_chunk(cx)?;
@@ -144,11 +144,11 @@ impl Consensus {
     pub(super) fn handle_scrub(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonScrub) -> Result<(), Halt> {
         let (Some(view), Some(rank)) = (&self.view, self.members.rank_of(from)) else { return Ok(()) };
         match m.op {
-            ScrubOp::Scrub if rank == view.leader && !view.we_lead => {
+            ScrubOp::Scrub if rank == view.leader && !view.is_leader => {
                 self.scrub.request = Some(m);
                 self.answer_scrub(cx)?;
             }
-            ScrubOp::Result if view.we_lead && view.members.contains(&rank) => {
+            ScrubOp::Result if view.is_leader && view.members.contains(&rank) => {
                 if let Some(running) = &mut self.scrub.running
                     && let Some(step) = &mut running.step
                     // Ignore a duplicate reply for the previous chunk, if that was requested twice. `num_keys` does
@@ -167,7 +167,7 @@ impl Consensus {
 
     /// Replies with the requested checksums on a peon, once its store is at that version.
     fn answer_scrub(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        let Some(view) = self.view.as_ref().filter(|view| !view.we_lead) else { return Ok(()) };
+        let Some(view) = self.view.as_ref().filter(|view| !view.is_leader) else { return Ok(()) };
         let Some(asked) = self.scrub.request.take() else { return Ok(()) };
         if store_version(cx.store)? < asked.version {
             self.scrub.request = Some(asked);
@@ -175,7 +175,7 @@ impl Consensus {
         }
         let keys_max = usize::try_from(asked.num_keys).ok().filter(|keys| *keys > 0).unwrap_or(usize::MAX);
         let from = if starts_over(&asked.key) { &Default::default() } else { &asked.key };
-        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_ours, from, keys_max)? {
+        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_moncluster, from, keys_max)? {
             let num_keys = i32::try_from(part.keys).unwrap_or(i32::MAX);
             let result =
                 MMonScrub { op: ScrubOp::Result, result: part.result, num_keys, key: part.last, ..asked };
@@ -197,7 +197,7 @@ impl Consensus {
             return Ok(());
         }
         let own = loop {
-            match checksum_chunk_at(cx.store, version, !view.all_ours, &running.from, keys_max as usize)? {
+            match checksum_chunk_at(cx.store, version, !view.all_moncluster, &running.from, keys_max as usize)? {
                 Some(own) if starts_over(&own.last) && !own.is_end => keys_max += 1,
                 Some(own) => break own,
                 None => return Ok(()),
@@ -235,7 +235,7 @@ impl Consensus {
         for (member, theirs) in told.iter().filter(|(_, theirs)| **theirs != own.result) {
             if report.differences.len() < DIFFERENCES_MAX {
                 let (ours, theirs) = (differing(&own.result, theirs), differing(theirs, &own.result));
-                report.differences.push(Difference { leader: view.leader, member: *member, ours, theirs });
+                report.differences.push(Difference { leader: view.leader, member: *member, leader_result: ours, member_result: theirs });
             }
         }
         running.from = own.last;

@@ -10,17 +10,17 @@ impl Consensus {
         let before = &self.config;
         let config = Config {
             learner: before.learner,
-            stock_rule: before.stock_rule,
+            ceph_mon_rule: before.ceph_mon_rule,
             connection_score_halflife: before.connection_score_halflife,
             // Leases granted under the old settings keep their duration.
-            lease_formerly: before.old_lease_max(),
+            previous_lease_max: before.old_lease_max(),
             ..config.clone()
         };
         let now = cx.now.mono;
-        self.liveness.set_silence_max(config.ping_silence_max);
+        self.liveness.set_silence_max(config.ping_timeout);
         self.timecheck.schedule_by(now + config.timecheck_interval);
         if config.scrub_interval != before.scrub_interval
-            && self.view.as_ref().is_some_and(|view| view.we_lead)
+            && self.view.as_ref().is_some_and(|view| view.is_leader)
         {
             self.scrub.set_interval(now, config.scrub_interval);
         }

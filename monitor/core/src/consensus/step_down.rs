@@ -37,7 +37,7 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_millis(1500);
 impl Consensus {
     pub(super) fn step_down(&mut self, cx: &mut Cx<'_>, then: AfterStepDown) -> Result<(), Halt> {
         let able = self.role == Role::Leader
-            && self.view.as_ref().is_some_and(|view| view.all_ours && view.members.len() > 1)
+            && self.view.as_ref().is_some_and(|view| view.all_moncluster && view.members.len() > 1)
             // A quorum must still be possible without this monitor, or the handover gains nothing.
             && (then == AfterStepDown::TakePart
                 || self.view.as_ref().is_some_and(|view| view.members.len() > self.members.majority()));
@@ -100,7 +100,7 @@ impl Consensus {
 
     /// Returns the other members of a moncluster-only quorum that could lead it.
     pub(super) fn successors(&self, now: Duration) -> impl Iterator<Item = Rank> {
-        let view = self.view.as_ref().filter(|view| view.all_ours && !view.learner);
+        let view = self.view.as_ref().filter(|view| view.all_moncluster && !view.learner);
         let may_lead = self.members.others().filter(move |(rank, info)| {
             view.is_some_and(|view| view.members.contains(rank))
                 && !self.liveness.is_dead(&info.addrs, now)

@@ -9,7 +9,7 @@ use mon_types::message::MMonCommand;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::cx::Cx;
-use crate::effect::{Asker, Halt};
+use crate::effect::{ReplyTarget, Halt};
 use crate::event::{AdminCommand, Caller, RequestId};
 use crate::service::request::Requester;
 
@@ -22,7 +22,7 @@ impl Operations {
     pub fn admin(&mut self, cx: &mut Cx<'_>, request: RequestId, command: AdminCommand) -> Result<(), Halt> {
         match command {
             AdminCommand::Socket { prefix, arguments } => {
-                self.socket_command(cx, Asker::Request(request), &prefix, arguments);
+                self.socket_command(cx, ReplyTarget::Request(request), &prefix, arguments);
                 Ok(())
             }
             AdminCommand::Monitor { command, input, caller } => {

@@ -64,8 +64,8 @@ impl Operations {
     /// When the store is damaged.
     pub fn computed(&mut self, cx: &mut Cx<'_>, result: Computed) -> Result<(), Halt> {
         match result {
-            Computed::Groups(groups) => osd::take_index(&mut self.state.live, groups),
-            Computed::Rest(rest) => self.complete_value(rest?),
+            Computed::PgIndex(groups) => osd::take_index(&mut self.state.live, groups),
+            Computed::ValueRemainder(rest) => self.complete_value(rest?),
             Computed::Reply(reply) => {
                 if let Some(operation) = self.reads.computing.take() {
                     self.deliver(cx, &operation, Answer::Command(reply));

@@ -27,9 +27,9 @@ use serde_json::{Map, Value};
 use super::Operations;
 use super::operation::Operation;
 use crate::command::format;
-use crate::command::sent::Sent;
+use crate::command::raw::RawCommand;
 use crate::cx::Cx;
-use crate::effect::{Asker, CommandReply};
+use crate::effect::{ReplyTarget, CommandReply};
 use crate::service::request::{Answer, Call, Errno, Requester};
 use crate::service::{find, log};
 
@@ -103,10 +103,10 @@ impl Operations {
 
     /// Logs an admin socket or `tell` command that changes this monitor. Arguments are omitted, because they may be
     /// secret, as option values are.
-    pub(super) fn audit_told(&mut self, cx: &mut Cx<'_>, asker: Asker, words: &str) {
+    pub(super) fn audit_told(&mut self, cx: &mut Cx<'_>, asker: ReplyTarget, words: &str) {
         let from = match asker {
-            Asker::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
-            Asker::Client { session, .. } => match self.state.sessions.find(session) {
+            ReplyTarget::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
+            ReplyTarget::Client { session, .. } => match self.state.sessions.find(session) {
                 Some(session) => Sender(&session.requester).to_string(),
                 None => return,
             },
@@ -128,7 +128,7 @@ impl Operations {
         if reply.code != Errno::EACCES.code() {
             return;
         }
-        let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
+        let sent = RawCommand::parse(&command.cmd.concat()).unwrap_or_default();
         let name = sent.prefix().unwrap_or_default();
         let desc = self.table.find(name);
         let perm = desc.map(|desc| &desc.perm).or_else(|| Some(&self.mgr_command(name)?.permissions));
@@ -152,7 +152,7 @@ impl Operations {
         reply: &CommandReply,
     ) {
         if reply.code == Errno::EACCES.code() {
-            let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
+            let sent = RawCommand::parse(&command.cmd.concat()).unwrap_or_default();
             self.log_denial(cx, requester, Priority::INFO, &sent, |_| false);
         }
     }
@@ -162,7 +162,7 @@ impl Operations {
         cx: &mut Cx<'_>,
         requester: &Requester,
         priority: Priority,
-        sent: &Sent,
+        sent: &RawCommand,
         is_shown: impl Fn(&str) -> bool,
     ) {
         let mut arguments = sent.to_json();
@@ -194,11 +194,11 @@ fn reveals(operation: &Operation) -> bool {
 /// Formats a command for logs: the arguments in its signature, in the client's order, without secrets, and
 /// truncated.
 pub(super) fn shown(call: &Call, sent: &str) -> String {
-    Sent::parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
+    RawCommand::parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
 }
 
 /// Like `redact`, for a command that is already parsed.
-pub(super) fn shown_parsed(call: &Call, sent: &Sent) -> String {
+pub(super) fn shown_parsed(call: &Call, sent: &RawCommand) -> String {
     shortened(format::spaced(&Shown { call, sent }))
 }
 
@@ -217,7 +217,7 @@ fn shortened(mut text: String) -> String {
 
 struct Shown<'a> {
     call: &'a Call,
-    sent: &'a Sent,
+    sent: &'a RawCommand,
 }
 
 impl Serialize for Shown<'_> {

@@ -154,14 +154,14 @@ impl Operations {
             return;
         };
         let gone = DaemonProbe { op: DaemonProbeOp::Gone, ..probe };
-        match quorum.we_lead {
+        match quorum.is_leader {
             true => self.take_daemon_probe(cx, Some(quorum.leader), gone),
             false => cx.out.send(&quorum.leader_addrs, gone, None),
         }
     }
 
     fn count_refusals(&mut self, cx: &mut Cx<'_>, gid: GlobalId) {
-        let Some(quorum) = self.watching_quorum().filter(|quorum| quorum.we_lead) else { return };
+        let Some(quorum) = self.watching_quorum().filter(|quorum| quorum.is_leader) else { return };
         let refusals = self.daemon_watch.refusals.get(&gid).into_iter().flatten();
         let refused: BTreeSet<Rank> =
             refusals.filter(|(_, at)| cx.now.mono < **at + REFUSAL_VALID).map(|(rank, _)| *rank).collect();
@@ -202,7 +202,7 @@ impl Operations {
         self.state
             .quorum
             .as_ref()
-            .filter(|quorum| quorum.all_ours && self.state.option(opt::MON_FAST_FAILOVER))
+            .filter(|quorum| quorum.all_moncluster && self.state.option(opt::MON_FAST_FAILOVER))
     }
 
     /// Returns the daemon's addresses only if they are on the session's source host: a daemon must not be able to

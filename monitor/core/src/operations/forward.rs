@@ -45,7 +45,7 @@ impl Operations {
     fn send_forward(&self, cx: &mut Cx<'_>, operation: &Operation) {
         let Some(quorum) = &self.state.quorum else { return };
         let requester = &operation.requester;
-        let takes_bundles = quorum.all_ours && matches!(operation.message, Message::MonCommand(_));
+        let takes_bundles = quorum.all_moncluster && matches!(operation.message, Message::MonCommand(_));
         let message = EmbeddedMessage {
             seq: if takes_bundles { MForward::TAKES_BUNDLES } else { 0 },
             source: requester.instance(),
@@ -85,7 +85,7 @@ impl Operations {
     /// have been lost, so the operations are resent. They are not resent to a ceph-mon leader, which does not
     /// detect duplicates.
     pub fn peer_connected(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
-        let leads = |quorum: &QuorumView| quorum.all_ours && !quorum.we_lead && quorum.leader_addrs == *peer;
+        let leads = |quorum: &QuorumView| quorum.all_moncluster && !quorum.is_leader && quorum.leader_addrs == *peer;
         if self.state.quorum.as_ref().is_some_and(leads) {
             self.forwarded.values().for_each(|operation| self.send_forward(cx, operation));
         }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::audit;
 use super::operation::{Operation, Origin};
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::config::HistoryLimits;
 use crate::now::Now;
 
@@ -167,7 +167,7 @@ impl Shown {
     }
 
     fn json(&self, age: Duration, number: u64, form: Form, done: bool) -> Value {
-        let event = |name: &str, time: UTime, took: Duration| json!({ "event": name, "time": stamp::text(time), "duration": took.as_secs_f64() });
+        let event = |name: &str, time: UTime, took: Duration| json!({ "event": name, "time": timestamp::text(time), "duration": took.as_secs_f64() });
         let mut events = vec![event("initiated", self.initiated, Duration::ZERO)];
         if done {
             let end = UTime::from_duration(self.initiated.to_duration() + self.duration);
@@ -175,7 +175,7 @@ impl Shown {
         }
         let mut shown = json!({
             "description": self.description,
-            "initiated_at": stamp::text(self.initiated),
+            "initiated_at": timestamp::text(self.initiated),
             "age": age.as_secs_f64(),
             "duration": self.duration.as_secs_f64(),
             "type_data": {

@@ -49,7 +49,7 @@ impl Operations {
         operation: &Operation,
         what: impl FnOnce() -> T,
     ) {
-        if !self.state.settings.tells_commands || !matches!(operation.message, Message::MonCommand(_)) {
+        if !self.state.settings.trace_commands || !matches!(operation.message, Message::MonCommand(_)) {
             return;
         }
         let requester = &operation.requester;

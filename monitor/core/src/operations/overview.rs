@@ -26,7 +26,7 @@ impl Operations {
         for (_, osd) in maps.osd.map.existing() {
             osds.total += 1;
             osds.up += u32::from(osd.is_up());
-            osds.inside += u32::from(osd.is_in());
+            osds.in_count += u32::from(osd.is_in());
         }
         Overview {
             election_cause: consensus.election_cause().into(),

@@ -13,7 +13,7 @@ impl Operations {
     /// Closes client sessions after too long without a quorum, so that clients try another monitor.
     pub(super) fn give_up_waiting(&mut self, cx: &mut Cx<'_>) {
         let without_quorum = cx.now.mono.saturating_sub(self.state.quorum_changed);
-        let late = |arrived: Duration| cx.now.mono.saturating_sub(arrived) > self.state.settings.quorum_wait;
+        let late = |arrived: Duration| cx.now.mono.saturating_sub(arrived) > self.state.settings.quorum_timeout;
         let mut to_close = BTreeSet::new();
         let mut failed = Vec::new();
         let (kept, expired): (VecDeque<_>, VecDeque<_>) =
@@ -35,7 +35,7 @@ impl Operations {
                 Origin::Peer { .. } => {}
             }
         }
-        if without_quorum > self.state.settings.quorum_wait * 2 {
+        if without_quorum > self.state.settings.quorum_timeout * 2 {
             to_close.extend(self.state.sessions.ids());
         }
         for session in to_close {

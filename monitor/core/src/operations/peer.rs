@@ -67,7 +67,7 @@ impl Operations {
     /// Handles a request that another monitor sends on its own behalf, with full caps.
     fn take_request(&mut self, cx: &mut Cx<'_>, from: &AddrVec, tid: u64, message: Message) {
         let Some(quorum) = &self.state.quorum else { return };
-        if !quorum.we_lead {
+        if !quorum.is_leader {
             let leader = quorum.leader_addrs.clone();
             if leader != *from {
                 cx.out.send(&leader, message.with_tid(tid), None);

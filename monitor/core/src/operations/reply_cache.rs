@@ -158,7 +158,7 @@ impl Operations {
     /// would cache no results.
     fn number_of(&self, operation: &Operation) -> Option<Number> {
         let Message::MonCommand(command) = &operation.message else { return None };
-        if !self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_ours) {
+        if !self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_moncluster) {
             return None;
         }
         let requester = &operation.requester;

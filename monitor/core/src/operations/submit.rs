@@ -59,7 +59,7 @@ impl Operations {
             self.waiting.push_back(operation);
             return;
         };
-        match (only_reads(&operation), quorum.we_lead) {
+        match (only_reads(&operation), quorum.is_leader) {
             (true, false) if operation.call.as_ref().is_some_and(|call| call.command.needs_leader) => {
                 self.forward(cx, operation);
             }

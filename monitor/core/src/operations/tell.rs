@@ -13,12 +13,12 @@ use super::propose::InFlight;
 use super::{Operations, history, mon_status, scores};
 use crate::command::arguments::Format;
 use crate::command::format;
-use crate::command::sent::Sent;
-use crate::command::socket::{self, About, SocketCommand};
+use crate::command::raw::RawCommand;
+use crate::command::socket::{self, HandledBy, SocketCommand};
 use crate::command::table::Flags;
 use crate::command::xml::{self, Layout};
 use crate::cx::Cx;
-use crate::effect::{Asker, CommandReply, Effect, Halt};
+use crate::effect::{ReplyTarget, CommandReply, Effect, Halt};
 use crate::event::SessionId;
 use crate::quorum::{ConsensusCommand, QuorumView};
 use crate::service::cluster::{quorum, version};
@@ -36,7 +36,7 @@ impl Operations {
     ) -> Result<(), Halt> {
         let Some(found) = self.state.sessions.find(session) else { return Ok(()) };
         let requester = found.requester.clone();
-        let asker = Asker::Client { session, tid };
+        let asker = ReplyTarget::Client { session, tid };
         match self.understand_tell(&requester, command) {
             Ok((prefix, arguments)) => self.socket_command(cx, asker, &prefix, arguments),
             Err(rejection) => {
@@ -53,7 +53,7 @@ impl Operations {
         requester: &Requester,
         command: &MCommand,
     ) -> Result<(String, BTreeMap<String, Value>), CommandReply> {
-        let sent = Sent::parse(&command.cmd.concat()).unwrap_or_default();
+        let sent = RawCommand::parse(&command.cmd.concat()).unwrap_or_default();
         let Some(prefix) = sent.prefix() else {
             return Err(CommandReply::refused(Errno::EINVAL, "a command is a JSON object with a prefix"));
         };
@@ -74,23 +74,23 @@ impl Operations {
     pub(super) fn socket_command(
         &mut self,
         cx: &mut Cx<'_>,
-        asker: Asker,
+        asker: ReplyTarget,
         prefix: &str,
         arguments: BTreeMap<String, Value>,
     ) {
-        if let Some(command) = socket::find(prefix).filter(|command| command.changes) {
+        if let Some(command) = socket::find(prefix).filter(|command| command.is_mutating) {
             self.audit_told(cx, asker, command.words);
         }
         let reply = match socket::find(prefix) {
-            Some(SocketCommand { about: About::Process, words, .. }) => {
-                cx.out.push(Effect::ProcessCommand { asker, command: words, arguments });
+            Some(SocketCommand { handled_by: HandledBy::Process, words, .. }) => {
+                cx.out.push(Effect::ProcessCommand { reply_target: asker, command: words, arguments });
                 return;
             }
-            Some(SocketCommand { about: About::Monitor, words, .. }) => {
+            Some(SocketCommand { handled_by: HandledBy::Monitor, words, .. }) => {
                 let reply = self.monitor_command(cx, words, &arguments);
                 xml::socket_reply(words, arguments.get("format"), reply)
             }
-            Some(SocketCommand { about: About::Unsupported, help, .. }) => {
+            Some(SocketCommand { handled_by: HandledBy::Unsupported, help, .. }) => {
                 CommandReply::refused(Errno::EOPNOTSUPP, *help)
             }
             None if self.table.find(prefix).is_some() => {
@@ -222,10 +222,10 @@ impl Operations {
     }
 }
 
-fn answer(cx: &mut Cx<'_>, asker: Asker, reply: CommandReply) {
+fn answer(cx: &mut Cx<'_>, asker: ReplyTarget, reply: CommandReply) {
     match asker {
-        Asker::Request(request) => cx.out.push(Effect::AdminReply { request, reply }),
-        Asker::Client { session, tid } => {
+        ReplyTarget::Request(request) => cx.out.push(Effect::AdminReply { request, reply }),
+        ReplyTarget::Client { session, tid } => {
             cx.out.reply(session, Message::from(MCommandReply::from(reply)).with_tid(tid), None);
         }
     }

@@ -14,7 +14,7 @@ use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
 use crate::command::parsed::Parsed;
-use crate::command::sent::Sent;
+use crate::command::raw::RawCommand;
 use crate::command::table::{CommandDesc, Flags, Form};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
@@ -75,7 +75,7 @@ impl Operations {
         requester: &Arc<Requester>,
         parsed: Result<Parsed, CommandError>,
         input: Bytes,
-    ) -> Result<(Call, Sent), CommandReply> {
+    ) -> Result<(Call, RawCommand), CommandReply> {
         let rejection = |error: CommandError| CommandReply::refused(errno_of(&error), error.to_string());
         let Parsed { sent, checked } = parsed.map_err(rejection)?;
         let name = sent.prefix().unwrap_or_default();
@@ -88,7 +88,7 @@ impl Operations {
         let (desc, arguments) = checked.map_err(rejection)?;
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
-            && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.we_lead || requester.release == 0);
+            && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.is_leader || requester.release == 0);
         if !is_allowed(requester, desc, name, &sent) && !left_to_others {
             return Err(denied(requester, name));
         }
@@ -116,7 +116,7 @@ impl Operations {
 }
 
 /// `get_command_descriptions` is not in the table of commands, and needs no caps.
-pub(super) fn is_descriptions(sent: &Sent) -> bool {
+pub(super) fn is_descriptions(sent: &RawCommand) -> bool {
     sent.prefix() == Some("get_command_descriptions")
 }
 
@@ -139,7 +139,7 @@ fn errno_of(error: &CommandError) -> Errno {
 }
 
 /// Returns whether a requester's caps allow a command.
-pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, sent: &Sent) -> bool {
+pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, sent: &RawCommand) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
     requester.caps.is_unlimited()
         || requester.caps.allows(&Request {

@@ -129,7 +129,7 @@ impl Service for Health {
     }
 
     fn tick(here: &mut Here<'_>) {
-        here.live.health.is_stale |= here.quorum.is_some_and(|quorum| !quorum.all_ours);
+        here.live.health.is_stale |= here.quorum.is_some_and(|quorum| !quorum.all_moncluster);
         own::tell(here);
     }
 

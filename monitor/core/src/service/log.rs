@@ -117,7 +117,7 @@ impl Service for Log {
 
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
         here.live.log.deferred.set_due(false);
-        if quorum.we_lead {
+        if quorum.is_leader {
             report_leadership(here, quorum);
         }
     }

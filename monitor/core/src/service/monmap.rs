@@ -154,7 +154,7 @@ impl Service for Monmap {
     }
 
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
-        here.live.monmap.metadata_due = quorum.we_lead;
+        here.live.monmap.metadata_due = quorum.is_leader;
         here.live.monmap.warned_of_osd_release = false;
         join::claim_entry(here);
     }

@@ -209,7 +209,7 @@ impl Service for Osd {
     fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
         let Live { index, reports, down_since, last_epoch_clean, .. } = std::mem::take(&mut here.live.osd);
         // OSDs do not resend failure reports, and they send cancellations to the current leader.
-        let reports = if quorum.we_lead { reports } else { BTreeMap::new() };
+        let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
         here.live.osd = Live { index, reports, down_since, last_epoch_clean, ..Live::default() };
         beacon::map_changed(here);
     }

@@ -86,7 +86,7 @@ impl State {
     }
 
     pub(crate) fn we_lead(&self) -> bool {
-        self.quorum.as_ref().is_some_and(|quorum| quorum.we_lead)
+        self.quorum.as_ref().is_some_and(|quorum| quorum.is_leader)
     }
 
     /// Returns this monitor's value of an option, like [`View::option`].

@@ -47,21 +47,21 @@ enum Item {
     },
     Session {
         node: usize,
-        life: u64,
+        incarnation: u64,
         event: Event,
     },
     Disk {
         node: usize,
-        life: u64,
+        incarnation: u64,
     },
     Wake {
         node: usize,
-        life: u64,
+        incarnation: u64,
     },
     /// A connection attempt to a dead process, repeated after a pause.
     Dial {
         node: usize,
-        life: u64,
+        incarnation: u64,
         dead: usize,
         pause: Duration,
     },
@@ -69,12 +69,12 @@ enum Item {
 
 /// Ranges of network and fsync latency, in microseconds.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct Latencies {
     pub(crate) delay_us: (u64, u64),
     pub(crate) sync_us: (u64, u64),
 }
 
-impl Default for Weather {
+impl Default for Latencies {
     fn default() -> Self {
         Self { delay_us: (50, 400), sync_us: (200, 2000) }
     }
@@ -86,7 +86,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
     pub(crate) oracle: Oracle,
     pub(crate) rng: ChaCha12Rng,
-    pub(crate) weather: Weather,
+    pub(crate) latencies: Latencies,
     queue: BTreeMap<(Duration, u64), Item>,
     order: u64,
     cut: BTreeSet<(usize, usize)>,
@@ -99,9 +99,9 @@ pub(crate) struct Cluster {
     /// Commits that were sent with values, and without.
     pub(crate) commits: [u64; 2],
     /// Whether accepts are rewritten to look like those of the first release.
-    pub(crate) plays_first_release: bool,
+    pub(crate) emulates_first_release: bool,
     /// The next BEGIN to this node is dropped.
-    pub(crate) misses_value: Option<usize>,
+    pub(crate) drop_next_begin_to: Option<usize>,
     /// Sessions that were reopened, as (requesting node, peer).
     pub(crate) renewed: BTreeSet<(usize, usize)>,
 }
@@ -120,7 +120,7 @@ impl Cluster {
             nodes,
             oracle: Oracle::default(),
             rng: ChaCha12Rng::seed_from_u64(seed),
-            weather: Weather::default(),
+            latencies: Latencies::default(),
             queue: BTreeMap::new(),
             order: 0,
             cut: BTreeSet::new(),
@@ -130,8 +130,8 @@ impl Cluster {
             serial: 0,
             messages: 0,
             commits: [0; 2],
-            plays_first_release: false,
-            misses_value: None,
+            emulates_first_release: false,
+            drop_next_begin_to: None,
             renewed: BTreeSet::new(),
         }
     }
@@ -152,7 +152,7 @@ impl Cluster {
         self.queue.insert((at, self.order), item);
     }
 
-    fn between(&mut self, (low, high): (u64, u64)) -> Duration {
+    fn random_duration(&mut self, (low, high): (u64, u64)) -> Duration {
         Duration::from_micros(self.rng.random_range(low..=high))
     }
 
@@ -164,10 +164,10 @@ impl Cluster {
         self.nodes[node].boot(seed);
         self.feed(node, Event::Started);
         for other in 0..self.nodes.len() {
-            if other != node && self.nodes[other].runs() && !self.is_cut(node, other) {
+            if other != node && self.nodes[other].is_running() && !self.is_cut(node, other) {
                 self.connect(node, other);
-            } else if other != node && !self.nodes[other].runs() && !self.is_cut(node, other) {
-                self.dial_in_vain(node, other, ms(1));
+            } else if other != node && !self.nodes[other].is_running() && !self.is_cut(node, other) {
+                self.dial_dead_node(node, other, ms(1));
             }
         }
     }
@@ -182,14 +182,14 @@ impl Cluster {
         *self.links.entry(pair(a, b)).or_default() += 1;
         self.held.remove(&(a, b));
         self.held.remove(&(b, a));
-        let at = self.time + self.between(takes);
+        let at = self.time + self.random_duration(takes);
         for (node, other) in [(a, b), (b, a)] {
             let event = Event::PeerConnected { peer: addrs(other), features: u64::MAX };
-            let life = self.nodes[node].life;
+            let life = self.nodes[node].incarnation;
             // Messages sent from now on arrive after the connection event.
             let last = self.last_delivery.entry((other, node)).or_default();
             *last = (*last).max(at);
-            self.push(at, Item::Session { node, life, event });
+            self.push(at, Item::Session { node, incarnation: life, event });
         }
     }
 
@@ -197,10 +197,10 @@ impl Cluster {
     /// that takes longer than an election.
     fn renew_session(&mut self, node: usize, other: usize) {
         self.renewed.insert((node, other));
-        if self.nodes[other].runs() && !self.is_cut(node, other) {
+        if self.nodes[other].is_running() && !self.is_cut(node, other) {
             let (life, event) =
-                (self.nodes[other].life, Event::PeerDown { peer: addrs(node), refused: false });
-            self.push(self.time, Item::Session { node: other, life, event });
+                (self.nodes[other].incarnation, Event::PeerDown { peer: addrs(node), refused: false });
+            self.push(self.time, Item::Session { node: other, incarnation: life, event });
             self.connect_in(node, other, (20_000, 50_000));
         }
     }
@@ -211,11 +211,11 @@ impl Cluster {
             self.held.entry((from, to)).or_default().push_back(message);
             return;
         }
-        if !self.nodes[to].runs() {
+        if !self.nodes[to].is_running() {
             return;
         }
         self.messages += 1;
-        let delay = self.between(self.weather.delay_us);
+        let delay = self.random_duration(self.latencies.delay_us);
         let last = self.last_delivery.entry((from, to)).or_default();
         let at = (self.time + delay).max(*last);
         *last = at;
@@ -231,7 +231,7 @@ impl Cluster {
             return;
         }
         let effects = self.nodes[node].handle(self.time, event, &mut self.oracle);
-        self.carry_out(node, effects);
+        self.apply_effects(node, effects);
     }
 
     /// Calls into a node's consensus.
@@ -241,10 +241,10 @@ impl Cluster {
         call: impl FnOnce(&mut Consensus, &mut Cx<'_>) -> Result<(), Halt>,
     ) {
         let effects = self.nodes[node].call(self.time, &mut self.oracle, call);
-        self.carry_out(node, effects);
+        self.apply_effects(node, effects);
     }
 
-    pub(crate) fn carry_out(&mut self, node: usize, effects: Vec<Effect>) {
+    pub(crate) fn apply_effects(&mut self, node: usize, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Persist { id, transaction, sync } => self.persist(node, id, transaction, sync),
@@ -256,9 +256,9 @@ impl Cluster {
                         if let Message::Paxos(m) = &mut message.message {
                             self.commits[usize::from(m.values.is_empty())] +=
                                 u64::from(m.op == PaxosOp::Commit);
-                            m.pn_from *= u64::from(!self.plays_first_release);
+                            m.pn_from *= u64::from(!self.emulates_first_release);
                             if m.op == PaxosOp::Begin
-                                && self.misses_value.take_if(|node| *node == to).is_some()
+                                && self.drop_next_begin_to.take_if(|node| *node == to).is_some()
                             {
                                 continue;
                             }
@@ -287,21 +287,21 @@ impl Cluster {
         if self.nodes[node].halted.is_some() && self.nodes[node].consensus.is_none() {
             self.after_death(node);
         }
-        let life = self.nodes[node].life;
+        let life = self.nodes[node].incarnation;
         if let Some(due) = self.nodes[node].deadline() {
-            self.push(due.max(self.time), Item::Wake { node, life });
+            self.push(due.max(self.time), Item::Wake { node, incarnation: life });
         }
     }
 
     fn persist(&mut self, node: usize, id: WriteId, transaction: Transaction, sync: bool) {
         let slow = self.nodes[node].sync_us;
         let takes =
-            if sync { self.between(slow.unwrap_or(self.weather.sync_us)) } else { self.between((10, 100)) };
-        let life = self.nodes[node].life;
+            if sync { self.random_duration(slow.unwrap_or(self.latencies.sync_us)) } else { self.random_duration((10, 100)) };
+        let life = self.nodes[node].incarnation;
         let queue = &mut self.nodes[node].disk;
         let at = queue.back().map_or(self.time, |(at, ..)| (*at).max(self.time)) + takes;
         queue.push_back((at, id, transaction, sync));
-        self.push(at, Item::Disk { node, life });
+        self.push(at, Item::Disk { node, incarnation: life });
     }
 
     /// Runs the next event. Returns false if none is left.
@@ -315,24 +315,24 @@ impl Cluster {
                     self.feed(to, Event::PeerMessage { peer: addrs(from), message });
                 }
             }
-            Item::Session { node, life, event } => {
-                if self.nodes[node].life == life {
+            Item::Session { node, incarnation: life, event } => {
+                if self.nodes[node].incarnation == life {
                     self.feed(node, event);
                 }
             }
-            Item::Disk { node, life } => self.disk(node, life),
-            Item::Dial { node, life, dead, pause } => {
-                if self.nodes[node].life == life && !self.nodes[dead].runs() {
+            Item::Disk { node, incarnation: life } => self.disk(node, life),
+            Item::Dial { node, incarnation: life, dead, pause } => {
+                if self.nodes[node].incarnation == life && !self.nodes[dead].is_running() {
                     if !self.is_cut(node, dead) {
                         self.feed(node, Event::PeerDown { peer: addrs(dead), refused: true });
                     }
                     let again = (pause * 2).min(ms(1000));
-                    self.push(self.time + pause, Item::Dial { node, life, dead, pause: again });
+                    self.push(self.time + pause, Item::Dial { node, incarnation: life, dead, pause: again });
                 }
             }
-            Item::Wake { node, life } => {
+            Item::Wake { node, incarnation: life } => {
                 let due = self.nodes[node].deadline().is_some_and(|due| due <= self.time);
-                if self.nodes[node].life == life && due && !self.nodes[node].paused {
+                if self.nodes[node].incarnation == life && due && !self.nodes[node].paused {
                     self.feed(node, Event::Deadline);
                 }
             }
@@ -341,14 +341,14 @@ impl Cluster {
     }
 
     fn disk(&mut self, node: usize, life: u64) {
-        if self.nodes[node].life != life || self.nodes[node].paused {
+        if self.nodes[node].incarnation != life || self.nodes[node].paused {
             return;
         }
         while self.nodes[node].disk.front().is_some_and(|(at, ..)| *at <= self.time) {
             let Some((_, id, transaction, sync)) = self.nodes[node].disk.pop_front() else { return };
             self.nodes[node].store.apply(&[transaction], sync).unwrap();
             self.feed(node, Event::Persisted(id));
-            if self.nodes[node].life != life {
+            if self.nodes[node].incarnation != life {
                 return;
             }
         }
@@ -397,7 +397,7 @@ impl Cluster {
     pub(crate) fn leader(&self) -> Option<usize> {
         (0..self.nodes.len()).find(|node| {
             let n = &self.nodes[*node];
-            n.runs() && !n.paused && n.consensus().role() == Role::Leader && n.consensus().can_propose()
+            n.is_running() && !n.paused && n.consensus().role() == Role::Leader && n.consensus().can_propose()
         })
     }
 

@@ -5,7 +5,7 @@ use crate::cluster::{Cluster, ms};
 const SLOW: Option<(u64, u64)> = Some((200_000, 200_000));
 
 /// Proposes a write and returns whether it is acknowledged within 50 ms. The `slow` disks take 200 ms to fsync.
-fn quick(slow: &[usize], dead: &[usize]) -> bool {
+fn is_acked_quickly(slow: &[usize], dead: &[usize]) -> bool {
     let mut c = Cluster::up(1, 3);
     for node in dead {
         c.kill(*node);
@@ -23,17 +23,17 @@ fn quick(slow: &[usize], dead: &[usize]) -> bool {
     for node in slow {
         c.nodes[*node].sync_us = None;
     }
-    c.settle_down();
+    c.heal_and_check();
     quick
 }
 
 #[test]
 fn a_majority_of_disks_decides() {
-    assert!(quick(&[], &[]));
-    assert!(quick(&[2], &[]), "one slow peon delays nothing");
-    assert!(!quick(&[1, 2], &[]), "an acceptance counts only once it is on disk");
-    assert!(!quick(&[0], &[2]), "the leader's own too");
-    assert!(!quick(&[1], &[2]));
+    assert!(is_acked_quickly(&[], &[]));
+    assert!(is_acked_quickly(&[2], &[]), "one slow peon delays nothing");
+    assert!(!is_acked_quickly(&[1, 2], &[]), "an acceptance counts only once it is on disk");
+    assert!(!is_acked_quickly(&[0], &[2]), "the leader's own too");
+    assert!(!is_acked_quickly(&[1], &[2]));
 }
 
 #[test]
@@ -43,5 +43,5 @@ fn the_commit_record_is_not_waited_for() {
     assert!(c.nodes[0].store.unsynced_batches() > 0, "the record is there, and not synced");
     c.nodes[0].crash(0);
     c.start(0);
-    c.settle_down();
+    c.heal_and_check();
 }

@@ -19,7 +19,7 @@ fn one_monitor_serves_alone_and_recovers_its_uncommitted_value() {
         c.try_write();
         c.crash(0);
         c.start(0);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -77,12 +77,12 @@ fn a_killed_leader_is_replaced_in_milliseconds() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 3);
         c.kill(0);
-        let gap = c.write_through(ms(3000));
+        let gap = c.write_with_retry(ms(3000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         c.start(0);
         c.run_until("the old leader back", ms(3000), |c| c.quorum_size() == 3);
         assert_eq!(c.leader(), Some(1), "seed {seed}: a returning member does not take over");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -91,12 +91,12 @@ fn the_leader_stays_when_any_member_returns() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 5);
         c.kill(0);
-        c.write_through(ms(3000));
+        c.write_with_retry(ms(3000));
         for node in [0, 3, 0, 2, 4, 0] {
             let epoch = c.nodes[1].consensus().epoch();
-            if c.nodes[node].runs() {
+            if c.nodes[node].is_running() {
                 c.kill(node);
-                c.write_through(ms(3000));
+                c.write_with_retry(ms(3000));
             }
             c.start(node);
             c.run_until("it is back", ms(3000), |c| c.quorum_size() == 5);
@@ -104,7 +104,7 @@ fn the_leader_stays_when_any_member_returns() {
             let elections = (c.nodes[1].consensus().epoch().0 - epoch.0) / 2;
             assert!(elections <= 2, "seed {seed}: {elections} elections for one member");
         }
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -114,17 +114,17 @@ fn a_returning_member_barely_delays_writes() {
         for node in [0, 2] {
             let mut c = Cluster::up(seed, 3);
             c.kill(node);
-            c.write_through(ms(3000));
+            c.write_with_retry(ms(3000));
             // Long enough for the election backoff to reset.
             c.run(ms(10_000));
             c.start(node);
             let (start, mut longest) = (c.time, ms(0));
             while c.quorum_size() < 3 {
-                longest = longest.max(c.write_through(ms(3000)));
+                longest = longest.max(c.write_with_retry(ms(3000)));
                 assert!(c.time < start + ms(3000), "seed {seed}: {node} is not back: {}", c.describe());
             }
             assert!(longest < ms(100), "seed {seed}: {node} came back, and a write took {longest:?}");
-            c.settle_down();
+            c.heal_and_check();
         }
     }
 }
@@ -134,10 +134,10 @@ fn a_paused_leader_times_out_and_serves_no_stale_reads() {
     for seed in seeds(8) {
         let mut c = Cluster::up(seed, 3);
         c.pause(0);
-        let gap = c.write_through(ms(5000));
+        let gap = c.write_with_retry(ms(5000));
         assert!(gap < ms(2000), "seed {seed}: {gap:?}");
         for _ in 0..5 {
-            c.write_through(ms(1000));
+            c.write_with_retry(ms(1000));
         }
         c.resume(0);
         // The oracle checks every read that is answered against what was acknowledged before.
@@ -147,7 +147,7 @@ fn a_paused_leader_times_out_and_serves_no_stale_reads() {
             c.run(ms(1));
         }
         c.run_until("the paused leader in again", ms(5000), |c| c.quorum_size() == 3);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -173,18 +173,18 @@ fn a_dead_or_paused_peon_does_not_stall_writes() {
     for seed in seeds(8) {
         for pause in [false, true] {
             let mut c = Cluster::up(seed, 3);
-            let losses = c.nodes[0].losses;
+            let losses = c.nodes[0].quorum_losses;
             if pause {
                 c.pause(2)
             } else {
                 c.kill(2)
             }
             for _ in 0..40 {
-                let gap = c.write_through(ms(1000));
+                let gap = c.write_with_retry(ms(1000));
                 assert!(gap < ms(50), "seed {seed} pause {pause}: {gap:?}");
                 c.run(ms(100));
             }
-            assert_eq!(c.nodes[0].losses, losses, "the quorum never ended");
+            assert_eq!(c.nodes[0].quorum_losses, losses, "the quorum never ended");
             assert_eq!(c.quorum_size(), 2, "the quorum shrank");
             if pause {
                 c.resume(2)
@@ -192,7 +192,7 @@ fn a_dead_or_paused_peon_does_not_stall_writes() {
                 c.start(2)
             }
             c.run_until("the peon back", ms(5000), |c| c.quorum_size() == 3);
-            c.settle_down();
+            c.heal_and_check();
         }
     }
 }
@@ -204,10 +204,10 @@ fn a_leader_without_a_majority_stops_leading() {
     c.run(ms(5000));
     assert_eq!(c.nodes[0].consensus().role(), Role::Probing);
     assert_eq!(c.leader(), Some(1));
-    c.write_through(ms(1000));
+    c.write_with_retry(ms(1000));
     c.heal();
     c.run_until("all together", ms(5000), |c| c.quorum_size() == 3);
-    c.settle_down();
+    c.heal_and_check();
 }
 
 #[test]
@@ -215,14 +215,14 @@ fn a_leader_cut_off_from_one_peon_is_not_disturbed() {
     for seed in seeds(5) {
         let mut c = Cluster::up(seed, 3);
         c.cut(0, 2);
-        let losses = c.nodes[0].losses;
+        let losses = c.nodes[0].quorum_losses;
         for _ in 0..100 {
-            c.write_through(ms(2500));
+            c.write_with_retry(ms(2500));
             c.run(ms(100));
         }
-        let elections = c.nodes[0].losses - losses;
+        let elections = c.nodes[0].quorum_losses - losses;
         assert!(elections <= 6, "seed {seed}: {elections} elections in 10 s");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -238,7 +238,7 @@ fn no_storm_while_members_flap() {
         }
         let elections = c.oracle.elections - before;
         assert!(elections <= 20, "seed {seed}: {elections} elections in 10 s");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -254,12 +254,12 @@ fn stepping_down_leaves_no_gap() {
             let (time, node) = (c.time, &mut c.nodes[0]);
             node.call(time, &mut c.oracle, |consensus, cx| consensus.execute(cx, ConsensusCommand::StepDown))
         };
-        c.carry_out(0, effects);
+        c.apply_effects(0, effects);
         c.run_until("another leader", ms(100), |c| c.leader() == Some(1));
-        let gap = c.write_through(ms(1000));
+        let gap = c.write_with_retry(ms(1000));
         assert!(gap < ms(50), "seed {seed}: {gap:?}");
         assert_eq!(c.nodes[0].consensus().role(), Role::Peon);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -268,13 +268,13 @@ fn the_remaining_members_take_over_when_the_successor_dies() {
     for (seed, after) in seeds(8).flat_map(|seed| [0, 50, 500, 2000].map(|after| (seed, after))) {
         let mut c = Cluster::up(seed, 3);
         c.write();
-        c.order(0, ConsensusCommand::StepDown);
+        c.execute(0, ConsensusCommand::StepDown);
         c.run_until("another leader", ms(100), |c| c.leader() == Some(1));
         c.run(ms(after));
         c.kill(1);
-        let gap = c.write_through(ms(8000));
+        let gap = c.write_with_retry(ms(8000));
         assert!(gap < ms(500), "seed {seed}, {after} ms after the hand-over: {gap:?}");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -286,13 +286,13 @@ fn the_successors_proposal_may_arrive_before_the_step_down() {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(500));
         c.cut(0, 2);
-        c.order(0, ConsensusCommand::StepDown);
+        c.execute(0, ConsensusCommand::StepDown);
         c.run(ms(30));
-        c.mend(0, 2);
-        let gap = c.write_through(ms(1000));
+        c.restore_link(0, 2);
+        let gap = c.write_with_retry(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         assert_eq!(c.leader(), Some(1), "seed {seed}");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -303,7 +303,7 @@ fn termination_hands_over_first() {
     for seed in seeds(5) {
         let mut c = Cluster::up(seed, 3);
         c.feed(0, Event::Terminate);
-        let gap = c.write_through(ms(1000));
+        let gap = c.write_with_retry(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         c.run(ms(2000));
         assert_eq!(c.nodes[0].halted, Some(Halt::Terminated));
@@ -341,7 +341,7 @@ fn reads_are_answered_everywhere() {
 #[test]
 fn intervals_change_at_runtime() {
     let mut c = Cluster::up(77, 3);
-    let config = Config { scrub_interval: ms(30_000), leader_silence_max: ms(5000), ..Config::default() };
+    let config = Config { scrub_interval: ms(30_000), leader_timeout: ms(5000), ..Config::default() };
     for node in 0..3 {
         c.call(node, |consensus, cx| {
             consensus.set_config(cx, &config);

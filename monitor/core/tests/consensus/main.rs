@@ -12,5 +12,5 @@ mod regressions;
 mod scrub;
 mod short_commits;
 mod slow_disks;
-mod stock_rule;
+mod ceph_mon_rule;
 mod sync;

@@ -66,7 +66,7 @@ fn a_member_joins_and_leaves() {
         c.run_until("a quorum of three", ms(5000), |c| c.quorum_size() == 3);
         c.run(ms(2000));
         assert_eq!(c.nodes[1].halted, Some(Halt::Removed));
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -75,7 +75,7 @@ fn a_member_joins_and_leaves() {
 fn a_dead_peer_outside_the_monmap_is_not_dialed() {
     let keeps = |c: &Cluster, gone: usize| {
         (0..c.nodes.len())
-            .filter(|node| c.nodes[*node].runs())
+            .filter(|node| c.nodes[*node].is_running())
             .any(|n| c.nodes[n].peers.contains(&addrs(gone)))
     };
     for seed in seeds(5) {
@@ -103,7 +103,7 @@ fn a_dead_peer_outside_the_monmap_is_not_dialed() {
 fn a_monitor_of_another_cluster_is_rejected_and_logged_once() {
     let mut c = Cluster::up(1, 3);
     let foreign = "99999999-2222-3333-4444-555555555555".parse().unwrap();
-    let (before, losses) = (c.messages, c.nodes[0].losses);
+    let (before, losses) = (c.messages, c.nodes[0].quorum_losses);
     for _ in 0..5 {
         let mut probe = MMonProbe::new(foreign, ProbeOp::Probe, "x");
         probe.mon_release = 20;
@@ -113,7 +113,7 @@ fn a_monitor_of_another_cluster_is_rejected_and_logged_once() {
     }
     let warnings = &c.nodes[0].warnings;
     assert!(warnings.len() == 1 && warnings[0].contains("99999999"), "{warnings:?}");
-    assert_eq!((c.messages, c.nodes[0].losses), (before, losses), "it gets no answer and changes nothing");
+    assert_eq!((c.messages, c.nodes[0].quorum_losses), (before, losses), "it gets no answer and changes nothing");
     assert!(!c.nodes[0].peers.contains(&addrs(7)));
 }
 
@@ -125,7 +125,7 @@ fn the_leader_can_be_removed() {
         c.run_until("the other two", ms(5000), |c| c.quorum_size() == 2);
         c.run(ms(1000));
         assert_eq!(c.nodes[0].halted, Some(Halt::Removed));
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -161,7 +161,7 @@ fn a_promoted_learner_is_in_the_next_quorum() {
             |c: &Cluster| c.leader().is_some_and(|leader| c.nodes[leader].consensus().epoch() > before);
         c.run_until("the next quorum", ms(5000), elected);
         assert_eq!(c.quorum_size(), 4, "seed {seed}");
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -182,7 +182,7 @@ fn a_learner_follows_without_a_vote_and_then_replaces_a_voter() {
         assert!(c.oracle.reads_answered >= 1);
         // The learner survives a change of leader.
         c.kill(0);
-        c.write_through(ms(2000));
+        c.write_with_retry(ms(2000));
         c.run_until("the learner to follow the next leader", ms(5000), |c| {
             c.nodes[3].consensus().role() == Role::Learner && c.nodes[3].committed == c.nodes[1].committed
         });
@@ -192,7 +192,7 @@ fn a_learner_follows_without_a_vote_and_then_replaces_a_voter() {
         c.run_until("the new three", ms(5000), |c| c.quorum_size() == 3);
         c.run(ms(2000));
         assert_eq!(c.nodes[2].halted, Some(Halt::Removed));
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -247,7 +247,7 @@ fn a_lagging_learner_requests_batches_without_delay() {
         // The next leader has another pn.
         c.kill(0);
         for _ in 0..40 {
-            c.write_through(ms(10_000));
+            c.write_with_retry(ms(10_000));
         }
         c.start(0);
         c.run_until("all three", ms(5000), |c| c.quorum_size() == 3);
@@ -289,12 +289,12 @@ fn a_replacement_is_never_committed_where_the_new_majority_could_miss_it() {
     let (time, serial) = (c.time, 1_000_000);
     write.put("kv", format!("w{serial}"), "x");
     let effects = c.nodes[leader].propose(time, serial, write, &mut c.oracle).unwrap();
-    c.carry_out(leader, effects);
+    c.apply_effects(leader, effects);
     c.run(ms(10_000));
     assert_eq!(c.oracle.acked_count(), before);
     c.heal();
     c.run_until("the replacement", ms(10_000), |c| c.nodes[2].halted == Some(Halt::Removed));
-    c.settle_down();
+    c.heal_and_check();
 }
 
 #[test]
@@ -309,7 +309,7 @@ fn a_monitor_moved_to_another_address_logs_what_to_do() {
         |c: &Cluster, node: usize| c.nodes[node].warnings.iter().any(|text| text.contains("start it again"));
     c.run_until("the warning", ms(5000), |c| warned(c, 2));
     assert!(!warned(&c, 0) && !warned(&c, 1));
-    c.write_through(ms(10_000));
+    c.write_with_retry(ms(10_000));
 }
 
 #[test]
@@ -324,7 +324,7 @@ fn a_cluster_grows_from_one() {
     c.start(2);
     change(&mut c, 3, &[0, 1, 2]);
     c.run_until("three", ms(5000), |c| c.quorum_size() == 3);
-    c.settle_down();
+    c.heal_and_check();
 }
 
 /// Regression: a renamed host was set up again with the cluster's monmap, which listed its address under the old

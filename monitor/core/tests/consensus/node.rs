@@ -67,13 +67,13 @@ pub(crate) struct Node {
     pub(crate) inbox: VecDeque<Event>,
     pub(crate) halted: Option<Halt>,
     /// Incarnation counter. Events for an earlier process are dropped.
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     pub(crate) clock_offset: Duration,
     /// Serial of the write in flight, if this node proposed it.
     in_flight: Option<u64>,
     reads: BTreeMap<ReadId, BTreeSet<u64>>,
     pub(crate) committed: u64,
-    pub(crate) losses: u64,
+    pub(crate) quorum_losses: u64,
     /// The peers in the last `Effect::Peers`.
     pub(crate) peers: Vec<AddrVec>,
     /// Pings and ping replies sent, across restarts.
@@ -105,12 +105,12 @@ impl Node {
             paused: false,
             inbox: VecDeque::new(),
             halted: None,
-            life: 0,
+            incarnation: 0,
             clock_offset: Duration::from_secs(index as u64 * 1000),
             in_flight: None,
             reads: BTreeMap::new(),
             committed: 0,
-            losses: 0,
+            quorum_losses: 0,
             peers: Vec::new(),
             pings: 0,
             warnings: Vec::new(),
@@ -120,7 +120,7 @@ impl Node {
         }
     }
 
-    pub(crate) fn runs(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.consensus.is_some() && self.halted.is_none()
     }
 
@@ -130,7 +130,7 @@ impl Node {
 
     /// Starts the process from the store's contents.
     pub(crate) fn boot(&mut self, seed: [u8; 32]) {
-        self.life += 1;
+        self.incarnation += 1;
         self.effects = Effects::default();
         self.durability = DurabilityQueue::default();
         self.in_flight = None;
@@ -148,7 +148,7 @@ impl Node {
         self.disk.clear();
         self.inbox.clear();
         self.paused = false;
-        self.life += 1;
+        self.incarnation += 1;
         self.store.crash_keeping(kept);
     }
 
@@ -160,12 +160,12 @@ impl Node {
         }
         self.inbox.clear();
         self.paused = false;
-        self.life += 1;
+        self.incarnation += 1;
     }
 
     /// Handles one event and returns the effects that need not wait for the disk.
     pub(crate) fn handle(&mut self, time: Duration, event: Event, oracle: &mut Oracle) -> Vec<Effect> {
-        if !self.runs() {
+        if !self.is_running() {
             return Vec::new();
         }
         let mut turn = Turn { node: self, time, oracle, ready: Vec::new() };
@@ -229,14 +229,14 @@ impl Node {
         match outcome {
             Outcome::QuorumFormed(view) => {
                 self.in_flight = None;
-                if view.we_lead {
-                    oracle.led(self.index, view.epoch.0);
+                if view.is_leader {
+                    oracle.record_leader(self.index, view.epoch.0);
                 }
             }
             Outcome::ElectionCalled | Outcome::QuorumChanged(_) => {}
             Outcome::Scrubbed(report) => self.scrubs.push(report),
             Outcome::QuorumLost => {
-                self.losses += 1;
+                self.quorum_losses += 1;
                 self.in_flight = None;
                 self.reads.clear();
             }
@@ -260,7 +260,7 @@ impl Node {
             }
             Outcome::ReadReady(id) => {
                 if let Some(must_see) = self.reads.remove(&id) {
-                    oracle.read(self.index, cx.store, &must_see);
+                    oracle.check_read(self.index, cx.store, &must_see);
                 }
             }
         }
@@ -288,7 +288,7 @@ impl Node {
         write: Transaction,
         oracle: &mut Oracle,
     ) -> Option<Vec<Effect>> {
-        if !self.runs() || self.paused || !self.consensus().can_propose() {
+        if !self.is_running() || self.paused || !self.consensus().can_propose() {
             return None;
         }
         self.in_flight = Some(serial);
@@ -298,7 +298,7 @@ impl Node {
 
     /// Starts a client's read at this node.
     pub(crate) fn read(&mut self, time: Duration, oracle: &mut Oracle) -> Vec<Effect> {
-        if !self.runs() || self.paused || self.consensus().view().is_none() {
+        if !self.is_running() || self.paused || self.consensus().view().is_none() {
             return Vec::new();
         }
         let must_see = oracle.must_see();
@@ -312,7 +312,7 @@ impl Node {
         for outcome in early {
             if let Outcome::ReadReady(ready) = outcome {
                 assert_eq!(Some(ready), id);
-                oracle.read(self.index, &self.store, &must_see);
+                oracle.check_read(self.index, &self.store, &must_see);
                 return effects;
             }
         }
@@ -367,7 +367,7 @@ impl Driver for Turn<'_> {
         self.node.effects.drain().collect()
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute_effect(&mut self, effect: Effect) {
         self.ready.push(effect);
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Oracle {
     pub(crate) reads_answered: u64,
     /// Whether a monitor may ack a better candidate in the same epoch, as in Ceph. One of the two leaders then has
     /// no peons.
-    pub(crate) stock_votes: bool,
+    pub(crate) ceph_mon_votes: bool,
     pub(crate) elections: u64,
 }
 
@@ -38,10 +38,10 @@ impl Oracle {
         }
     }
 
-    pub(crate) fn led(&mut self, node: usize, epoch: u32) {
+    pub(crate) fn record_leader(&mut self, node: usize, epoch: u32) {
         assert!(epoch.is_multiple_of(2), "node {node} leads in odd epoch {epoch}");
         let other = *self.leaders.entry(epoch).or_insert(node);
-        assert!(other == node || self.stock_votes, "two leaders in epoch {epoch}: {other} and {node}");
+        assert!(other == node || self.ceph_mon_votes, "two leaders in epoch {epoch}: {other} and {node}");
         self.elections += 1;
     }
 
@@ -58,7 +58,7 @@ impl Oracle {
         self.acked.clone()
     }
 
-    pub(crate) fn read(&mut self, node: usize, store: &dyn KvRead, must_see: &BTreeSet<u64>) {
+    pub(crate) fn check_read(&mut self, node: usize, store: &dyn KvRead, must_see: &BTreeSet<u64>) {
         for serial in must_see {
             assert!(has(store, *serial), "a read at node {node} misses acknowledged write {serial}");
         }
@@ -66,7 +66,7 @@ impl Oracle {
     }
 
     /// Checks that a node's store has every acknowledged write.
-    pub(crate) fn nothing_lost(&self, node: usize, store: &dyn KvRead) {
+    pub(crate) fn check_nothing_lost(&self, node: usize, store: &dyn KvRead) {
         for serial in &self.acked {
             assert!(has(store, *serial), "acknowledged write {serial} is lost at node {node}");
         }

@@ -2,29 +2,29 @@
 
 use rand::RngExt;
 
-use crate::cluster::{Cluster, Weather, ms, seeds};
+use crate::cluster::{Cluster, Latencies, ms, seeds};
 
 fn torture(seed: u64, count: usize, rounds: usize) -> Cluster {
     let mut c = Cluster::up(seed, count);
     if c.rng.random_bool(0.5) {
-        c.weather = Weather { delay_us: (50, 30_000), sync_us: (200, 20_000) };
+        c.latencies = Latencies { delay_us: (50, 30_000), sync_us: (200, 20_000) };
     }
     for _ in 0..rounds {
         let node = c.rng.random_range(0..count);
         let other = (node + c.rng.random_range(1..count.max(2))) % count;
         match c.rng.random_range(0..40u32) {
-            0 if c.nodes[node].runs() => c.crash(node),
-            1 if c.nodes[node].runs() => c.kill(node),
-            0..=5 if !c.nodes[node].runs() => c.start(node),
-            6 if c.nodes[node].runs() => c.pause(node),
+            0 if c.nodes[node].is_running() => c.crash(node),
+            1 if c.nodes[node].is_running() => c.kill(node),
+            0..=5 if !c.nodes[node].is_running() => c.start(node),
+            6 if c.nodes[node].is_running() => c.pause(node),
             7..=10 if c.nodes[node].paused => c.resume(node),
             18 | 19 => power_cut(&mut c, count),
             11 if node != other => c.cut(node, other),
             12 => c.isolate(node),
             13..=16 => c.heal(),
             17 if node != other
-                && c.nodes[node].runs()
-                && c.nodes[other].runs()
+                && c.nodes[node].is_running()
+                && c.nodes[other].is_running()
                 && !c.is_cut(node, other) =>
             {
                 c.connect(node, other);
@@ -48,7 +48,7 @@ fn torture(seed: u64, count: usize, rounds: usize) -> Cluster {
             }
         }
     }
-    c.settle_down();
+    c.heal_and_check();
     c
 }
 
@@ -62,13 +62,13 @@ fn power_cut(c: &mut Cluster, count: usize) {
         c.run(std::time::Duration::from_micros(moment));
     }
     for node in 0..count {
-        if c.nodes[node].runs() && c.rng.random_bool(0.7) {
+        if c.nodes[node].is_running() && c.rng.random_bool(0.7) {
             c.crash(node);
         }
     }
     let first = c.rng.random_range(0..count);
     for node in (0..count / 2 + 1).map(|i| (first + i) % count) {
-        if !c.nodes[node].runs() {
+        if !c.nodes[node].is_running() {
             c.start(node);
         }
     }

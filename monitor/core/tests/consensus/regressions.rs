@@ -3,7 +3,7 @@
 mod elections;
 mod forced_sync;
 mod leaving;
-mod parted;
+mod divergence;
 mod ranks;
 mod scores;
 mod sync;
@@ -32,7 +32,7 @@ fn propose_map(c: &mut Cluster, epoch: u32, members: &[usize]) {
     write.put("kv", format!("w{serial}"), "x");
     let time = c.time;
     let effects = c.nodes[leader].propose(time, serial, write, &mut c.oracle).unwrap();
-    c.carry_out(leader, effects);
+    c.apply_effects(leader, effects);
 }
 
 /// Marks the store as after an interrupted sync, so that it needs a full sync from any provider.
@@ -43,12 +43,12 @@ fn mark_half_synced(c: &mut Cluster, node: usize) {
 }
 
 /// Whether a full sync has wiped the store.
-fn is_emptied(c: &Cluster, node: usize) -> bool {
+fn is_wiped(c: &Cluster, node: usize) -> bool {
     c.nodes[node].store.read("paxos", "last_committed").unwrap().is_none()
 }
 
 /// Creates a and b, where b has accepted a monmap with `members` and only a knows that it is committed.
-fn known_to_a_alone(seed: u64, members: &[usize]) -> Cluster {
+fn monmap_committed_only_on_a(seed: u64, members: &[usize]) -> Cluster {
     let mut c = Cluster::new(seed, 3, 2, &Config::default());
     c.start(0);
     c.start(1);
@@ -70,45 +70,45 @@ fn known_to_a_alone(seed: u64, members: &[usize]) -> Cluster {
 #[test]
 fn survivor_of_two_continues_when_the_removed_member_never_returns() {
     for seed in seeds(4) {
-        let mut c = known_to_a_alone(seed, &[1]);
+        let mut c = monmap_committed_only_on_a(seed, &[1]);
         c.crash(0);
         c.heal();
         c.run_until("b alone", ms(6000), |c| c.leader() == Some(1) && c.quorum_size() == 1);
-        c.write_through(ms(1000));
-        c.oracle.nothing_lost(1, &c.nodes[1].store);
+        c.write_with_retry(ms(1000));
+        c.oracle.check_nothing_lost(1, &c.nodes[1].store);
     }
 }
 
 #[test]
 fn survivor_of_two_continues_after_a_restart() {
-    let mut c = known_to_a_alone(7, &[1]);
+    let mut c = monmap_committed_only_on_a(7, &[1]);
     c.crash(0);
     c.crash(1);
     c.heal();
     c.start(1);
     // b cannot know that a was not a ceph-mon, which could still serve reads under its lease.
     c.run_until("b alone", ms(17_000), |c| c.leader() == Some(1));
-    c.write_through(ms(1000));
+    c.write_with_retry(ms(1000));
 }
 
 #[test]
 fn survivor_of_two_continues_when_the_replaced_member_never_returns() {
     for seed in seeds(4) {
-        let mut c = known_to_a_alone(seed, &[1, 2]);
+        let mut c = monmap_committed_only_on_a(seed, &[1, 2]);
         c.crash(0);
         c.heal();
         c.start(2);
         c.run_until("b with c", ms(10_000), |c| c.leader() == Some(1) && c.quorum_size() == 2);
-        c.write_through(ms(1000));
-        c.oracle.nothing_lost(1, &c.nodes[1].store);
+        c.write_with_retry(ms(1000));
+        c.oracle.check_nothing_lost(1, &c.nodes[1].store);
     }
 }
 
 #[test]
 fn a_removed_leader_stays_until_the_others_have_the_map() {
     for seed in seeds(4) {
-        let mut c = known_to_a_alone(seed, &[1]);
-        assert!(c.nodes[0].runs(), "no peer has the new monmap yet");
+        let mut c = monmap_committed_only_on_a(seed, &[1]);
+        assert!(c.nodes[0].is_running(), "no peer has the new monmap yet");
         c.heal();
         c.run_until("b alone", ms(1500), |c| c.leader() == Some(1));
         c.run_until("a to exit", ms(1000), |c| c.nodes[0].halted == Some(Halt::Removed));
@@ -130,7 +130,7 @@ fn a_removed_member_is_sent_only_durable_state() {
     let at_once = c.nodes[1].handle(time, event, &mut c.oracle);
     let answers = at_once.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
     assert_eq!(answers, 0, "the answer waits for the disk");
-    c.carry_out(1, at_once);
+    c.apply_effects(1, at_once);
     c.run(ms(100));
     assert_eq!(c.nodes[1].store.unsynced_batches(), 0);
 }
@@ -139,7 +139,7 @@ fn a_removed_member_is_sent_only_durable_state() {
 #[test]
 fn a_monitor_that_accepted_its_removal_pings_no_ceph_mon() {
     // With `stock_rule`, a monitor does not identify itself as moncluster.
-    let config = Config { stock_rule: true, ..Config::default() };
+    let config = Config { ceph_mon_rule: true, ..Config::default() };
     let mut c = Cluster::new(3, 3, 3, &config);
     (0..3).for_each(|node| c.start(node));
     c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
@@ -161,10 +161,10 @@ fn a_monitor_that_accepted_its_removal_pings_no_ceph_mon() {
 /// Regression: ceph-mon 18 crashed on a ping from a rank that the new monmap did not have.
 #[test]
 fn a_removed_monitor_sends_no_pings() {
-    let mut c = known_to_a_alone(3, &[1]);
+    let mut c = monmap_committed_only_on_a(3, &[1]);
     let (a, b) = (c.nodes[0].pings, c.nodes[1].pings);
     c.run(ms(3000));
-    assert!(c.nodes[0].runs(), "it is still trying to send the new monmap");
+    assert!(c.nodes[0].is_running(), "it is still trying to send the new monmap");
     assert!(c.nodes[1].pings > b, "b pings on");
     assert_eq!(c.nodes[0].pings, a);
 }
@@ -172,7 +172,7 @@ fn a_removed_monitor_sends_no_pings() {
 #[test]
 fn a_restarted_removed_monitor_sends_the_monmap_and_exits() {
     for seed in seeds(4) {
-        let mut c = known_to_a_alone(seed, &[1]);
+        let mut c = monmap_committed_only_on_a(seed, &[1]);
         c.kill(0);
         c.kill(1);
         c.heal();

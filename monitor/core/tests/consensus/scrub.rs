@@ -24,7 +24,7 @@ fn fill(c: &mut Cluster, values: usize) {
 #[test]
 fn equal_stores_are_found_equal_to_the_last_key() {
     for stock_rule in [false, true] {
-        let mut c = Cluster::new(1, 3, 3, &Config { stock_rule, scrub_keys_max: 7, ..Config::default() });
+        let mut c = Cluster::new(1, 3, 3, &Config { ceph_mon_rule: stock_rule, scrub_keys_max: 7, ..Config::default() });
         (0..3).for_each(|node| c.start(node));
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
         fill(&mut c, 40);
@@ -66,8 +66,8 @@ fn a_difference_is_reported_with_its_member_and_prefix() {
     assert_eq!(differences.len(), 1, "{differences:?}");
     let found = &differences[0];
     assert_eq!((found.leader, found.member), (Rank(leader as u32), Rank(other as u32)));
-    assert!(found.ours.prefix_keys.is_empty(), "{found:?}");
-    assert_eq!(found.theirs.prefix_keys, [("mgrstat".to_owned(), 1)].into());
+    assert!(found.leader_result.prefix_keys.is_empty(), "{found:?}");
+    assert_eq!(found.member_result.prefix_keys, [("mgrstat".to_owned(), 1)].into());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use mon_core::config::Config;
 
 use crate::cluster::{Cluster, ms};
-use crate::stock_rule::stand;
+use crate::ceph_mon_rule::wait_for_stable_quorum;
 
 /// Writes ten values, and returns the number of commits with and without a value.
 fn commits(c: &mut Cluster) -> [u64; 2] {
@@ -17,9 +17,9 @@ fn commits(c: &mut Cluster) -> [u64; 2] {
 
 fn warm(config: &Config, is_older: bool) -> Cluster {
     let mut c = Cluster::new(1, 3, 3, config);
-    c.plays_first_release = is_older;
+    c.emulates_first_release = is_older;
     (0..3).for_each(|node| c.start(node));
-    stand(&mut c);
+    wait_for_stable_quorum(&mut c);
     c
 }
 
@@ -30,14 +30,14 @@ fn peons_that_have_accepted_get_a_commit_without_the_value() {
 
 #[test]
 fn ceph_mon_and_older_moncluster_peons_get_the_value() {
-    assert_eq!(commits(&mut warm(&Config { stock_rule: true, ..Config::default() }, false)), [20, 0]);
+    assert_eq!(commits(&mut warm(&Config { ceph_mon_rule: true, ..Config::default() }, false)), [20, 0]);
     assert_eq!(commits(&mut warm(&Config::default(), true)), [20, 0]);
 }
 
 #[test]
 fn a_peon_that_has_missed_a_value_catches_up_while_values_follow_without_pause() {
     let mut c = warm(&Config::default(), false);
-    c.misses_value = Some(2);
+    c.drop_next_begin_to = Some(2);
     let lag =
         |c: &Cluster| c.nodes[0].consensus().last_committed().0 - c.nodes[2].consensus().last_committed().0;
     let mut most = [0; 2];

@@ -2,10 +2,10 @@
 
 use mon_core::config::Config;
 
-use crate::cluster::{Cluster, Weather, ms, seeds};
+use crate::cluster::{Cluster, Latencies, ms, seeds};
 
-const SLOW_DISKS: Weather = Weather { delay_us: (50, 400), sync_us: (1_900_000, 2_000_000) };
-const DISTANT: Weather = Weather { delay_us: (50_000, 55_000), sync_us: (200, 2000) };
+const SLOW_DISKS: Latencies = Latencies { delay_us: (50, 400), sync_us: (1_900_000, 2_000_000) };
+const DISTANT: Latencies = Latencies { delay_us: (50_000, 55_000), sync_us: (200, 2000) };
 
 fn epoch(cluster: &Cluster) -> u32 {
     cluster.nodes[cluster.leader().unwrap()].consensus.as_ref().unwrap().epoch().0
@@ -19,14 +19,14 @@ fn idle(seed: u64) -> Cluster {
 }
 
 /// Checks that the quorum forms in at most two elections after `epoch_before`, takes writes, and stays stable.
-fn must_form(cluster: &mut Cluster, size: usize, epoch_before: u32) {
+fn assert_quorum_forms(cluster: &mut Cluster, size: usize, epoch_before: u32) {
     cluster.run_until("a quorum", ms(60_000), |c| c.quorum_size() == size && c.leader().is_some());
-    cluster.write_through(ms(30_000));
+    cluster.write_with_retry(ms(30_000));
     let formed = epoch(cluster);
     // An election takes two epochs, and four if a voter has to call a better candidate into the next one.
     assert!(formed <= epoch_before + 6, "{epoch_before} became {formed}: {}", cluster.describe());
     cluster.run(ms(40_000));
-    cluster.write_through(ms(10_000));
+    cluster.write_with_retry(ms(10_000));
     assert_eq!((epoch(cluster), cluster.quorum_size()), (formed, size));
 }
 
@@ -35,17 +35,17 @@ fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
     for (seed, weather) in seeds(2).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
         let count = if seed % 3 == 0 { 5 } else { 3 };
         let mut cluster = Cluster::new(seed, count, count, &Config::default());
-        cluster.weather = weather;
+        cluster.latencies = weather;
         (0..count).for_each(|node| cluster.start(node));
-        must_form(&mut cluster, count, 0);
+        assert_quorum_forms(&mut cluster, count, 0);
         let leader = cluster.leader().unwrap();
         for victim in [(leader + 1) % count, leader] {
             let before = epoch(&cluster);
             cluster.kill(victim);
-            must_form(&mut cluster, count - 1, before);
+            assert_quorum_forms(&mut cluster, count - 1, before);
             let before = epoch(&cluster);
             cluster.start(victim);
-            must_form(&mut cluster, count, before);
+            assert_quorum_forms(&mut cluster, count, before);
         }
     }
 }
@@ -57,11 +57,11 @@ fn a_leader_with_a_slow_disk_hands_over_once() {
         let slow = cluster.leader().unwrap();
         let is_reported_slow = |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
         cluster.nodes[slow].sync_us = Some((1_000_000, 1_000_000));
-        cluster.write_through(ms(5000));
+        cluster.write_with_retry(ms(5000));
         cluster.run_until("another leader", ms(40_000), |c| c.leader().is_some_and(|leader| leader != slow));
         assert!(is_reported_slow(&cluster));
         let before = epoch(&cluster);
-        must_form(&mut cluster, 3, before);
+        assert_quorum_forms(&mut cluster, 3, before);
         assert_ne!(cluster.leader(), Some(slow));
         cluster.nodes[slow].sync_us = None;
         cluster.run_until("a new measurement without writes", ms(15_000), |c| !is_reported_slow(c));
@@ -94,5 +94,5 @@ fn an_election_does_not_wait_for_a_disk_that_hangs() {
     cluster.write();
     cluster.run(ms(8000));
     cluster.kill(0);
-    cluster.write_through(ms(3000));
+    cluster.write_with_retry(ms(3000));
 }

@@ -29,7 +29,7 @@ fn behind(seed: u64) -> Cluster {
     c.write();
     c.kill(2);
     for _ in 0..60 {
-        c.write_through(ms(1000));
+        c.write_with_retry(ms(1000));
     }
     let first = c.nodes[0].consensus().first_committed().0;
     assert!(first > 10, "the log was trimmed: {first}");
@@ -48,7 +48,7 @@ fn a_full_sync_brings_everything() {
             c.run(ms(1));
         }
         c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3);
-        c.settle_down();
+        c.heal_and_check();
         assert_eq!(count_keys(&c.nodes[2].store, "kv"), count_keys(&c.nodes[0].store, "kv"));
     }
 }
@@ -58,11 +58,11 @@ fn a_recent_sync_brings_what_is_missing() {
     let mut c = Cluster::up(4, 3);
     c.kill(2);
     for _ in 0..60 {
-        c.write_through(ms(1000));
+        c.write_with_retry(ms(1000));
     }
     c.start(2);
     c.run_until("a quorum of three", ms(5000), |c| c.quorum_size() == 3);
-    c.settle_down();
+    c.heal_and_check();
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_requester_may_die_at_any_chunk() {
         }
         c.run_until("a quorum of three", ms(20_000), |c| c.quorum_size() == 3);
         assert!(c.nodes[2].store.read("mon_sync", "in_sync").unwrap().is_none());
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -101,7 +101,7 @@ fn a_provider_may_die_at_any_chunk() {
         c.run(ms(300));
         c.start(provider);
         c.run_until("a quorum of three", ms(30_000), |c| c.quorum_size() == 3);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -116,11 +116,11 @@ fn a_forced_sync_happens_at_the_next_start() {
         c.nodes[2]
             .call(time, &mut c.oracle, |consensus, cx| consensus.execute(cx, ConsensusCommand::SyncForce))
     };
-    c.carry_out(2, effects);
+    c.apply_effects(2, effects);
     c.run(ms(50));
     c.kill(2);
     c.start(2);
     c.run_until("the sync", ms(3000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
     c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3);
-    c.settle_down();
+    c.heal_and_check();
 }

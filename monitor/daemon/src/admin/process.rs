@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn every_command_that_the_core_passes_on_has_an_answer() {
-        for words in socket::about_process().filter(|words| *words != COMPACT) {
+        for words in socket::process_commands().filter(|words| *words != COMPACT) {
             let reply = process().answer(words, &BTreeMap::new(), &readings());
             assert!(!reply.message.starts_with("unknown command"), "{words}: {}", reply.message);
         }

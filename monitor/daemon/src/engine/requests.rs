@@ -58,7 +58,7 @@ impl Requests {
         let pending = self.place();
         let request = pending.request;
         self.waiting(|waiting| waiting.global_ids.insert(request, sender));
-        self.events.client(Event::GlobalIdWanted { request }).await?;
+        self.events.client(Event::GlobalIdRequested { request }).await?;
         receiver.await.map_err(|_| Stopping)
     }
 

@@ -112,7 +112,7 @@ impl Mon {
             let event =
                 tokio::time::timeout(WAIT_MAX, self.events.next(None)).await.expect("an event in time");
             match event.unwrap() {
-                Event::GlobalIdWanted { request } => {
+                Event::GlobalIdRequested { request } => {
                     self.requests.answer_global_id(request, Some(GlobalId(4100)))
                 }
                 event => return event,

@@ -65,7 +65,7 @@ impl Invariant for Leaders {
             return Err(format!("is {} of a quorum that does not include it", role.as_str()));
         }
         // In Ceph's elections a vote may be given twice, so this depends on timing.
-        if role == Role::Leader && view.all_ours {
+        if role == Role::Leader && view.all_moncluster {
             let active = consensus.paxos_state() == "active";
             return self.leads(at.node, Term { epoch, map: consensus.monmap().epoch, active });
         }

@@ -227,7 +227,7 @@ impl Driver for Turn<'_> {
         process.effects()
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => {
                 self.member.writes.push_back((id, transaction, sync))

@@ -62,7 +62,7 @@ impl<P: Process> World<P> {
     /// Runs all checks. All members are in quorum.
     pub(super) fn check_commands(&mut self) {
         // With leases, reads on peons may have to wait.
-        if !P::SERVICES || self.plan.config.stock_rule || self.violation.is_some() {
+        if !P::SERVICES || self.plan.config.ceph_mon_rule || self.violation.is_some() {
             return;
         }
         let Some(map) = self.leader().and_then(|leader| self.nodes[leader].core()) else { return };

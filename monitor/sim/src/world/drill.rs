@@ -151,7 +151,7 @@ struct Standing {
 impl<P: Process> World<P> {
     /// Runs the drill phase.
     pub(super) fn drill(&mut self) {
-        let ceph_mon_rule = self.plan.config.stock_rule;
+        let ceph_mon_rule = self.plan.config.ceph_mon_rule;
         let mut bounds = if ceph_mon_rule { STOCK } else { OURS };
         if self.plan.strategy == ElectionStrategy::Connectivity {
             // After a start, views must agree first, and a member that missed the first election waits for the leader's
@@ -331,7 +331,7 @@ impl<P: Process> World<P> {
         within: Duration,
         bounds: Bounds,
     ) {
-        let ceph_mon_rule = self.plan.config.stock_rule;
+        let ceph_mon_rule = self.plan.config.ceph_mon_rule;
         if !ceph_mon_rule {
             self.write_in_time(drill, bounds.write);
         }

@@ -32,7 +32,7 @@ impl<P: Process> Driver for NodeDriver<'_, P> {
         process.core.effects()
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute_effect(&mut self, effect: Effect) {
         self.world.carry_out(self.node, effect);
     }
 }

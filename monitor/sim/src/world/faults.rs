@@ -488,7 +488,7 @@ fn is_of_client(event: &Event) -> bool {
             | Event::ClientCommand { .. }
             | Event::ClientAlive { .. }
             | Event::ClientClosed { .. }
-            | Event::GlobalIdWanted { .. }
+            | Event::GlobalIdRequested { .. }
     )
 }
 

@@ -21,7 +21,7 @@ impl<P: Process> World<P> {
         let Some(leader) = self.leader() else { return false };
         let mut peons = self.full_quorum(leader);
         peons.retain(|member| *member != leader && self.nodes[*member].is_live());
-        if !self.plan.config.stock_rule || peons.len() < 4 || self.paxos_state(leader) != "active" {
+        if !self.plan.config.ceph_mon_rule || peons.len() < 4 || self.paxos_state(leader) != "active" {
             return false;
         }
         let peon = peons[lot % peons.len()];

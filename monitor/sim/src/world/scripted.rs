@@ -18,7 +18,7 @@ impl<P: Process> World<P> {
     /// Otherwise returns an empty list.
     pub(super) fn whole_quorum(&self, leader: usize) -> Vec<usize> {
         let view = self.nodes[leader].core().and_then(|core| core.consensus().view());
-        if view.is_some_and(|view| view.all_ours) { self.full_quorum(leader) } else { Vec::new() }
+        if view.is_some_and(|view| view.all_moncluster) { self.full_quorum(leader) } else { Vec::new() }
     }
 
     pub(super) fn full_quorum(&self, leader: usize) -> Vec<usize> {

@@ -24,11 +24,11 @@ impl<P: Process> World<P> {
         self.end_all_faults();
         let what_lacks = |world: &Self| world.lacks_quorum();
         // With a ceph-mon, elections take longer, and a new leader waits until leases have expired.
-        let timeout = if self.plan.config.stock_rule { PATIENCE * 4 } else { PATIENCE };
+        let timeout = if self.plan.config.ceph_mon_rule { PATIENCE * 4 } else { PATIENCE };
         if let Some(lack) = self.wait_for(timeout, what_lacks) {
             // ceph-mon compares connection scores exactly, so each monitor may be best in some view.
             let by_scores = self.plan.strategy == ElectionStrategy::Connectivity;
-            if self.is_beyond_help() || self.plan.config.stock_rule && by_scores {
+            if self.is_beyond_help() || self.plan.config.ceph_mon_rule && by_scores {
                 return;
             }
             return self.violate("liveness: quorum", lack);
@@ -64,7 +64,7 @@ impl<P: Process> World<P> {
             self.nodes[node].write_fails = false;
             self.hurry_disk(node);
             self.make_room(node);
-            if self.plan.config.stock_rule {
+            if self.plan.config.ceph_mon_rule {
                 // ceph-mon leases expire by the wall clock, so a peon whose clock is ahead never serves reads.
                 self.nodes[node].clock.wall_ms = 0;
             }
@@ -202,7 +202,7 @@ impl<P: Process> World<P> {
 
     /// Reads all registers through every running member, as the last operations of the history.
     fn read_everything(&mut self) {
-        if self.plan.config.stock_rule {
+        if self.plan.config.ceph_mon_rule {
             // A peon whose wall clock is ahead of its leader's never has a lease.
             return;
         }

@@ -42,7 +42,7 @@ pub(super) enum Word {
 impl<P: Process> World<P> {
     pub(super) fn invite_users(&mut self) {
         self.users = Users::new(self.plan.users, &mut self.rng);
-        self.users.known_again = !self.plan.config.stock_rule;
+        self.users.known_again = !self.plan.config.ceph_mon_rule;
         for user in 0..self.plan.users {
             let after = self.micros((0, 2_000_000));
             self.next_turn(user, after);
@@ -120,7 +120,7 @@ impl<P: Process> World<P> {
             Some(_) => self.enter(user),
             None => {
                 let request = RequestId(GLOBAL_IDS + session.0);
-                self.say(user, Event::GlobalIdWanted { request });
+                self.say(user, Event::GlobalIdRequested { request });
             }
         }
     }
@@ -161,7 +161,7 @@ impl<P: Process> World<P> {
         // In a quorum with a ceph-mon no results are kept. A forwarded swap is repeated under the next leader, and
         // may then conflict with its own effect.
         let outcome = match outcome {
-            Outcome::Differed if self.plan.config.stock_rule => Outcome::Unknown,
+            Outcome::Differed if self.plan.config.ceph_mon_rule => Outcome::Unknown,
             outcome => outcome,
         };
         let (client, invoked, returned) = (IN_HISTORY + user, asked.invoked, self.now);

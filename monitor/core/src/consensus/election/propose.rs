@@ -246,7 +246,7 @@ impl Elector {
                 // All monitors must compare scores the same way, or the preferences can form a cycle and no leader
                 // is elected. A monitor that has just started may not yet know which peers take part.
                 let peer_sees_ceph_mon = peer_info.is_none_or(|peer_info| !peer_info.all_moncluster);
-                let with_stock = self.config.stock_rule || peer_sees_ceph_mon || input.has_ceph_mon(now);
+                let with_stock = self.config.ceph_mon_rule || peer_sees_ceph_mon || input.has_ceph_mon(now);
                 let compare = Compare { with_ceph_mon: with_stock, may_lead: &may };
                 let stands = |rank, standing| Candidate { rank, status: standing };
                 let acked = self.deferred.map(|acked| stands(acked.to, acked.status));
@@ -293,7 +293,7 @@ impl Elector {
             self.config.election_timeout * 2
         } else {
             // ceph-mon waits for its full election timeout when a member is missing.
-            self.config.election_timeout_stock + self.config.election_timeout * 2
+            self.config.election_timeout_ceph_mon + self.config.election_timeout * 2
         };
         let until = cx.now.mono + timeout;
         if bound && is_moncluster && !bug::is_on(Bug::VoteTwice) {

@@ -47,18 +47,18 @@ impl HeartbeatJitter {
 
     pub(super) fn silence_max(&self, config: &Config) -> Duration {
         if !is_adaptive(config) || self.heartbeats_of_term < HEARTBEATS_MIN {
-            return config.leader_silence_max;
+            return config.leader_timeout;
         }
         let delay = self.longest[0].max(self.longest[1]).saturating_sub(config.heartbeat_interval);
         // One lost heartbeat is no reason to elect.
         let least = SILENCE_MIN.max(config.heartbeat_interval * 5 / 2);
-        config.leader_silence_max.min(least + delay * DELAY_FACTOR)
+        config.leader_timeout.min(least + delay * DELAY_FACTOR)
     }
 }
 
 /// Whether these settings allow the timeout to be shortened.
 pub(super) fn is_adaptive(config: &Config) -> bool {
-    config.leader_silence_max <= SHORTENED_MAX && config.heartbeat_interval < config.leader_silence_max / 4
+    config.leader_timeout <= SHORTENED_MAX && config.heartbeat_interval < config.leader_timeout / 4
 }
 
 #[cfg(test)]
@@ -77,7 +77,7 @@ mod tests {
         };
         assert_eq!([after(9, 150), after(1, 150), after(1, 200), after(1, 500)], [1000, 400, 600, 1000]);
         assert_eq!([after(200, 150), after(200, 150)], [1000, 400]);
-        let raised = Config { leader_silence_max: Duration::from_secs(10), ..Config::default() };
-        assert_eq!(jitter.silence_max(&raised), raised.leader_silence_max);
+        let raised = Config { leader_timeout: Duration::from_secs(10), ..Config::default() };
+        assert_eq!(jitter.silence_max(&raised), raised.leader_timeout);
     }
 }

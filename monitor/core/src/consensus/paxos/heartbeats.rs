@@ -279,7 +279,7 @@ impl Paxos {
         let alone =
             self.heartbeats.peons.is_empty() && self.term.as_ref().is_some_and(|term| term.majority() == 1);
         if let Some(gap) = self.heartbeats.detect_pause(now, self.config.heartbeat_interval)
-            && gap >= self.config.leader_silence_max
+            && gap >= self.config.leader_timeout
             && !alone
         {
             // The peons have timed this leader out by now. Reads were safe regardless; this only saves the clients
@@ -291,11 +291,11 @@ impl Paxos {
             self.send_heartbeat(cx);
         }
         for (rank, peon) in &self.heartbeats.peons {
-            if now >= self.heartbeats.silent_from(peon.last_seen) + self.config.peon_silence_max {
+            if now >= self.heartbeats.silent_from(peon.last_seen) + self.config.peon_timeout {
                 self.events.push(PaxosEvent::PeonSilent(*rank));
             }
         }
-        self.followers.expire(now, self.config.ping_silence_max * 2);
+        self.followers.expire(now, self.config.ping_timeout * 2);
         let again = self.config.resend_interval;
         match &self.phase {
             Phase::Recovering(collect) if now >= collect.sent + again => self.resend_collect(cx, None),

@@ -83,7 +83,7 @@ fn audited_reads_are_flushed_when_many_are_pending() {
 #[test]
 fn peon_reports_reads_of_secrets_to_the_leader() {
     let mut world = World::new();
-    world.view.we_lead = false;
+    world.view.is_leader = false;
     (world.view.leader, world.view.leader_addrs) = (Rank(1), addrs(3301));
     world.form_quorum();
     let reported = |world: &mut World| -> Vec<String> {
@@ -112,7 +112,7 @@ fn a_command_can_be_followed_in_the_debug_log() {
     let admin = world.open_session(1, "client.admin", "allow *");
     world.ask(admin, &set);
     assert_eq!(lines(&mut world), Vec::<String>::new());
-    world.services.state.settings.tells_commands = true;
+    world.services.state.settings.trace_commands = true;
     world.ask(admin, &set);
     let trace = lines(&mut world);
     assert!(trace[0].ends_with(r#"): {"prefix": "config-key set", "key": "k"}"#), "{trace:?}");
@@ -121,7 +121,7 @@ fn a_command_can_be_followed_in_the_debug_log() {
     let trace = lines(&mut world);
     assert!(trace[0].ends_with("): no such thing") && trace[1].contains("answered with -22"), "{trace:?}");
 
-    world.view.we_lead = false;
+    world.view.is_leader = false;
     (world.view.leader, world.view.leader_addrs) = (Rank(1), addrs(3301));
     world.form_quorum();
     world.say(admin, 9, super::harness::command_message(&set));

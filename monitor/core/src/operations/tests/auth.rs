@@ -197,7 +197,7 @@ fn peon_reports_a_used_pending_key_until_it_is_committed() {
         .collect()
     };
     let leader = world.view.clone();
-    world.view.we_lead = false;
+    world.view.is_leader = false;
     world.view.leader = Rank(1);
     world.view.leader_addrs = addrs(3301);
     world.form_quorum();

@@ -71,7 +71,7 @@ fn long_reply_is_not_bundled() {
 fn bundles_are_not_requested_from_a_ceph_mon_leader() {
     let mut peon = peon();
     peon.lose_quorum();
-    peon.view.all_ours = false;
+    peon.view.all_moncluster = false;
     peon.form_quorum();
     peon.send(&set("1"), b"");
     let [forward] = forwards(&mut peon).try_into().unwrap();

@@ -33,7 +33,7 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
     for all_ours in [true, false] {
         let mut world = World::new();
         let view = &mut world.view;
-        (view.we_lead, view.leader, view.leader_addrs, view.all_ours) =
+        (view.is_leader, view.leader, view.leader_addrs, view.all_moncluster) =
             (false, Rank(1), addrs(3301), all_ours);
         world.form_quorum();
         world.effects.clear();

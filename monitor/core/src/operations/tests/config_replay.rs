@@ -7,7 +7,7 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use super::harness::{World, fsid};
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::effect::CommandReply;
 
 /// Commands with their replies, one per line. The cluster had a single monitor, and osd.0 was an SSD on host h1.
@@ -33,7 +33,7 @@ fn replies_match_ceph_mon() {
         world.run(&json!({"prefix": "mon rm", "name": name}));
     }
     let addrs = world.services.monmap().mons["a"].addrs.to_string();
-    let now = stamp::text(world.now.wall);
+    let now = timestamp::text(world.now.wall);
     let mut answered = 0;
     for (number, step) in lines(STEPS).enumerate() {
         let command = &step["cmd"];

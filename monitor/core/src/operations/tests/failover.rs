@@ -69,7 +69,7 @@ fn a_value_that_was_chosen_after_all_is_not_applied_again() {
 /// Turns the monitor into a peon of mon.b.
 pub(super) fn become_peon(world: &mut World) {
     world.lose_quorum();
-    world.view.we_lead = false;
+    world.view.is_leader = false;
     world.view.leader = Rank(1);
     world.view.leader_addrs = addrs(3301);
     world.form_quorum();
@@ -78,7 +78,7 @@ pub(super) fn become_peon(world: &mut World) {
 
 fn become_leader(world: &mut World) {
     world.lose_quorum();
-    world.view.we_lead = true;
+    world.view.is_leader = true;
     world.view.leader = Rank(0);
     world.view.leader_addrs = addrs(3300);
     world.form_quorum();

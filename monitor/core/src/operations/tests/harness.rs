@@ -147,14 +147,14 @@ impl World {
             epoch: Epoch(4),
             leader: Rank(0),
             leader_addrs: addrs(3300),
-            we_lead: true,
+            is_leader: true,
             learner: false,
             members: BTreeSet::from([Rank(0), Rank(1), Rank(2)]),
             features: identity.features,
             mon_features: identity.mon_features,
             release_min: release as u8,
             metadata,
-            all_ours: true,
+            all_moncluster: true,
             all_read_packed: true,
         };
         let mut world = Self {

@@ -142,7 +142,7 @@ fn key_types_that_a_member_cannot_read_are_rejected() {
     let new = json!({"prefix": "auth get-or-create", "entity": "client.new", "key_type": "aes256k"});
     world.run(&new);
     let file = keyring_of(&mut world, "client.new") + "caps mon = \"allow r\"\n";
-    world.view.all_ours = false;
+    world.view.all_moncluster = false;
     world.view.mon_features = MonFeatures::all(Release::Reef);
     world.view.metadata.remove(&Rank(2));
     world.form_quorum();

@@ -280,7 +280,7 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
 #[test]
 fn peon_resends_its_election_entries_until_they_are_committed() {
     let mut world = World::new();
-    world.view.we_lead = false;
+    world.view.is_leader = false;
     world.view.leader = Rank(1);
     world.view.leader_addrs = addrs(3301);
     (0..30).for_each(|_| election(&mut world));
@@ -402,8 +402,8 @@ fn scrub_results_are_logged_on_an_idle_cluster() {
     report.differences.push(Difference {
         leader: Rank(0),
         member: Rank(2),
-        ours: result(1),
-        theirs: result(2),
+        leader_result: result(1),
+        member_result: result(2),
     });
     world.with(|services, cx| services.scrubbed(cx, &report));
     world.pass(10);
@@ -424,7 +424,7 @@ fn health_reports_monitors_without_authentication() {
     let detail = json!({"prefix": "health", "detail": "detail"});
     assert!(!world.text(&detail).contains("AUTH_NOT_REQUIRED"));
     world.services.state.settings.allow_none = true;
-    world.services.state.settings.monitors_unproven = true;
+    world.services.state.settings.allow_unauthenticated_monitors = true;
     world.pass(10);
     let text = world.text(&detail);
     let summary = "[WRN] AUTH_NOT_REQUIRED: mon a is open to everybody, without authentication\n";

@@ -95,7 +95,7 @@ fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
     let again = forwards(&mut world).pop().unwrap().message.envelope().unwrap().message;
     assert_eq!(again, MOSDFailure { failed_for_secs: 37, ..report(&world, 3, FailureFlags::FAILED) }.into());
     // As a peon it has dropped the reports that it counted as the leader.
-    world.view.we_lead = true;
+    world.view.is_leader = true;
     world.form_quorum();
     send_report(&mut world, 1, 2, FailureFlags::FAILED);
     send_report(&mut world, 1, 3, FailureFlags::FAILED);

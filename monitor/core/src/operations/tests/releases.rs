@@ -139,7 +139,7 @@ fn beside_ceph_mon_the_features_are_those_of_the_whole_quorum() {
     for (features, is_required) in [(MonFeatures(0x7ff), false), (MonFeatures::all(Release::Squid), true)] {
         let mut world = World::of_release(Release::Squid);
         world.lose_quorum();
-        (world.view.all_ours, world.view.mon_features) = (false, features);
+        (world.view.all_moncluster, world.view.mon_features) = (false, features);
         world.form_quorum();
         world.pass(10);
         let dump = world.json(json!({"prefix": "mon dump"}));

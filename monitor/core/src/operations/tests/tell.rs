@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::harness::{World, fsid};
 use crate::command::socket;
 use crate::config::HistoryLimits;
-use crate::effect::{Asker, CommandReply, Effect};
+use crate::effect::{ReplyTarget, CommandReply, Effect};
 use crate::event::{AdminCommand, RequestId, SessionId};
 use crate::quorum::ConsensusCommand;
 
@@ -68,14 +68,14 @@ fn every_command_is_answered_by_the_monitor_or_passed_to_the_process() {
         world.effects.clear();
         let answer = tell(&mut world, admin, &json!({"prefix": words, "yes_i_really_mean_it": true}));
         let passed = world.effects.iter().any(|effect| {
-            let asker = Asker::Client { session: admin, tid: 9 };
-            matches!(effect, Effect::ProcessCommand { asker: who, command, .. }
+            let asker = ReplyTarget::Client { session: admin, tid: 9 };
+            matches!(effect, Effect::ProcessCommand { reply_target: who, command, .. }
                 if *who == asker && command == words)
         });
-        let about_process = socket::about_process().any(|word| word == words);
+        let about_process = socket::process_commands().any(|word| word == words);
         assert_eq!((answer.is_some(), passed), (!about_process, about_process), "{words}");
         let is_rejected = answer.is_some_and(|reply| reply.code == -95 || reply.message.contains("unknown"));
-        let is_unsupported = socket::find(words).unwrap().about == socket::About::Unsupported;
+        let is_unsupported = socket::find(words).unwrap().handled_by == socket::HandledBy::Unsupported;
         assert_eq!(is_rejected, is_unsupported, "{words}");
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn refreshed(here: &mut Here<'_>) {
 }
 
 pub(crate) fn global_id_wanted(here: &mut Here<'_>, request: RequestId) {
-    let within = here.quorum.is_some() || here.quorum_age < here.settings.quorum_wait;
+    let within = here.quorum.is_some() || here.quorum_age < here.settings.quorum_timeout;
     let ids = &mut here.live.auth.ids;
     let id = if within { ids.share.take() } else { None };
     // Without a quorum, wait as long as a command would: clients treat a failure as access denied.
@@ -64,7 +64,7 @@ pub(crate) fn global_id_wanted(here: &mut Here<'_>, request: RequestId) {
 pub(super) fn tick(here: &mut Here<'_>) {
     if here.quorum.is_some() {
         want(here);
-    } else if here.quorum_age > here.settings.quorum_wait {
+    } else if here.quorum_age > here.settings.quorum_timeout {
         for request in here.live.auth.ids.wanted.drain(..) {
             here.out.push(Effect::GlobalId { request, id: None });
         }

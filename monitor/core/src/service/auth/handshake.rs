@@ -35,7 +35,7 @@ struct Gist {
 /// Publishes the view if it has changed.
 pub(super) fn publish(here: &mut Here<'_>) {
     // Handshakes continue for a short time without a quorum, so that a failover closes no client session.
-    let reachable = here.quorum.is_some() || here.quorum_age < here.settings.quorum_wait;
+    let reachable = here.quorum.is_some() || here.quorum_age < here.settings.quorum_timeout;
     let auth = here.maps.auth.versions.last;
     let gist = Gist {
         ready: auth.0 > 0 && reachable,

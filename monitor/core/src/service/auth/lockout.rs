@@ -66,5 +66,5 @@ fn administers(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> b
 /// Whether every member can read aes256k keys. ceph-mon before 20.2.4 crashes on one.
 fn reads_aes256k(view: &View<'_>) -> bool {
     view.quorum
-        .is_none_or(|quorum| quorum.all_ours || quorum.mon_features.contains(MonFeatures::CEPHX_AUTH_AES256K))
+        .is_none_or(|quorum| quorum.all_moncluster || quorum.mon_features.contains(MonFeatures::CEPHX_AUTH_AES256K))
 }

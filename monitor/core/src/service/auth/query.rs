@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::commands::XML;
 use super::render::{entity, key, keyring};
 use crate::command::arguments::Format;
-use crate::command::{format, stamp};
+use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
 use crate::service::Read;
 use crate::service::command::{Command, read};
@@ -112,7 +112,7 @@ fn dump(keys: &KeyServerData) -> Value {
         json!({
             "type": key.kind() as u16,
             "type_str": key.kind().as_str(),
-            "created": stamp::text(key.created()),
+            "created": timestamp::text(key.created()),
         })
     };
     let secrets = keys.secrets.iter().map(|(name, auth)| {
@@ -129,7 +129,7 @@ fn dump(keys: &KeyServerData) -> Value {
     });
     let rotating = keys.rotating.iter().map(|(service, secrets)| {
         let list = secrets.secrets.iter().map(|(id, secret)| {
-            json!({"id": id, "expiring_key": {"key": about(&secret.key), "expiration": stamp::text(secret.expires)}})
+            json!({"id": id, "expiring_key": {"key": about(&secret.key), "expiration": timestamp::text(secret.expires)}})
         });
         json!({
             "entity": {"type": *service as u32, "type_str": service.as_str(), "id": ""},

@@ -60,13 +60,13 @@ pub(crate) fn local(identity: &Identity, sessions: &Sessions) -> FeatureMap {
 
 /// On a peon: reports its sessions. The report is repeated at each tick, because messages to the leader can be lost.
 pub(super) fn report(here: &mut Here<'_>) {
-    let Some(quorum) = here.view.quorum.filter(|quorum| !quorum.we_lead) else { return };
+    let Some(quorum) = here.view.quorum.filter(|quorum| !quorum.is_leader) else { return };
     let features = local(here.identity, here.sessions);
     let reports = &mut here.live.cluster;
     let has_or_had_sessions = here.sessions.count() > 0 || reports.own.groups().count() > 1;
     reports.is_new |= reports.own != features;
     reports.own.clone_from(&features);
-    if quorum.all_ours && has_or_had_sessions {
+    if quorum.all_moncluster && has_or_had_sessions {
         here.tell_leader(SessionFeatures { features });
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::quorum::members;
 use super::version::git_version;
 use crate::command::arguments::Format;
-use crate::command::{format, stamp};
+use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::health::{merged, render};
@@ -46,7 +46,7 @@ fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     put("cluster_fingerprint", fingerprint.to_string().into());
     put("version", read.identity.metadata.get("ceph_version_short").cloned().unwrap_or_default().into());
     put("commit", git_version(read.identity).into());
-    put("timestamp", stamp::text(read.now.wall).into());
+    put("timestamp", timestamp::text(read.now.wall).into());
     put("tag", call.arguments.texts("tags").join(" ").into());
     put("health", render::json(&merged(&read.view), &maps.health.mutes, true));
     let (quorum, _) = members(read.monmap(), read.quorum);

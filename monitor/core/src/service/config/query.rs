@@ -8,7 +8,7 @@ use mon_types::kv::{KvRead, StoreError};
 
 use super::subscribe::with_entity;
 use super::{database, options};
-use crate::command::{format, stamp};
+use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
@@ -70,8 +70,8 @@ fn log(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let sets = sets.collect::<Result<Vec<_>, _>>()?;
     Ok(CommandReply::output(format::text_or_json(
         call.arguments.format(),
-        || show::log_text(&sets, stamp::text),
-        || show::log_json(&sets, stamp::text),
+        || show::log_text(&sets, timestamp::text),
+        || show::log_json(&sets, timestamp::text),
     )))
 }
 

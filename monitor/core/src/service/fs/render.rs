@@ -15,7 +15,7 @@ pub(super) use self::summary::stat;
 pub(crate) use self::summary::{daemons, summary_json, volumes};
 
 use super::commands::client_feature;
-use crate::command::stamp;
+use crate::command::timestamp;
 
 fn list<T: ToString>(all: impl IntoIterator<Item = T>) -> String {
     all.into_iter().map(|one| one.to_string()).collect::<Vec<_>>().join(",")
@@ -26,7 +26,7 @@ pub(super) fn text(map: &FsMap, release: Release) -> String {
     let mut out = format!("e{}\n", map.epoch);
     // Writing to a string cannot fail.
     if let Some(btime) = map.btime {
-        let _ = writeln!(out, "btime {}", stamp::coloned(btime));
+        let _ = writeln!(out, "btime {}", timestamp::with_colon(btime));
     }
     let (multiple, ever) = (u8::from(map.enable_multiple), u8::from(map.ever_enabled_multiple));
     let _ = writeln!(out, "enable_multiple, ever_enabled_multiple: {multiple},{ever}");
@@ -57,8 +57,8 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
     put("epoch", map.epoch.to_string());
     let names = if release >= Release::Quincy { flag_names(map.flags) } else { String::new() };
     put("flags", format!("{}{names}", map.flags));
-    put("created", stamp::text(map.created));
-    put("modified", stamp::text(map.modified));
+    put("created", timestamp::text(map.created));
+    put("modified", timestamp::text(map.modified));
     put("tableserver", map.tableserver.to_string());
     put("root", map.root.to_string());
     put("session_timeout", map.session_timeout.to_string());
@@ -123,7 +123,7 @@ fn daemon(info: &MdsInfo) -> String {
         info.state_seq
     );
     if info.is_laggy() {
-        let _ = write!(out, " laggy since {}", stamp::text(info.laggy_since));
+        let _ = write!(out, " laggy since {}", timestamp::text(info.laggy_since));
     }
     if !info.export_targets.is_empty() {
         let _ = write!(out, " export targets {}", list(&info.export_targets));

@@ -5,7 +5,7 @@ use mon_types::health::{HealthCheckMap, HealthMute, HealthMutes};
 use mon_types::time::UTime;
 
 use super::{Pending, check};
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -61,7 +61,7 @@ pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTi
     let mut lines = Vec::new();
     mutes.0.retain(|code, mute| {
         let reason = match checks.0.get(code) {
-            _ if !mute.ttl.is_zero() && mute.ttl <= wall => format!("passed TTL {}", stamp::text(mute.ttl)),
+            _ if !mute.ttl.is_zero() && mute.ttl <= wall => format!("passed TTL {}", timestamp::text(mute.ttl)),
             _ if mute.sticky => return true,
             None => "health alert cleared".to_owned(),
             Some(check) if mute.count == 0 && check.summary != mute.summary => "summary changed".to_owned(),

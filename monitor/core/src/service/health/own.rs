@@ -21,7 +21,7 @@ pub(super) fn tell(here: &mut Here<'_>) {
         return;
     }
     here.live.health.leader = Some(checks.clone());
-    if quorum.we_lead {
+    if quorum.is_leader {
         here.live.health.members.insert(quorum.leader, checks);
         here.want_upkeep();
     } else {
@@ -101,7 +101,7 @@ fn check_openness(checks: &mut HealthCheckMap, name: &str, settings: &Settings) 
     let open = [
         (settings.allow_none, "auth_service_required", "whoever reaches its port may do anything"),
         (
-            settings.monitors_unproven,
+            settings.allow_unauthenticated_monitors,
             "auth_cluster_required",
             "whoever reaches its port may pass for a monitor",
         ),

@@ -8,7 +8,7 @@ use mon_types::time::UTime;
 use serde_json::{Map, Value, json};
 
 use crate::command::arguments::Format;
-use crate::command::{format, stamp};
+use crate::command::{format, timestamp};
 
 pub(crate) fn health(
     checks: &HealthCheckMap,
@@ -114,7 +114,7 @@ pub(crate) fn json(checks: &HealthCheckMap, mutes: &HealthMutes, detail: bool) -
         let mut out = Map::new();
         out.insert("code".into(), mute.code.clone().into());
         if !mute.ttl.is_zero() {
-            out.insert("ttl".into(), stamp::text(mute.ttl).into());
+            out.insert("ttl".into(), timestamp::text(mute.ttl).into());
         }
         out.insert("sticky".into(), mute.sticky.into());
         out.insert("summary".into(), mute.summary.clone().into());

@@ -13,7 +13,7 @@ use crate::effect::Halt;
 use crate::service::{Round, log};
 
 pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
-    let Some(quorum) = round.view.quorum.filter(|quorum| quorum.we_lead) else { return Ok(()) };
+    let Some(quorum) = round.view.quorum.filter(|quorum| quorum.is_leader) else { return Ok(()) };
     let committed = &round.view.maps.health;
     let mut members = QuorumChecks::default();
     for rank in &quorum.members {

@@ -7,7 +7,7 @@ use mon_types::log::{LogEntry, Priority};
 use mon_types::time::UTime;
 use serde_json::{Value, json};
 
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::service::View;
 use crate::service::monmap::render::addrvec;
 
@@ -63,7 +63,7 @@ pub(super) fn blank() -> LogEntry {
 
 pub(super) fn line(entry: &LogEntry) -> String {
     let LogEntry { name, rank, seq, channel, priority, message, .. } = entry;
-    format!("{} {name} ({rank}) {seq} : {channel} {priority} {message}", stamp::text(entry.stamp))
+    format!("{} {name} ({rank}) {seq} : {channel} {priority} {message}", timestamp::text(entry.stamp))
 }
 
 pub(super) fn json(entry: &LogEntry) -> Value {
@@ -71,7 +71,7 @@ pub(super) fn json(entry: &LogEntry) -> Value {
         "name": entry.name.to_string(),
         "rank": entry.rank.to_string(),
         "addrs": addrvec(&entry.addrs),
-        "stamp": stamp::text(entry.stamp),
+        "stamp": timestamp::text(entry.stamp),
         "seq": entry.seq,
         "channel": entry.channel,
         "priority": entry.priority.tag(),

@@ -18,7 +18,7 @@ pub(crate) fn report_scrub(here: &mut Here<'_>, scrub: &ScrubReport) {
         return report(here, Priority::DEBUG, CHANNEL_CLUSTER, text);
     }
     report(here, Priority::ERROR, CHANNEL_CLUSTER, "scrub mismatch".into());
-    for Difference { leader, member, ours, theirs } in &scrub.differences {
+    for Difference { leader, member, leader_result: ours, member_result: theirs } in &scrub.differences {
         for (rank, has) in [(leader, ours), (member, theirs)] {
             let ScrubResult { prefix_keys, prefix_crc } = has;
             let text =

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::modules::always_on_here;
 use super::{Mgr, render};
 use crate::command::arguments::Format;
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
@@ -60,7 +60,7 @@ fn modules(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let is_forced_off = |name: &str| map.force_disabled.iter().any(|disabled| disabled.contains(name));
     let form = call.arguments.format();
     if form == Format::Plain && release >= Release::Quincy {
-        let mut table = Columns::new(&[("MODULE", Side::Left), ("", Side::Left)]);
+        let mut table = TextTable::new(&[("MODULE", Align::Left), ("", Align::Left)]);
         for name in always_on {
             let state = if is_forced_off(name) { "off (always on)" } else { "on (always on)" };
             table.row([name.clone(), state.into()]);

@@ -11,7 +11,7 @@ use mon_types::time::UTime;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Map, Value, json};
 
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::service::health::render::age;
 use crate::service::monmap::render::{addrvec, legacy};
 
@@ -76,7 +76,7 @@ pub(super) fn dump(map: &MgrMap) -> Dump<'_> {
         active_name: &map.active_name,
         active_addrs: addrvec(&map.active_addrs),
         active_addr: legacy_or_blank(&map.active_addrs),
-        active_change: stamp::text(map.active_change),
+        active_change: timestamp::text(map.active_change),
         active_mgr_features: map.active_features,
         available: map.available,
         standbys: standbys.collect(),

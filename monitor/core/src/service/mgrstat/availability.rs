@@ -12,7 +12,7 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use super::report::{availability, set_availability};
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::format::{number, six_digits, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
@@ -100,8 +100,8 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let pools = counted(stored).ok_or_else(|| Failure::refused(Errno::EIO, unreadable))?;
     let headings = ["UPTIME", "DOWNTIME", "NUMFAILURES", "MTBF", "MTTR", "SCORE", "AVAILABLE"];
     let columns: Vec<_> =
-        [("POOL", Side::Left)].into_iter().chain(headings.map(|heading| (heading, Side::Right))).collect();
-    let (mut table, mut all) = (Columns::new(&columns), Vec::new());
+        [("POOL", Align::Left)].into_iter().chain(headings.map(|heading| (heading, Align::Right))).collect();
+    let (mut table, mut all) = (TextTable::new(&columns), Vec::new());
     for pool in pools.values() {
         let each = |seconds: u64| seconds.checked_div(pool.failures).unwrap_or_default();
         let (between, to_repair) = (each(pool.uptime_secs), each(pool.downtime_secs));

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::pools::{Pool, pools};
 use super::usage::Usage;
 use crate::command::arguments::Format;
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::{format, units};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
@@ -64,13 +64,13 @@ fn full(statfs: &StoreStatfs) -> Map<String, Value> {
 }
 
 fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
-    let mut raw = Columns::new(&[
-        ("CLASS", Side::Left),
-        ("SIZE", Side::AllRight),
-        ("AVAIL", Side::AllRight),
-        ("USED", Side::AllRight),
-        ("RAW USED", Side::AllRight),
-        ("%RAW USED", Side::AllRight),
+    let mut raw = TextTable::new(&[
+        ("CLASS", Align::Left),
+        ("SIZE", Align::AllRight),
+        ("AVAIL", Align::AllRight),
+        ("USED", Align::AllRight),
+        ("RAW USED", Align::AllRight),
+        ("%RAW USED", Align::AllRight),
     ]);
     let classes = digest.osd_sum_by_class.iter().map(|(name, sum)| (name.as_str(), &sum.statfs));
     for (name, statfs) in classes.chain([("TOTAL", &digest.osd_sum.statfs)]) {
@@ -78,7 +78,7 @@ fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
         let percent = units::percent(statfs.used_raw_ratio() * 100.0);
         raw.row([name.to_owned()].into_iter().chain(sizes).chain([percent]));
     }
-    let mut by_pool = Columns::new(&Usage::columns(detail));
+    let mut by_pool = TextTable::new(&Usage::columns(detail));
     used(digest, pools).for_each(|(pool, usage)| by_pool.row(usage.row(pool, detail)));
     format!("--- RAW STORAGE ---\n{} \n--- POOLS ---\n{}", raw.to_text(), by_pool.to_text())
 }

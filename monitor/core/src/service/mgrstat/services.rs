@@ -7,7 +7,7 @@ use mon_types::addr::AddrVec;
 use mon_types::service_map::{Service, ServiceDaemon, ServiceMap};
 use serde_json::{Map, Value, json};
 
-use crate::command::{format, stamp};
+use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
 use crate::service::Read;
 use crate::service::command::{Command, Xml, read};
@@ -34,13 +34,13 @@ pub(crate) fn json(map: &ServiceMap) -> Value {
             (name.clone(), json!({ "daemons": daemons }))
         })
         .collect();
-    json!({ "epoch": map.epoch, "modified": stamp::text(map.modified), "services": services })
+    json!({ "epoch": map.epoch, "modified": timestamp::text(map.modified), "services": services })
 }
 
 fn daemon(daemon: &ServiceDaemon) -> Value {
     json!({
         "start_epoch": daemon.start_epoch,
-        "start_stamp": stamp::text(daemon.start_stamp),
+        "start_stamp": timestamp::text(daemon.start_stamp),
         "gid": daemon.gid,
         "addr": legacy_or_blank(&AddrVec([daemon.addr].into())),
         "metadata": daemon.metadata,

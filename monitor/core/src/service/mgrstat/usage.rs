@@ -4,7 +4,7 @@ use mon_types::pgmap::{PgMapDigest, PoolStats};
 use serde_json::{Map, Value};
 
 use super::pools::Pool;
-use crate::command::columns::Side;
+use crate::command::columns::Align;
 use crate::command::{format, units};
 
 /// A pool's statistics, and the facts that are needed to interpret them.
@@ -124,7 +124,7 @@ impl<'a> Usage<'a> {
     }
 
     /// Returns the column headings and their alignment.
-    pub(super) fn columns(detail: bool) -> Vec<(&'static str, Side)> {
+    pub(super) fn columns(detail: bool) -> Vec<(&'static str, Align)> {
         let all = [
             ("POOL", true),
             ("ID", true),
@@ -146,7 +146,7 @@ impl<'a> Usage<'a> {
         ];
         let shown = all.into_iter().filter(|(_, always)| detail || *always);
         shown
-            .map(|(heading, _)| (heading, if heading == "POOL" { Side::Left } else { Side::AllRight }))
+            .map(|(heading, _)| (heading, if heading == "POOL" { Align::Left } else { Align::AllRight }))
             .collect()
     }
 

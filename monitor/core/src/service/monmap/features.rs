@@ -31,7 +31,7 @@ pub(super) fn raise(round: &mut Round<'_>) {
     let Some(quorum) = round.view.quorum else { return };
     let is_new = round.view.monmap().epoch == MapEpoch(0);
     let map = current(round);
-    if !quorum.we_lead || (quorum.members.len() != map.size() && !is_new) {
+    if !quorum.is_leader || (quorum.members.len() != map.size() && !is_new) {
         return;
     }
     let shown = round.identity.release as u8;
@@ -40,7 +40,7 @@ pub(super) fn raise(round: &mut Round<'_>) {
     // Taking over a cluster of an earlier point release must not lock out its ceph-mon. A ceph-mon in the quorum that has
     // these features would require them too.
     let enters_tentacle = release >= Release::Tentacle.number() && (is_new || release > map.min_mon_release);
-    if quorum.all_ours && !enters_tentacle && !(is_new && map.ciphers.is_some()) {
+    if quorum.all_moncluster && !enters_tentacle && !(is_new && map.ciphers.is_some()) {
         common = common.without(MonFeatures::OF_POINT_RELEASES);
     }
     let persistent = map.persistent_features | common;

@@ -74,7 +74,7 @@ fn list(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
 /// Asks the leader to list this monitor with its name and location, if they are missing. On the leader `upkeep` does
 /// it.
 pub(super) fn claim_entry(here: &mut Here<'_>) {
-    if here.quorum.is_some_and(|quorum| !quorum.we_lead)
+    if here.quorum.is_some_and(|quorum| !quorum.is_leader)
         && let Some(claim) = own_claim(&here.view, &mut here.live.monmap)
         && let Some(quorum) = here.view.quorum
     {

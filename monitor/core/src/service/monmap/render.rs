@@ -8,7 +8,7 @@ use mon_types::monmap::{Cipher, MonInfo, MonMap};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use crate::command::stamp;
+use crate::command::timestamp;
 
 /// The first release that shows the cipher policy, and whose JSON keys do not end in a colon.
 const NEW_SHAPE: Release = Release::Squid;
@@ -62,8 +62,8 @@ pub(crate) fn json(map: &MonMap, release: Release) -> Map<String, Value> {
         put("auth_preferred_cipher", cipher(policy.preferred));
     }
     put("fsid", map.fsid.to_string().into());
-    put("modified", stamp::zulu(map.changed).into());
-    put("created", stamp::zulu(map.created).into());
+    put("modified", timestamp::zulu(map.changed).into());
+    put("created", timestamp::zulu(map.created).into());
     put("min_mon_release", map.min_mon_release.0.into());
     put("min_mon_release_name", map.min_mon_release.name().into());
     put("election_strategy", (map.strategy as u8).into());
@@ -99,7 +99,7 @@ fn mon(rank: u32, info: &MonInfo, release: Release) -> Value {
     put("priority", info.priority.into());
     put("weight", info.weight.into());
     if release >= Release::Squid {
-        put("time_added", stamp::coloned(info.time_added.unwrap_or_default()).into());
+        put("time_added", timestamp::with_colon(info.time_added.unwrap_or_default()).into());
     }
     if release >= Release::Tentacle {
         let location = info.crush_location.iter().map(|(kind, name)| json!({"key": kind, "val": name}));
@@ -120,8 +120,8 @@ pub(crate) fn text(map: &MonMap, release: Release) -> String {
     let mut out = String::new();
     let _ = writeln!(out, "epoch {}", map.epoch);
     let _ = writeln!(out, "fsid {}", map.fsid);
-    let _ = writeln!(out, "last_changed {}", stamp::text(map.changed));
-    let _ = writeln!(out, "created {}", stamp::text(map.created));
+    let _ = writeln!(out, "last_changed {}", timestamp::text(map.changed));
+    let _ = writeln!(out, "created {}", timestamp::text(map.created));
     let _ = writeln!(out, "min_mon_release {} ({})", map.min_mon_release.0, map.min_mon_release.name());
     let _ = writeln!(out, "election_strategy: {}", map.strategy as u8);
     if map.stretch_mode {

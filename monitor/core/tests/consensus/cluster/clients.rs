@@ -8,15 +8,15 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
 
-use super::{Cluster, Weather, ms, put_map};
+use super::{Cluster, Latencies, ms, put_map};
 
 impl Cluster {
     /// Executes an administrator's command on one node.
-    pub(crate) fn order(&mut self, node: usize, order: ConsensusCommand) {
+    pub(crate) fn execute(&mut self, node: usize, order: ConsensusCommand) {
         let time = self.time;
         let effects =
             self.nodes[node].call(time, &mut self.oracle, |consensus, cx| consensus.execute(cx, order));
-        self.carry_out(node, effects);
+        self.apply_effects(node, effects);
     }
 
     /// Proposes a write at the leader, if there is one. Returns its serial.
@@ -30,11 +30,11 @@ impl Cluster {
         let serial = self.serial;
         let mut write = Transaction::new();
         write.put("kv", format!("w{serial}"), vec![b'x'; 20]);
-        if self.nodes[node].runs() && self.nodes[node].consensus().last_committed().0 == 0 {
+        if self.nodes[node].is_running() && self.nodes[node].consensus().last_committed().0 == 0 {
             put_map(&mut write, &self.first_map(node));
         }
         let effects = self.nodes[node].propose(self.time, serial, write, &mut self.oracle)?;
-        self.carry_out(node, effects);
+        self.apply_effects(node, effects);
         Some(serial)
     }
 
@@ -55,10 +55,10 @@ impl Cluster {
             put_map(&mut write, &self.first_map(leader));
         }
         let effects = self.nodes[leader].propose(self.time, serial, write, &mut self.oracle).unwrap();
-        self.carry_out(leader, effects);
+        self.apply_effects(leader, effects);
         let key = format!("w{serial}");
         self.run_until("the commit", ms(5000), |c| {
-            c.nodes.iter().any(|n| n.runs() && n.store.read("kv", &key).unwrap().is_some())
+            c.nodes.iter().any(|n| n.is_running() && n.store.read("kv", &key).unwrap().is_some())
         });
     }
 
@@ -68,7 +68,7 @@ impl Cluster {
     }
 
     /// Retries a write until it is acknowledged. Returns how long that took.
-    pub(crate) fn write_through(&mut self, within: Duration) -> Duration {
+    pub(crate) fn write_with_retry(&mut self, within: Duration) -> Duration {
         let start = self.time;
         let before = self.oracle.acked_count();
         while self.oracle.acked_count() == before {
@@ -81,32 +81,32 @@ impl Cluster {
 
     pub(crate) fn read_at(&mut self, node: usize) {
         let effects = self.nodes[node].read(self.time, &mut self.oracle);
-        self.carry_out(node, effects);
+        self.apply_effects(node, effects);
     }
 
     /// Ends all faults, then checks for a full quorum, identical logs and no lost writes.
-    pub(crate) fn settle_down(&mut self) {
-        self.weather = Weather::default();
+    pub(crate) fn heal_and_check(&mut self) {
+        self.latencies = Latencies::default();
         self.heal();
         for node in 0..self.nodes.len() {
             if self.nodes[node].paused {
                 self.resume(node);
             }
-            if !self.nodes[node].runs() && self.nodes[node].halted.is_none() {
+            if !self.nodes[node].is_running() && self.nodes[node].halted.is_none() {
                 self.start(node);
             }
         }
         let members = |c: &Self| c.leader().map_or(usize::MAX, |l| c.nodes[l].consensus().monmap().size());
         self.run_until("a full quorum", ms(60_000), |c| c.quorum_size() == members(c));
         for _ in 0..3 {
-            self.write_through(ms(20_000));
+            self.write_with_retry(ms(20_000));
         }
         self.run_until("the same log everywhere", ms(20_000), |c| {
-            let lasts: BTreeSet<u64> = c.nodes.iter().filter(|n| n.runs()).map(|n| n.committed).collect();
+            let lasts: BTreeSet<u64> = c.nodes.iter().filter(|n| n.is_running()).map(|n| n.committed).collect();
             lasts.len() == 1
         });
-        for node in self.nodes.iter().filter(|node| node.runs()) {
-            self.oracle.nothing_lost(node.index, &node.store);
+        for node in self.nodes.iter().filter(|node| node.is_running()) {
+            self.oracle.check_nothing_lost(node.index, &node.store);
         }
     }
 }

@@ -30,20 +30,20 @@ impl Cluster {
             *self.links.entry(pair(node, other)).or_default() += 1;
             self.held.remove(&(other, node));
             self.held.remove(&(node, other));
-            if self.nodes[other].runs() && !self.is_cut(node, other) {
-                let life = self.nodes[other].life;
-                let at = self.time + self.between((100, 1000));
+            if self.nodes[other].is_running() && !self.is_cut(node, other) {
+                let life = self.nodes[other].incarnation;
+                let at = self.time + self.random_duration((100, 1000));
                 let event = Event::PeerDown { peer: addrs(node), refused: false };
-                self.push(at, Item::Session { node: other, life, event });
-                self.dial_in_vain(other, node, at - self.time + Duration::from_micros(300));
+                self.push(at, Item::Session { node: other, incarnation: life, event });
+                self.dial_dead_node(other, node, at - self.time + Duration::from_micros(300));
             }
         }
     }
 
     /// Schedules connection attempts to a dead process, until either side restarts.
-    pub(super) fn dial_in_vain(&mut self, node: usize, dead: usize, after: Duration) {
-        let life = self.nodes[node].life;
-        self.push(self.time + after, Item::Dial { node, life, dead, pause: ms(50) });
+    pub(super) fn dial_dead_node(&mut self, node: usize, dead: usize, after: Duration) {
+        let life = self.nodes[node].incarnation;
+        self.push(self.time + after, Item::Dial { node, incarnation: life, dead, pause: ms(50) });
     }
 
     pub(crate) fn pause(&mut self, node: usize) {
@@ -52,7 +52,7 @@ impl Cluster {
 
     pub(crate) fn resume(&mut self, node: usize) {
         self.nodes[node].paused = false;
-        let life = self.nodes[node].life;
+        let life = self.nodes[node].incarnation;
         // The deadline is long past: a process that wakes sees its timer and its sockets in any order.
         if self.rng.random_bool(0.5) {
             self.feed(node, Event::Deadline);
@@ -61,9 +61,9 @@ impl Cluster {
             self.feed(node, event);
         }
         if !self.nodes[node].disk.is_empty() {
-            self.push(self.time, Item::Disk { node, life });
+            self.push(self.time, Item::Disk { node, incarnation: life });
         }
-        self.push(self.time, Item::Wake { node, life });
+        self.push(self.time, Item::Wake { node, incarnation: life });
     }
 
     pub(crate) fn is_cut(&self, a: usize, b: usize) -> bool {
@@ -81,12 +81,12 @@ impl Cluster {
     }
 
     /// Restores a link without a reset, so the held messages arrive.
-    pub(crate) fn mend(&mut self, a: usize, b: usize) {
+    pub(crate) fn restore_link(&mut self, a: usize, b: usize) {
         self.cut.remove(&pair(a, b));
-        self.let_through(a, b);
+        self.deliver_held(a, b);
     }
 
-    fn let_through(&mut self, a: usize, b: usize) {
+    fn deliver_held(&mut self, a: usize, b: usize) {
         for (from, to) in [(a, b), (b, a)] {
             for message in self.held.remove(&(from, to)).unwrap_or_default() {
                 self.transmit(from, to, message);
@@ -96,16 +96,16 @@ impl Cluster {
 
     pub(crate) fn heal(&mut self) {
         for (a, b) in std::mem::take(&mut self.cut) {
-            if self.nodes[a].runs() && self.nodes[b].runs() {
+            if self.nodes[a].is_running() && self.nodes[b].is_running() {
                 if self.rng.random_bool(0.5) {
                     self.connect(a, b);
                     continue;
                 }
-                self.let_through(a, b);
+                self.deliver_held(a, b);
             } else {
                 for (node, dead) in [(a, b), (b, a)] {
-                    if self.nodes[node].runs() && !self.nodes[dead].runs() {
-                        self.dial_in_vain(node, dead, ms(1));
+                    if self.nodes[node].is_running() && !self.nodes[dead].is_running() {
+                        self.dial_dead_node(node, dead, ms(1));
                     }
                 }
             }

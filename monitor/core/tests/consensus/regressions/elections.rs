@@ -13,7 +13,7 @@ use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::{ElectionOp, MMonElection, StepDown};
 use mon_types::monmap::MonMap;
 
-use super::known_to_a_alone;
+use super::monmap_committed_only_on_a;
 use super::sync::{three_of_which_c_is_behind, three_of_which_c_is_far_behind, trimming};
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
@@ -46,8 +46,8 @@ pub(super) fn feed_proposal(
 fn an_ack_rejected_for_an_old_monmap_is_resent() {
     for seed in seeds(30) {
         let mut c = Cluster::up(seed, 3);
-        c.order(0, ConsensusCommand::StepDown);
-        let gap = c.write_through(ms(1000));
+        c.execute(0, ConsensusCommand::StepDown);
+        let gap = c.write_with_retry(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
     }
 }
@@ -76,7 +76,7 @@ fn a_late_promise_can_bring_the_commit_of_what_is_proposed_again() {
         assert_eq!(c.nodes[0].consensus().epoch(), epoch, "seed {seed}: it took another election");
         c.nodes[1].sync_us = None;
         c.nodes[2].sync_us = None;
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -99,8 +99,8 @@ fn an_election_started_by_a_stale_proposal_of_a_lagging_peer_ends() {
     let mut c = three_of_which_c_is_far_behind(1, &trimming());
     c.start(2);
     c.run_until("a quorum of three", ms(9000), |c| c.quorum_size() == 3);
-    c.order(0, ConsensusCommand::QuorumExit);
-    c.order(0, ConsensusCommand::QuorumEnter);
+    c.execute(0, ConsensusCommand::QuorumExit);
+    c.execute(0, ConsensusCommand::QuorumEnter);
     c.isolate(0);
     c.run_until("a probes", ms(9000), |c| c.nodes[0].consensus().role() == Role::Probing);
     // b proposed in the next epoch when its log was nearly empty, and a partition delayed the proposal.
@@ -108,7 +108,7 @@ fn an_election_started_by_a_stale_proposal_of_a_lagging_peer_ends() {
     feed_proposal(&mut c, 0, 1, epoch, &map, "1 1 4 0");
     c.run(ms(5000));
     assert_eq!(c.nodes[0].consensus().role(), Role::Probing, "it looks for others again");
-    c.settle_down();
+    c.heal_and_check();
 }
 
 #[test]
@@ -125,8 +125,8 @@ fn a_fresh_monitor_has_the_epoch_on_disk_before_it_acknowledges_a_candidate() {
 #[test]
 fn two_that_probe_do_not_keep_each_other_busy() {
     let mut c = Cluster::up(1, 2);
-    c.order(0, ConsensusCommand::QuorumExit);
-    c.order(1, ConsensusCommand::QuorumExit);
+    c.execute(0, ConsensusCommand::QuorumExit);
+    c.execute(1, ConsensusCommand::QuorumExit);
     c.run(ms(1000));
     let before = c.messages;
     c.run(ms(10_000));
@@ -138,23 +138,23 @@ fn two_that_probe_do_not_keep_each_other_busy() {
 #[test]
 fn quorum_enter_does_not_disturb_members_in_quorum() {
     let mut c = Cluster::up(1, 3);
-    let losses: Vec<u64> = c.nodes.iter().map(|node| node.losses).collect();
-    (0..3).for_each(|node| c.order(node, ConsensusCommand::QuorumEnter));
+    let losses: Vec<u64> = c.nodes.iter().map(|node| node.quorum_losses).collect();
+    (0..3).for_each(|node| c.execute(node, ConsensusCommand::QuorumEnter));
     c.run(ms(1000));
-    assert_eq!(c.nodes.iter().map(|node| node.losses).collect::<Vec<_>>(), losses);
+    assert_eq!(c.nodes.iter().map(|node| node.quorum_losses).collect::<Vec<_>>(), losses);
 }
 
 #[test]
 fn quorum_exit_of_a_leader_hands_over_first() {
     for seed in seeds(6) {
         let mut c = Cluster::up(seed, 3);
-        c.order(0, ConsensusCommand::QuorumExit);
-        let gap = c.write_through(ms(1000));
+        c.execute(0, ConsensusCommand::QuorumExit);
+        let gap = c.write_with_retry(ms(1000));
         assert!(gap < ms(100), "seed {seed}: {gap:?}");
         c.run(ms(3000));
         assert_eq!((c.nodes[0].consensus().role(), c.leader()), (Role::Probing, Some(1)));
-        c.order(0, ConsensusCommand::QuorumEnter);
-        c.settle_down();
+        c.execute(0, ConsensusCommand::QuorumEnter);
+        c.heal_and_check();
     }
 }
 
@@ -176,13 +176,13 @@ fn a_rejection_of_the_proposal_number_is_handled_after_phase_one() {
         c.nodes[2].sync_us = Some((1, 2));
         c.start(1);
         c.run_until("a quorum of three", ms(5000), |c| c.quorum_size() == 3);
-        c.write_through(ms(2000));
+        c.write_with_retry(ms(2000));
         c.run(ms(500));
         let leader = c.leader().unwrap();
         let gone = if leader == 2 { 0 } else { 2 };
         c.isolate(gone);
         c.run(ms(4000));
-        c.write_through(ms(1000));
+        c.write_with_retry(ms(1000));
     }
 }
 
@@ -190,7 +190,7 @@ fn a_rejection_of_the_proposal_number_is_handled_after_phase_one() {
 /// seconds.
 #[test]
 fn a_lone_leader_under_the_ceph_mon_rule_stays_leader() {
-    let config = Config { stock_rule: true, ..Config::default() };
+    let config = Config { ceph_mon_rule: true, ..Config::default() };
     let mut c = Cluster::new(1, 1, 1, &config);
     c.start(0);
     c.run_until("a quorum of one", ms(3000), |c| c.quorum_size() == 1);
@@ -211,7 +211,7 @@ fn a_successor_named_in_an_old_term_is_forgotten() {
         let named = StepDown { epoch: c.nodes[2].consensus().epoch(), successor: Rank(3) };
         c.feed(2, Event::PeerMessage { peer: addrs(0), message: named.into() });
         c.kill(1);
-        c.write_through(ms(3000));
+        c.write_with_retry(ms(3000));
         c.start(1);
         c.run_until("all four", ms(5000), |c| c.quorum_size() == 4);
         let epoch = c.nodes[0].consensus().epoch();
@@ -219,7 +219,7 @@ fn a_successor_named_in_an_old_term_is_forgotten() {
         c.run(ms(6000));
         assert_eq!((c.leader(), c.nodes[2].consensus().epoch()), (Some(0), epoch), "seed {seed}");
         c.heal();
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -227,7 +227,7 @@ fn a_successor_named_in_an_old_term_is_forgotten() {
 /// 1444).
 #[test]
 fn a_monitor_does_not_win_alone_in_an_epoch_it_voted_in() {
-    let mut c = known_to_a_alone(1, &[1]);
+    let mut c = monmap_committed_only_on_a(1, &[1]);
     c.crash(0);
     let epoch = next_election(&c, 1);
     feed_proposal(&mut c, 1, 0, epoch, &monmap(1, &[0, 1]), "1 1 99 0");

@@ -5,7 +5,7 @@ use mon_core::consensus::Role;
 use mon_core::quorum::ConsensusCommand;
 use mon_types::kv::KvRead;
 
-use super::{SLOW, is_emptied, mark_half_synced, propose_map};
+use super::{SLOW, is_wiped, mark_half_synced, propose_map};
 use crate::cluster::{Cluster, ms, seeds};
 
 #[test]
@@ -16,12 +16,12 @@ fn a_forced_sync_on_all_members_does_not_deadlock() {
             for _ in 0..20 {
                 c.write();
             }
-            (0..count).for_each(|node| c.order(node, ConsensusCommand::SyncForce));
+            (0..count).for_each(|node| c.execute(node, ConsensusCommand::SyncForce));
             c.run(ms(50));
             (0..count).for_each(|node| c.kill(node));
             (0..count).for_each(|node| c.start(node));
             c.run_until("a full quorum", ms(15_000), |c| c.quorum_size() == count);
-            c.settle_down();
+            c.heal_and_check();
             for node in 0..count {
                 let order = c.nodes[node].store.read("mon_sync", "force_sync").unwrap();
                 assert_eq!(order, None, "seed {seed}: the forced sync is done or cancelled");
@@ -36,7 +36,7 @@ fn two_have_all_and_one_is_removed(seed: u64) -> Cluster {
     let mut c = Cluster::up(seed, 3);
     c.kill(2);
     for _ in 0..20 {
-        c.write_through(ms(1000));
+        c.write_with_retry(ms(1000));
     }
     propose_map(&mut c, 2, &[1, 2]);
     c.run_until("the map at b", ms(1000), |c| {
@@ -51,7 +51,7 @@ fn two_have_all_and_one_is_removed(seed: u64) -> Cluster {
 fn a_complete_store_is_not_wiped_to_sync_from_a_removed_member() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
-        c.order(1, ConsensusCommand::SyncForce);
+        c.execute(1, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(1);
         c.start(1);
@@ -60,7 +60,7 @@ fn a_complete_store_is_not_wiped_to_sync_from_a_removed_member() {
         c.kill(0);
         c.start(2);
         c.run_until("b and c", ms(10_000), |c| c.quorum_size() == 2);
-        c.oracle.nothing_lost(1, &c.nodes[1].store);
+        c.oracle.check_nothing_lost(1, &c.nodes[1].store);
     }
 }
 
@@ -70,19 +70,19 @@ fn a_complete_store_is_not_wiped_to_sync_from_a_removed_member() {
 fn a_removed_member_with_a_forced_sync_still_serves_syncs() {
     for seed in seeds(4) {
         let mut c = two_have_all_and_one_is_removed(seed);
-        c.order(0, ConsensusCommand::SyncForce);
+        c.execute(0, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(1);
         mark_half_synced(&mut c, 1);
         c.start(1);
-        c.run_until("b half synced", ms(5000), |c| is_emptied(c, 1));
+        c.run_until("b half synced", ms(5000), |c| is_wiped(c, 1));
         c.kill(0);
         c.kill(1);
         c.start(0);
         c.start(1);
         c.start(2);
         c.run_until("b and c", ms(10_000), |c| c.quorum_size() == 2);
-        c.oracle.nothing_lost(1, &c.nodes[1].store);
+        c.oracle.check_nothing_lost(1, &c.nodes[1].store);
     }
 }
 
@@ -92,10 +92,10 @@ fn a_forced_sync_takes_nothing_from_a_peer_that_has_less() {
         let mut c = Cluster::up(seed, 3);
         c.kill(1);
         for _ in 0..20 {
-            c.write_through(ms(1000));
+            c.write_with_retry(ms(1000));
         }
         c.run(ms(50));
-        c.order(2, ConsensusCommand::SyncForce);
+        c.execute(2, ConsensusCommand::SyncForce);
         c.run(ms(50));
         c.kill(0);
         c.kill(2);
@@ -103,7 +103,7 @@ fn a_forced_sync_takes_nothing_from_a_peer_that_has_less() {
         c.start(2);
         // c cancels the forced sync, because the quorum needs it and b is behind.
         c.run_until("b and c", ms(10_000), |c| c.quorum_size() == 2);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -115,7 +115,7 @@ fn a_half_synced_member_accepts_a_provider_that_lost_its_last_commit() {
             c.write();
         }
         c.run(ms(20));
-        c.order(1, ConsensusCommand::SyncForce);
+        c.execute(1, ConsensusCommand::SyncForce);
         c.run(ms(20));
         c.kill(1);
         c.start(1);
@@ -127,7 +127,7 @@ fn a_half_synced_member_accepts_a_provider_that_lost_its_last_commit() {
         c.start(0);
         c.start(1);
         c.run_until("a quorum of two", ms(10_000), |c| c.quorum_size() == 2);
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -144,7 +144,7 @@ fn one_and_a_follower(seed: u64, forced: &[usize]) -> Cluster {
         |c: &Cluster| c.nodes[1].consensus().last_committed() == c.nodes[0].consensus().last_committed();
     c.run_until("b to have all", ms(5000), has_all);
     for node in forced {
-        c.order(*node, ConsensusCommand::SyncForce);
+        c.execute(*node, ConsensusCommand::SyncForce);
     }
     c.run(ms(50));
     c.kill(0);
@@ -179,6 +179,6 @@ fn a_follower_with_a_forced_sync_provides_the_only_copy() {
         c.start(0);
         c.start(1);
         c.run_until("a quorum of one", ms(10_000), |c| c.quorum_size() == 1);
-        c.settle_down();
+        c.heal_and_check();
     }
 }

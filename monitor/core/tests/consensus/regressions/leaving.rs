@@ -19,7 +19,7 @@ fn slow_disks_do_not_delay_the_exit_of_a_removed_member() {
     for seed in seeds(10) {
         let mut c = Cluster::up(seed, 3);
         c.run(ms(100));
-        c.weather.sync_us = (400_000, 400_000);
+        c.latencies.sync_us = (400_000, 400_000);
         let removed = c.leader().unwrap();
         let stay: Vec<usize> = (0..3).filter(|node| *node != removed).collect();
         propose_map(&mut c, 2, &stay);
@@ -34,7 +34,7 @@ fn slow_disks_do_not_delay_the_exit_of_a_removed_member() {
 fn one_fsync_covers_the_replies_to_all_removed_members() {
     let mut c = Cluster::up(5, 3);
     c.run(ms(100));
-    c.weather.sync_us = (400_000, 400_000);
+    c.latencies.sync_us = (400_000, 400_000);
     let before = c.nodes[1].disk.len();
     for _ in 0..20 {
         for gone in [3, 4] {
@@ -51,7 +51,7 @@ fn one_fsync_covers_the_replies_to_all_removed_members() {
 }
 
 /// Builds the probe reply of a member that has the given monmap and all values.
-fn answer(of: usize, epoch: u32, members: &[usize]) -> Event {
+fn probe_reply(of: usize, epoch: u32, members: &[usize]) -> Event {
     let mut shown = MMonProbe::new(fsid(), ProbeOp::Reply, name(of));
     (shown.paxos_first_version, shown.paxos_last_version, shown.has_ever_joined) =
         (Version(1), Version(3), true);
@@ -69,12 +69,12 @@ fn a_newer_monmap_resets_the_informed_members() {
     past.put_u64("monitor", "joined", 1);
     c.nodes[0].store.apply(&[past], true).unwrap();
     c.start(0);
-    c.feed(0, answer(1, 2, &[1, 2, 3, 4]));
-    c.feed(0, answer(2, 2, &[1, 2, 3, 4]));
-    assert!(c.nodes[0].runs(), "two of four are no majority");
-    c.feed(0, answer(3, 3, &[1, 2, 3]));
-    c.feed(0, answer(3, 3, &[1, 2, 3]));
-    assert!(c.nodes[0].runs(), "one of three has the current monmap");
-    c.feed(0, answer(1, 3, &[1, 2, 3]));
+    c.feed(0, probe_reply(1, 2, &[1, 2, 3, 4]));
+    c.feed(0, probe_reply(2, 2, &[1, 2, 3, 4]));
+    assert!(c.nodes[0].is_running(), "two of four are no majority");
+    c.feed(0, probe_reply(3, 3, &[1, 2, 3]));
+    c.feed(0, probe_reply(3, 3, &[1, 2, 3]));
+    assert!(c.nodes[0].is_running(), "one of three has the current monmap");
+    c.feed(0, probe_reply(1, 3, &[1, 2, 3]));
     assert_eq!(c.nodes[0].halted, Some(Halt::Removed));
 }

@@ -12,7 +12,7 @@ fn remove_first(c: &mut Cluster) {
     put_map(&mut write, &monmap(2, &[1, 2, 3]));
     c.renewed.clear();
     c.commit(write);
-    c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3 && !c.nodes[0].runs());
+    c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3 && !c.nodes[0].is_running());
     c.write();
 }
 

@@ -42,7 +42,7 @@ fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
     for (has_ceph_mon, mark, reply) in cases {
         for seed in seeds(4) {
             let mut c = Cluster::new(seed, 4, 4, &Config::default());
-            c.nodes[3].config.stock_rule = has_ceph_mon;
+            c.nodes[3].config.ceph_mon_rule = has_ceph_mon;
             let mut map = monmap(0, &[0, 1, 2, 3]);
             map.strategy = ElectionStrategy::Connectivity;
             for node in 0..4 {

@@ -10,7 +10,7 @@ use mon_types::kv::KvRead;
 use mon_types::message::{MMonProbe, MMonSync, ProbeOp, SyncOp};
 
 use super::elections::feed_proposal;
-use super::{SLOW, is_emptied, known_to_a_alone, mark_half_synced};
+use super::{SLOW, is_wiped, monmap_committed_only_on_a, mark_half_synced};
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
 
@@ -31,7 +31,7 @@ pub(super) fn three_of_which_c_is_behind(seed: u64, config: &Config, values: u32
     c.run(ms(50));
     c.kill(2);
     for _ in 0..values {
-        c.write_through(ms(1000));
+        c.write_with_retry(ms(1000));
     }
     c.run(ms(50));
     c
@@ -51,7 +51,7 @@ fn a_store_is_wiped_only_for_a_provider_that_delivers() {
     assert_eq!(c.nodes[2].store.read("mon_sync", "in_sync").unwrap(), None);
     assert!(last(&c, 2) > Some(0));
     c.heal();
-    c.settle_down();
+    c.heal_and_check();
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_sync_survives_the_providers_death_during_its_last_write() {
                 c.nodes[2].sync_us = None;
             }
         }
-        c.settle_down();
+        c.heal_and_check();
         assert!(last(&c, 2) > Some(40), "step {step}: {:?}", last(&c, 2));
     }
     assert!(0 < ended && ended < 40, "the end mark was written in {ended} of 40 before the provider died");
@@ -98,12 +98,12 @@ fn a_member_that_must_sync_first_does_not_disturb_the_quorum() {
         c.write();
         c.kill(late);
         for _ in 0..40 {
-            c.write_through(ms(10_000));
+            c.write_with_retry(ms(10_000));
         }
         c.run(ms(5000));
         let others: Vec<usize> = (0..3).filter(|node| *node != late).collect();
         let state = |c: &Cluster| {
-            let of = |node: &usize| (c.nodes[*node].consensus().epoch(), c.nodes[*node].losses);
+            let of = |node: &usize| (c.nodes[*node].consensus().epoch(), c.nodes[*node].quorum_losses);
             others.iter().map(of).collect::<Vec<_>>()
         };
         let before = state(&c);
@@ -161,13 +161,13 @@ fn the_session_with_a_provider_outside_of_the_map_is_kept() {
 #[test]
 fn a_removed_member_stays_while_it_serves_a_sync() {
     for serves in [false, true] {
-        let mut c = known_to_a_alone(1, &[1]);
+        let mut c = monmap_committed_only_on_a(1, &[1]);
         if serves {
             let request = MMonSync::new(SyncOp::CookieFull, 0);
             c.feed(0, Event::PeerMessage { peer: addrs(1), message: request.into() });
         }
         c.run(ms(8000));
-        assert_eq!(c.nodes[0].runs(), serves);
+        assert_eq!(c.nodes[0].is_running(), serves);
         // A requester that does not return times out.
         c.run(Config::default().sync_timeout * 2);
         assert_eq!(c.nodes[0].halted, Some(Halt::Removed));
@@ -186,7 +186,7 @@ fn a_provider_fsyncs_its_store_before_serving_it() {
         for _ in 0..2 {
             c.kill(3);
             for _ in 0..8 {
-                c.write_through(ms(1000));
+                c.write_with_retry(ms(1000));
             }
             c.start(3);
             c.run_until("d to have all", ms(5000), |c| last(c, 3) == last(c, 0));
@@ -197,7 +197,7 @@ fn a_provider_fsyncs_its_store_before_serving_it() {
         mark_half_synced(&mut c, 0);
         let has = last(&c, 3);
         c.start(0);
-        c.run_until("a to wipe its store", ms(10_000), |c| is_emptied(c, 0));
+        c.run_until("a to wipe its store", ms(10_000), |c| is_wiped(c, 0));
         c.nodes[3].crash(0);
         assert_eq!(last(&c, 3), has, "seed {seed}");
     }
@@ -218,7 +218,7 @@ fn a_request_of_an_abandoned_sync_consumes_no_chunk_of_the_next() {
         (0..3).for_each(|node| c.start(node));
         c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
         for _ in 0..8 {
-            c.write_through(ms(1000));
+            c.write_with_retry(ms(1000));
         }
         c.start(3);
         c.run_until("d to have all", ms(5000), |c| last(c, 3) == last(c, 0));

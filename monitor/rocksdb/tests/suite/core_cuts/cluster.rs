@@ -404,7 +404,7 @@ impl Driver for NodeDriver<'_> {
         process.core.effects().collect()
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute_effect(&mut self, effect: Effect) {
         self.cluster.carry_out(self.node, effect);
     }
 }

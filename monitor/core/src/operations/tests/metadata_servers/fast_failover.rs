@@ -97,7 +97,7 @@ fn nothing_is_probed_when_the_option_is_off_or_beside_ceph_mon() {
         let (mut world, a, _) = served();
         probes_find(&mut world, ProbeResult::Alive);
         enable(&mut world, !is_off);
-        world.view.all_ours = is_off;
+        world.view.all_moncluster = is_off;
         world.form_quorum();
         world.with(|services, cx| services.client_closed(cx, a.session));
         assert_eq!(probes_find(&mut world, ProbeResult::Gone), []);

@@ -5,7 +5,7 @@ use mon_types::fsmap::{Filesystem, FsFlags, FsId, FsMap, MdsInfo, MdsMap};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::service::fs::commands::client_feature;
 use crate::service::mgr::render::legacy_or_blank;
 use crate::service::monmap::render::addrvec;
@@ -16,7 +16,7 @@ pub(crate) fn json(map: &FsMap, release: Release) -> Value {
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
     put("epoch", map.epoch.0.into());
     if let Some(btime) = map.btime {
-        put("btime", stamp::coloned(btime).into());
+        put("btime", timestamp::with_colon(btime).into());
     }
     put("default_fscid", map.default_fs.0.into());
     put("compat", compat_json(&map.default_compat));
@@ -61,8 +61,8 @@ fn mdsmap_json(map: &MdsMap, release: Release) -> Value {
     }
     put("ever_allowed_features", map.ever_allowed.into());
     put("explicitly_allowed_features", map.explicitly_allowed.into());
-    put("created", stamp::text(map.created).into());
-    put("modified", stamp::text(map.modified).into());
+    put("created", timestamp::text(map.created).into());
+    put("modified", timestamp::text(map.modified).into());
     put("tableserver", json!(map.tableserver));
     put("root", json!(map.root));
     put("session_timeout", map.session_timeout.into());
@@ -117,7 +117,7 @@ pub(in crate::service::fs) fn daemon_json(info: &MdsInfo) -> Value {
     put("addrs", addrvec(&info.addrs));
     put("join_fscid", json!(info.join_fs));
     if info.is_laggy() {
-        put("laggy_since", stamp::text(info.laggy_since).into());
+        put("laggy_since", timestamp::text(info.laggy_since).into());
     }
     put("export_targets", json!(info.export_targets));
     put("features", info.features.into());

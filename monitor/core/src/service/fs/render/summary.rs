@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use mon_types::fsmap::{FsMap, MdsInfo, MdsMap, MdsState};
 use serde_json::{Map, Value, json};
 
-use crate::command::stamp;
+use crate::command::timestamp;
 
 /// Formats the plain output of `ceph mds stat`: `a:1 {0=x=up:active} 1 up:standby`.
 pub(in crate::service::fs) fn stat(map: &FsMap) -> String {
@@ -82,7 +82,7 @@ pub(crate) fn summary_json(map: &FsMap) -> Value {
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
     put("epoch", map.epoch.0.into());
     if let Some(btime) = map.btime {
-        put("btime", stamp::coloned(btime).into());
+        put("btime", timestamp::with_colon(btime).into());
     }
     // ceph-mon repeats these keys for each file system, so JSON parsers see the last one.
     if let Some((id, fs)) = map.filesystems.last_key_value() {

@@ -7,7 +7,7 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use crate::command::arguments::Format;
-use crate::command::stamp;
+use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::osd::epoch::pending::{announce, changed};
@@ -100,7 +100,7 @@ fn add(round: &mut Round<'_>, call: &Call, target: &Whom) -> Result<Prepared, Fa
     };
     new.insert(key, until);
     old.retain(|addr| *addr != target.addr);
-    Ok(changed(round, format!("blocklisting {target} until {} ({secs} sec)", stamp::text(until))))
+    Ok(changed(round, format!("blocklisting {target} until {} ({secs} sec)", timestamp::text(until))))
 }
 
 fn later(now: UTime, secs: f64) -> UTime {
@@ -145,7 +145,7 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         Format::Plain => {
             let lines = |list: &Blocklist, kind: &str| -> String {
                 list.iter()
-                    .map(|(addr, until)| format!("{kind}{} {}\n", shown(&addr.0), stamp::text(*until)))
+                    .map(|(addr, until)| format!("{kind}{} {}\n", shown(&addr.0), timestamp::text(*until)))
                     .collect()
             };
             lines(&map.blocklist, "") + &lines(&map.range_blocklist, "cidr:")
@@ -154,7 +154,7 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             // ceph-mon prints two concatenated JSON arrays.
             let entries = |list: &Blocklist, key: &str| -> Value {
                 list.iter()
-                    .map(|(addr, until)| json!({ key: shown(&addr.0), "until": stamp::text(*until) }))
+                    .map(|(addr, until)| json!({ key: shown(&addr.0), "until": timestamp::text(*until) }))
                     .collect()
             };
             format!("{}{}", entries(&map.blocklist, "addr"), entries(&map.range_blocklist, "range"))

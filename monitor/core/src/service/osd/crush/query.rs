@@ -5,7 +5,7 @@ use mon_osdmap::{OsdMap, PoolId};
 use serde_json::{Value, json};
 
 use super::always_json;
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
@@ -58,10 +58,10 @@ fn to_text(map: &OsdMap, nodes: &[TreeNode]) -> String {
         .keys()
         .map(|pool| if *pool == DEFAULT_CHOOSE_ARGS { "(compat)".into() } else { pool_name(*pool) })
         .collect();
-    let mut columns = vec![("ID", Side::Right), ("CLASS", Side::Right), ("WEIGHT", Side::Right)];
-    columns.extend(sets.iter().map(|set| (set.as_str(), Side::Right)));
-    columns.push(("TYPE NAME", Side::Left));
-    let mut table = Columns::new(&columns);
+    let mut columns = vec![("ID", Align::Right), ("CLASS", Align::Right), ("WEIGHT", Align::Right)];
+    columns.extend(sets.iter().map(|set| (set.as_str(), Align::Right)));
+    columns.push(("TYPE NAME", Align::Left));
+    let mut table = TextTable::new(&columns);
     for node in nodes {
         let mut row = begin_row(crush, node).to_vec();
         let dumped = crush.dump_tree_node(node, pool_name);

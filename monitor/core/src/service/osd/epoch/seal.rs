@@ -67,8 +67,8 @@ pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transacti
     metadata::store(&round.next.osd.metadata, value);
     let map = &base.map;
     let entries = map.osds.len() + map.pg_temp.len() + map.pg_upmap.len() + map.pg_upmap_items.len();
-    if entries > round.settings.osdmap_entries_in_turn_max {
-        round.next.rest = Some(Job::rest(move || draft.finish()));
+    if entries > round.settings.osdmap_inline_entries_max {
+        round.next.rest = Some(Job::value_remainder(move || draft.finish()));
     } else {
         value.append(draft.finish()?);
     }

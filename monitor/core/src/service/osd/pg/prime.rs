@@ -39,7 +39,7 @@ pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
     } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.holds_for(map)) {
         index.is_computing = true;
         let map = map.clone();
-        here.out.push(Effect::Compute(Job::new(move || Computed::Groups(GroupsByOsd::of(&map).into()))));
+        here.out.push(Effect::Compute(Job::new(move || Computed::PgIndex(GroupsByOsd::of(&map).into()))));
     }
 }
 

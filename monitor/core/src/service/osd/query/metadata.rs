@@ -7,7 +7,7 @@ use mon_types::metadata::Metadata;
 use serde_json::{Map, Value, json};
 
 use super::osd;
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
@@ -85,17 +85,17 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(to_json(call.arguments.format(), &json!(counts))))
 }
 
-const NUMA: [(&str, Side); 6] = [
-    ("OSD", Side::Right),
-    ("HOST", Side::Left),
-    ("NETWORK", Side::Right),
-    ("STORAGE", Side::Right),
-    ("AFFINITY", Side::Right),
-    ("CPUS", Side::Left),
+const NUMA: [(&str, Align); 6] = [
+    ("OSD", Align::Right),
+    ("HOST", Align::Left),
+    ("NETWORK", Align::Right),
+    ("STORAGE", Align::Right),
+    ("AFFINITY", Align::Right),
+    ("CPUS", Align::Left),
 ];
 
 fn numa(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let (mut table, mut all) = (Columns::new(&NUMA), Vec::new());
+    let (mut table, mut all) = (TextTable::new(&NUMA), Vec::new());
     for (id, _) in read.maps.osd.map.existing() {
         let Some(fields) = of(&read.view, id)? else { continue };
         let mut one = Map::from_iter([("osd".to_owned(), Value::from(id.0))]);

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::map;
 use super::maps::list;
-use crate::command::columns::{Columns, Side};
+use crate::command::columns::{TextTable, Align};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
@@ -99,14 +99,14 @@ fn node_json(map: &OsdMap, node: &TreeNode) -> Value {
     out.into()
 }
 
-const TREE: [(&str, Side); 7] = [
-    ("ID", Side::Right),
-    ("CLASS", Side::Right),
-    ("WEIGHT", Side::Right),
-    ("TYPE NAME", Side::Left),
-    ("STATUS", Side::Right),
-    ("REWEIGHT", Side::Right),
-    ("PRI-AFF", Side::Right),
+const TREE: [(&str, Align); 7] = [
+    ("ID", Align::Right),
+    ("CLASS", Align::Right),
+    ("WEIGHT", Align::Right),
+    ("TYPE NAME", Align::Left),
+    ("STATUS", Align::Right),
+    ("REWEIGHT", Align::Right),
+    ("PRI-AFF", Align::Right),
 ];
 
 /// Formats a weight with five decimals, or as `0` if it is zero.
@@ -133,7 +133,7 @@ pub(in crate::service::osd) fn label(crush: &CrushMap, node: &TreeNode) -> Strin
 }
 
 fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> String {
-    let mut table = Columns::new(&TREE);
+    let mut table = TextTable::new(&TREE);
     for node in nodes {
         let crush = &map.crush;
         let mut row = begin_row(crush, node).to_vec();

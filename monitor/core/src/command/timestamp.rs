@@ -16,7 +16,7 @@ pub(crate) fn zulu(time: UTime) -> String {
 }
 
 /// Formats as `2026-11-22T22:15:49:280177+0000`, for output where Ceph puts a colon before the fraction.
-pub(crate) fn coloned(time: UTime) -> String {
+pub(crate) fn with_colon(time: UTime) -> String {
     format!("{}:{:06}+0000", to_seconds(time), micros(time))
 }
 
@@ -29,13 +29,13 @@ fn micros(time: UTime) -> u32 {
 
 fn to_seconds(time: UTime) -> String {
     let (days, rest) = (time.sec / 86_400, time.sec % 86_400);
-    let (year, month, day) = civil(days);
+    let (year, month, day) = civil_date(days);
     let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")
 }
 
 /// Converts days since 1970 to a Gregorian date. Years start in March, so that the leap day comes last.
-fn civil(days: u32) -> (u32, u32, u32) {
+fn civil_date(days: u32) -> (u32, u32, u32) {
     const DAYS_TO_1970_03_01_FROM_0000: u32 = 719_468;
     let days = days + DAYS_TO_1970_03_01_FROM_0000;
     let (era, day_of_era) = (days / 146_097, days % 146_097);
@@ -60,7 +60,7 @@ mod tests {
     fn dates_are_those_of_the_calendar() {
         assert_eq!(text(at(1_795_385_749)), "2026-11-22T22:15:49.280177+0000");
         assert_eq!(zulu(at(951_782_400)), "2000-02-29T00:00:00.280177Z");
-        assert_eq!(coloned(at(u32::MAX)), "2106-02-07T06:28:15:280177+0000");
+        assert_eq!(with_colon(at(u32::MAX)), "2106-02-07T06:28:15:280177+0000");
         assert_eq!(text(UTime::default()), "0.000000");
     }
 }

@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, ms, seeds};
 use crate::node::addrs;
 
 fn config() -> Config {
-    Config { stock_rule: true, ..Config::default() }
+    Config { ceph_mon_rule: true, ..Config::default() }
 }
 
 fn up(seed: u64) -> Cluster {
@@ -17,12 +17,12 @@ fn up(seed: u64) -> Cluster {
     for node in 0..3 {
         c.start(node);
     }
-    stand(&mut c);
+    wait_for_stable_quorum(&mut c);
     c
 }
 
 /// Waits for a stable quorum. The first value is a monmap, which triggers another election under the ceph-mon rule.
-pub(crate) fn stand(c: &mut Cluster) {
+pub(crate) fn wait_for_stable_quorum(c: &mut Cluster) {
     for _ in 0..2 {
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
         c.write();
@@ -48,23 +48,23 @@ fn values_commit_and_leased_reads_are_current() {
 fn a_quorum_with_one_ceph_mon_uses_the_ceph_mon_rule() {
     for seed in seeds(4) {
         let mut c = Cluster::new(seed, 3, 3, &Config::default());
-        c.nodes[seed as usize % 3].config.stock_rule = true;
+        c.nodes[seed as usize % 3].config.ceph_mon_rule = true;
         for node in 0..3 {
             c.start(node);
         }
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
-        assert!(!c.nodes[0].consensus().view().unwrap().all_ours);
+        assert!(!c.nodes[0].consensus().view().unwrap().all_moncluster);
         for _ in 0..50 {
-            c.write_through(ms(1000));
+            c.write_with_retry(ms(1000));
             c.read_at(1);
         }
         c.kill(2);
-        c.write_through(ms(20_000));
+        c.write_with_retry(ms(20_000));
         c.start(2);
         c.run_until("a quorum of three", ms(20_000), |c| c.quorum_size() == 3);
         c.kill(0);
-        c.write_through(ms(20_000));
-        c.settle_down();
+        c.write_with_retry(ms(20_000));
+        c.heal_and_check();
     }
 }
 
@@ -73,7 +73,7 @@ fn a_quorum_with_one_ceph_mon_uses_the_ceph_mon_rule() {
 fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     let mut c = up(3);
     let config = config();
-    let leads = |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.we_lead);
+    let leads = |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.is_leader);
     let cut_off = (0..3).find(|node| leads(&c, *node)).unwrap();
     c.isolate(cut_off);
     let successor = |c: &Cluster| (0..3).find(|node| *node != cut_off && leads(c, *node));
@@ -96,10 +96,10 @@ fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
 fn successors_of_an_exited_leader_do_not_wait_for_its_lease() {
     for seed in seeds(4) {
         let mut c = up(80 + seed);
-        let dead = (0..3).find(|node| c.nodes[*node].consensus().view().is_some_and(|view| view.we_lead));
+        let dead = (0..3).find(|node| c.nodes[*node].consensus().view().is_some_and(|view| view.is_leader));
         c.kill(dead.unwrap());
         let died = c.time;
-        c.write_through(ms(20_000));
+        c.write_with_retry(ms(20_000));
         assert!(c.time < died + ms(2000), "{:?}", c.time - died);
     }
 }
@@ -110,7 +110,7 @@ fn successors_of_an_exited_leader_do_not_wait_for_its_lease() {
 fn a_peer_may_hold_a_lease_although_its_connection_closed() {
     for seed in seeds(2) {
         let mut c = up(40 + seed);
-        c.oracle.stock_votes = true;
+        c.oracle.ceph_mon_votes = true;
         c.cut(0, 1);
         for (node, peer) in [(0, 1), (1, 0)] {
             c.feed(node, Event::PeerDown { peer: addrs(peer), refused: false });
@@ -123,7 +123,7 @@ fn a_peer_may_hold_a_lease_although_its_connection_closed() {
             c.run(ms(10));
         }
         c.heal();
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -133,12 +133,12 @@ fn a_moncluster_only_quorum_waits_for_the_lease_of_a_partitioned_ceph_mon() {
     for seed in seeds(6) {
         let mut c = Cluster::new(60 + seed, 3, 3, &Config::default());
         let ceph_mon = seed as usize % 3;
-        c.nodes[ceph_mon].config.stock_rule = true;
-        c.oracle.stock_votes = true;
+        c.nodes[ceph_mon].config.ceph_mon_rule = true;
+        c.oracle.ceph_mon_votes = true;
         for node in 0..3 {
             c.start(node);
         }
-        stand(&mut c);
+        wait_for_stable_quorum(&mut c);
         c.isolate(ceph_mon);
         let others = (0..3).filter(|node| *node != ceph_mon);
         if seed >= 3 {
@@ -154,7 +154,7 @@ fn a_moncluster_only_quorum_waits_for_the_lease_of_a_partitioned_ceph_mon() {
             c.run(ms(10));
         }
         c.heal();
-        c.settle_down();
+        c.heal_and_check();
     }
 }
 
@@ -165,9 +165,9 @@ fn whatever_fails_nothing_acknowledged_is_lost() {
         for _ in 0..80 {
             let node = c.rng.random_range(0..3);
             match c.rng.random_range(0..20u32) {
-                0 if c.nodes[node].runs() => c.crash(node),
-                1 if c.nodes[node].runs() => c.kill(node),
-                0..=4 if !c.nodes[node].runs() => c.start(node),
+                0 if c.nodes[node].is_running() => c.crash(node),
+                1 if c.nodes[node].is_running() => c.kill(node),
+                0..=4 if !c.nodes[node].is_running() => c.start(node),
                 5 => c.isolate(node),
                 6..=8 => c.heal(),
                 _ => {
@@ -179,6 +179,6 @@ fn whatever_fails_nothing_acknowledged_is_lost() {
             c.run(ms(pause));
             c.try_write();
         }
-        c.settle_down();
+        c.heal_and_check();
     }
 }

@@ -21,7 +21,7 @@ fn others(of: usize, count: usize) -> Vec<usize> {
 
 fn writes(c: &mut Cluster, count: usize) {
     for _ in 0..count {
-        c.write_through(ms(10_000));
+        c.write_with_retry(ms(10_000));
     }
 }
 
@@ -38,11 +38,11 @@ fn mark(c: &mut Cluster, key: &str) {
 
 /// Creates a stopped cluster whose `restored` members were restored from a backup. `lost` values were committed
 /// after it.
-fn put_back(seed: u64, count: usize, restored: &[usize], lost: usize) -> Cluster {
-    put_back_with(Cluster::up(seed, count), restored, lost)
+fn restore_backup(seed: u64, count: usize, restored: &[usize], lost: usize) -> Cluster {
+    restore_backup_in(Cluster::up(seed, count), restored, lost)
 }
 
-fn put_back_with(mut c: Cluster, restored: &[usize], lost: usize) -> Cluster {
+fn restore_backup_in(mut c: Cluster, restored: &[usize], lost: usize) -> Cluster {
     let count = c.nodes.len();
     writes(&mut c, 10);
     c.run(ms(600));
@@ -61,9 +61,9 @@ fn put_back_with(mut c: Cluster, restored: &[usize], lost: usize) -> Cluster {
 }
 
 /// Creates a cluster in which all members but `newer` were restored and have committed new values.
-fn parted(seed: u64, newer: usize, lost: usize, since: usize) -> Cluster {
+fn diverged_cluster(seed: u64, newer: usize, lost: usize, since: usize) -> Cluster {
     let restored = others(newer, 3);
-    let mut c = put_back(seed, 3, &restored, lost);
+    let mut c = restore_backup(seed, 3, &restored, lost);
     restored.iter().for_each(|node| c.start(*node));
     c.run_until("a quorum of two", ms(10_000), |c| c.quorum_size() == 2);
     mark(&mut c, "since");
@@ -72,9 +72,9 @@ fn parted(seed: u64, newer: usize, lost: usize, since: usize) -> Cluster {
 }
 
 fn all_agree_with_the_quorum(c: &mut Cluster, newer: usize) {
-    c.settle_down();
+    c.heal_and_check();
     for node in &c.nodes {
-        assert!(node.runs() && has(&node.store, "since") && !has(&node.store, "lost"), "{}", c.describe());
+        assert!(node.is_running() && has(&node.store, "since") && !has(&node.store, "lost"), "{}", c.describe());
     }
     let kept = c.nodes[newer].kept_copy.as_ref().unwrap();
     assert!(has(kept, "lost") && !has(kept, "since"));
@@ -87,7 +87,7 @@ fn all_agree_with_the_quorum(c: &mut Cluster, newer: usize) {
 fn a_member_that_diverged_from_the_quorum_does_a_full_sync() {
     for (seed, newer) in seeds(1).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         for (lost, since) in [(0, 0), (3, 0), (5, 5), (30, 2), (2, 30)] {
-            let mut c = parted(seed, newer, lost, since);
+            let mut c = diverged_cluster(seed, newer, lost, since);
             c.start(newer);
             all_agree_with_the_quorum(&mut c, newer);
         }
@@ -99,7 +99,7 @@ fn a_majority_that_agrees_goes_on_in_whatever_order_they_start() {
     let orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
     for (seed, newer) in seeds(1).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         for (order, pause) in orders.iter().flat_map(|order| [0, 30].map(|pause| (order, pause))) {
-            let mut c = parted(seed, newer, 3, 1);
+            let mut c = diverged_cluster(seed, newer, 3, 1);
             others(newer, 3).iter().for_each(|node| c.kill(*node));
             for node in order {
                 c.start(*node);
@@ -114,7 +114,7 @@ fn a_majority_that_agrees_goes_on_in_whatever_order_they_start() {
 fn discarding_a_diverged_history_survives_crashes() {
     for step in 0..24 {
         let newer = (step % 3) as usize;
-        let mut c = parted(step, newer, 4, 2);
+        let mut c = diverged_cluster(step, newer, 4, 2);
         c.nodes[newer].sync_us = SLOW.filter(|_| step % 2 == 0);
         c.start(newer);
         c.run(std::time::Duration::from_micros(step * 2200));
@@ -138,9 +138,9 @@ fn commits_missing_from_a_backup_are_recovered_from_a_peer() {
     for (seed, newer) in seeds(4).flat_map(|seed| EACH.map(|newer| (seed, newer))) {
         for count in [2, 3] {
             let newer = newer % count;
-            let mut c = put_back(seed, count, &others(newer, count), 4);
+            let mut c = restore_backup(seed, count, &others(newer, count), 4);
             (0..count).for_each(|node| c.start(node));
-            c.settle_down();
+            c.heal_and_check();
             assert!(c.nodes.iter().all(|node| has(&node.store, "lost") && node.kept_copy.is_none()));
         }
     }
@@ -154,13 +154,13 @@ fn a_peer_far_ahead_is_copied_and_the_replaced_store_is_kept() {
         let mut whole = three_of_which_c_is_behind(1, &trimming(), 0);
         whole.start(2);
         whole.run_until("a quorum of three", ms(9000), |c| c.quorum_size() == 3);
-        let mut c = put_back_with(whole, &restored, 40);
+        let mut c = restore_backup_in(whole, &restored, 40);
         restored.iter().for_each(|node| c.start(*node));
         c.run_until("a quorum of two", ms(10_000), |c| c.quorum_size() == 2);
         mark(&mut c, "since");
         c.oracle = Oracle::default();
         c.start(newer);
-        c.settle_down();
+        c.heal_and_check();
         assert!(c.nodes.iter().all(|node| has(&node.store, "lost") && !has(&node.store, "since")));
         let kept = restored.iter().filter_map(|node| c.nodes[*node].kept_copy.as_ref());
         assert!(kept.into_iter().any(|kept| has(kept, "since") && !has(kept, "lost")));
@@ -169,10 +169,10 @@ fn a_peer_far_ahead_is_copied_and_the_replaced_store_is_kept() {
 
 #[test]
 fn a_single_monitor_goes_on_from_its_backup() {
-    let mut c = put_back(1, 1, &[0], 4);
+    let mut c = restore_backup(1, 1, &[0], 4);
     c.start(0);
     mark(&mut c, "since");
-    c.settle_down();
+    c.heal_and_check();
     assert!(has(&c.nodes[0].store, "since") && !has(&c.nodes[0].store, "lost"));
 }
 
@@ -222,11 +222,11 @@ fn without_a_majority_that_agrees_the_administrator_decides() {
     assert_eq!(c.leader(), None, "{}", c.describe());
     assert!(c.nodes.iter().all(|node| node.store.read("mon_sync", "in_sync").unwrap().is_none()));
     assert!(c.nodes[0].warnings.iter().any(|text| text.contains("sync_force")));
-    c.order(3, ConsensusCommand::SyncForce);
+    c.execute(3, ConsensusCommand::SyncForce);
     c.run(ms(50));
     c.kill(3);
     c.start(3);
-    c.settle_down();
+    c.heal_and_check();
     // d must not copy the history that it is discarding back from c.
     assert!(c.nodes.iter().all(|node| has(&node.store, "since") && !has(&node.store, "lost")));
     assert_eq!(c.quorum_size(), 4);

@@ -12,26 +12,26 @@ use super::arguments::CommandError;
 
 /// Unique keys and their values, in the order sent. A command has three or four, so a list is faster than a map.
 #[derive(Debug, Clone, Default)]
-pub struct Sent(Vec<(Key, Given)>);
+pub struct RawCommand(Vec<(Key, RawArgument)>);
 
 /// An unvalidated argument value. Most are short strings, which are stored without allocation.
 #[derive(Debug, Clone, Serialize)]
 #[serde(untagged)]
-pub(crate) enum Given {
+pub(crate) enum RawArgument {
     Text(Key),
     Other(Box<Value>),
 }
 
 /// Objects with more keys are parsed into a map, which finds duplicates in less than quadratic time.
-const LISTED_MAX: usize = 16;
+const SMALL_OBJECT_KEYS_MAX: usize = 16;
 
-impl Sent {
+impl RawCommand {
     /// Parses a command. If a key occurs twice, the last value wins.
     ///
     /// # Errors
     /// If the text is not a JSON object.
     pub fn parse(command: &str) -> Result<Self, CommandError> {
-        if let Ok(Short(listed)) = serde_json::from_str(command) {
+        if let Ok(SmallObject(listed)) = serde_json::from_str(command) {
             return Ok(Self(listed));
         }
         match serde_json::from_str(command) {
@@ -42,7 +42,7 @@ impl Sent {
     }
 
     #[must_use]
-    pub(crate) fn get(&self, name: &str) -> Option<&Given> {
+    pub(crate) fn get(&self, name: &str) -> Option<&RawArgument> {
         self.iter().find_map(|(known, value)| (known == name).then_some(value))
     }
 
@@ -52,7 +52,7 @@ impl Sent {
         self.get("prefix")?.as_str()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &Given)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &RawArgument)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
     }
 
@@ -61,7 +61,7 @@ impl Sent {
     }
 }
 
-impl Given {
+impl RawArgument {
     pub(crate) fn as_str(&self) -> Option<&str> {
         match self {
             Self::Text(text) => Some(text),
@@ -81,26 +81,26 @@ impl Given {
     }
 }
 
-impl From<Map<String, Value>> for Sent {
+impl From<Map<String, Value>> for RawCommand {
     fn from(object: Map<String, Value>) -> Self {
         let given = |value| match value {
-            Value::String(text) => Given::Text(text.into()),
-            other => Given::Other(other.into()),
+            Value::String(text) => RawArgument::Text(text.into()),
+            other => RawArgument::Other(other.into()),
         };
         Self(object.into_iter().map(|(name, value)| (name.into(), given(value))).collect())
     }
 }
 
 /// A small object with string values and unique keys.
-struct Short(Vec<(Key, Given)>);
+struct SmallObject(Vec<(Key, RawArgument)>);
 
-impl<'de> Deserialize<'de> for Short {
+impl<'de> Deserialize<'de> for SmallObject {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(Self(Vec::with_capacity(4)))
     }
 }
 
-impl<'de> Visitor<'de> for Short {
+impl<'de> Visitor<'de> for SmallObject {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -109,10 +109,10 @@ impl<'de> Visitor<'de> for Short {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<Self, A::Error> {
         while let Some((name, value)) = object.next_entry::<&str, Key>()? {
-            if self.0.len() == LISTED_MAX || self.0.iter().any(|(known, _)| known == name) {
+            if self.0.len() == SMALL_OBJECT_KEYS_MAX || self.0.iter().any(|(known, _)| known == name) {
                 return Err(serde::de::Error::custom("not a short object"));
             }
-            self.0.push((name.into(), Given::Text(value)));
+            self.0.push((name.into(), RawArgument::Text(value)));
         }
         Ok(self)
     }
@@ -136,13 +136,13 @@ mod tests {
             &long,
         ] {
             let object: Map<String, Value> = serde_json::from_str(text).unwrap();
-            let sent = Sent::parse(text).unwrap();
+            let sent = RawCommand::parse(text).unwrap();
             assert!(sent.to_json().iter().eq(&object), "{text}");
             assert_eq!(sent.iter().count(), object.len());
-            assert_eq!(sent.get("a").map(Given::to_json).as_deref(), object.get("a"));
+            assert_eq!(sent.get("a").map(RawArgument::to_json).as_deref(), object.get("a"));
         }
         for text in ["", "[]", "7", r#"{"a": 1} x"#, r#"{"a": }"#] {
-            assert!(matches!(Sent::parse(text), Err(CommandError::Malformed(_))), "{text}");
+            assert!(matches!(RawCommand::parse(text), Err(CommandError::Malformed(_))), "{text}");
         }
     }
 }
