@@ -119,7 +119,7 @@ impl Restarter {
 /// # Errors
 /// Any failure that prevents the measurement.
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
-    mon_daemon::startup::host::allow_many_connections();
+    mon_daemon::startup::host::raise_open_file_limit();
     match args.what {
         Benchmark::Failover(FailoverArgs { cluster, .. }) | Benchmark::Osds(OsdsArgs { cluster, .. })
             if cluster.peer == Some(Peer::Etcd) =>

@@ -17,7 +17,7 @@ use crate::ctl::CtlError;
 use crate::dev;
 use mon_daemon::config::Settings;
 use mon_daemon::offline::mkfs;
-use mon_daemon::offline::mkfs::Made;
+use mon_daemon::offline::mkfs::MkfsOutcome;
 use mon_daemon::offline::monmap_store;
 use mon_daemon::startup::check;
 use mon_daemon::startup::detach;
@@ -117,8 +117,8 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         Action::Mkfs { monmap } => {
             let data = settings.data.display();
             match mkfs::mkfs(&settings, monmap.as_deref())? {
-                Made::New(fsid) => println!("created mon.{} of cluster {fsid} in {data}", settings.name),
-                Made::Already(fsid) => {
+                MkfsOutcome::Created(fsid) => println!("created mon.{} of cluster {fsid} in {data}", settings.name),
+                MkfsOutcome::AlreadyExists(fsid) => {
                     println!("{data} already holds a monitor of cluster {fsid}; left unchanged")
                 }
             }
@@ -185,7 +185,7 @@ fn shrink_monmap(
     moved: &[(String, SocketAddr)],
 ) -> Result<(), Failed> {
     let monmap = stored_monmap(settings)?;
-    let smaller = monmap_store::shrunk(&monmap, &settings.name, survivors, moved);
+    let smaller = monmap_store::shrink(&monmap, &settings.name, survivors, moved);
     match smaller.map_err(|why| Failed::new(Exit::Failure, why))? {
         Some(smaller) => inject(settings, smaller),
         // For example a retry after an attempt whose result was not seen.
@@ -198,7 +198,7 @@ fn shrink_monmap(
 
 fn inject(settings: &Settings, monmap: MonMap) -> Result<(), Failed> {
     let store = mon_rocksdb::open(&settings.data, release::table_format(settings, &monmap))?;
-    let (injected, transaction) = monmap_store::injection(&store, monmap)?;
+    let (injected, transaction) = monmap_store::inject_transaction(&store, monmap)?;
     store.apply(&[transaction], true)?;
     println!("injected as monmap epoch {}, with {}", injected.epoch, injected.ranks.join(", "));
     Ok(())

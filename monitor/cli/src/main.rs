@@ -17,7 +17,7 @@ use mon_daemon::startup::panics;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    panics::end_with_the_reader();
+    panics::exit_on_broken_pipe();
     match command::main() {
         Ok(exit) => exit.into(),
         Err(failed) => {

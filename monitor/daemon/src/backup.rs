@@ -41,7 +41,7 @@ pub struct Backups {
 }
 
 /// Cancels a running backup when it is dropped.
-pub struct Running(pub Arc<Backups>);
+pub struct BackupGuard(pub Arc<Backups>);
 
 /// A backup that was written to its target and verified there.
 #[derive(Debug, Serialize, Deserialize)]
@@ -52,7 +52,7 @@ pub struct Stored {
 }
 
 /// The exclusive permit to take a backup.
-pub(crate) struct Turn {
+pub(crate) struct BackupPermit {
     in_quorum: bool,
     _running: OwnedMutexGuard<()>,
 }
@@ -78,7 +78,7 @@ impl Backups {
         store: &Arc<RocksStore>,
         mon_key: &CryptoKey,
         core: &CoreHandle,
-    ) -> Running {
+    ) -> BackupGuard {
         let backups = Arc::new(Self {
             settings: settings.backup.clone(),
             record: Record::new(settings.backup.interval),
@@ -89,12 +89,12 @@ impl Backups {
             is_stopping: AtomicBool::new(false),
         });
         tokio::spawn(schedule::run(backups.clone(), core.clone()));
-        Running(backups)
+        BackupGuard(backups)
     }
 
     /// Waits until no other backup runs, and the store has every write that the quorum has acknowledged. A monitor without a
     /// quorum can still be backed up: it may be the last one left.
-    pub(crate) async fn turn(&self, core: &CoreHandle) -> Result<Turn, BackupError> {
+    pub(crate) async fn acquire_permit(&self, core: &CoreHandle) -> Result<BackupPermit, BackupError> {
         let running = self.running.clone().lock_owned().await;
         let (deadline, mut version) = (Instant::now() + QUORUM_TIMEOUT, None);
         if core.status().ready {
@@ -112,11 +112,11 @@ impl Backups {
             }
             sleep(POLL_INTERVAL).await;
         }
-        Ok(Turn { in_quorum: version.is_some(), _running: running })
+        Ok(BackupPermit { in_quorum: version.is_some(), _running: running })
     }
 
     /// Writes a backup to `mon_backup_path`, verifies it, and applies the retention.
-    pub(crate) async fn store(self: Arc<Self>, permit: Turn) -> Result<Stored, BackupError> {
+    pub(crate) async fn store(self: Arc<Self>, permit: BackupPermit) -> Result<Stored, BackupError> {
         let work = move || {
             let stored = self.store_blocking(&permit);
             match &stored {
@@ -134,7 +134,7 @@ impl Backups {
         tokio::task::spawn_blocking(work).await.map_err(|_| STOPPING)?
     }
 
-    fn store_blocking(&self, permit: &Turn) -> Result<Stored, BackupError> {
+    fn store_blocking(&self, permit: &BackupPermit) -> Result<Stored, BackupError> {
         let (target, secret) = (self.settings.target()?, self.settings.secret()?);
         let create =
             |manifest: &Manifest| target.create(&Name::of(manifest), self.settings.available_percent_min);
@@ -157,7 +157,7 @@ impl Backups {
     /// Writes a snapshot of the store to the output that `open` returns. This blocks.
     pub(crate) fn write<W: Write>(
         &self,
-        permit: &Turn,
+        permit: &BackupPermit,
         secret: Option<&Secret>,
         open: impl FnOnce(&Manifest) -> Result<W, mon_backup::Error>,
     ) -> Result<(W, Summary), BackupError> {
@@ -177,7 +177,7 @@ impl Backups {
     }
 }
 
-impl Drop for Running {
+impl Drop for BackupGuard {
     fn drop(&mut self) {
         self.0.is_stopping.store(true, Ordering::Relaxed);
     }

@@ -7,8 +7,8 @@ mod cluster_log;
 #[cfg(test)]
 mod config_test;
 mod network;
-mod whereabouts;
-mod words;
+mod address_settings;
+mod parse;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -28,8 +28,8 @@ use tracing_subscriber::EnvFilter;
 
 pub use crate::config::auth::AuthSettings;
 pub use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
-pub use crate::config::whereabouts::Whereabouts;
-use crate::config::words::{list, parse_cipher_policy, parse_modes, parse_pairs};
+pub use crate::config::address_settings::AddressSettings;
+use crate::config::parse::{split_list, parse_cipher_policy, parse_modes, parse_pairs};
 
 /// The validated settings of the daemon.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ pub struct Settings {
     pub keyring: PathBuf,
     /// The key of `mon.` itself, for mkfs without a keyring.
     pub key: Option<CryptoKey>,
-    pub whereabouts: Whereabouts,
+    pub addresses: AddressSettings,
     /// Names of the monitors in the initial quorum.
     pub mon_initial_members: Vec<String>,
     /// Whether startup runs mkfs if there is no data directory.
@@ -149,7 +149,7 @@ impl Settings {
     /// # Errors
     /// As [`Settings::from_options`].
     pub fn reload(&self, options: &Options) -> Result<Self, InvalidOption> {
-        Self::read_leniently(options, self.process.foreground, Some(&self.whereabouts))
+        Self::read_leniently(options, self.process.foreground, Some(&self.addresses))
     }
 
     /// Returns the warnings about invalid values in the config database.
@@ -161,7 +161,7 @@ impl Settings {
     fn read_leniently(
         options: &Options,
         foreground: bool,
-        known: Option<&Whereabouts>,
+        known: Option<&AddressSettings>,
     ) -> Result<Self, InvalidOption> {
         let mut options = options.clone();
         let mut ignored = Vec::new();
@@ -179,7 +179,7 @@ impl Settings {
         }
     }
 
-    fn read(options: &Options, foreground: bool, known: Option<&Whereabouts>) -> Result<Self, InvalidOption> {
+    fn read(options: &Options, foreground: bool, known: Option<&AddressSettings>) -> Result<Self, InvalidOption> {
         let who = options.who();
         check_name(&who.id)?;
         options.check()?;
@@ -191,7 +191,7 @@ impl Settings {
         let release =
             options.parse_optional(opt::MON_RELEASE, str::parse)?.unwrap_or_else(|| options.release());
         let whereabouts =
-            known.cloned().map_or_else(|| Whereabouts::from_options(options, &mut warnings), Ok)?;
+            known.cloned().map_or_else(|| AddressSettings::from_options(options, &mut warnings), Ok)?;
         let auth = AuthSettings::from_options(options, &mut warnings)?;
         Ok(Self {
             name: who.id.clone(),
@@ -205,8 +205,8 @@ impl Settings {
                 .ok_or_else(|| options.invalid(opt::MON_DATA, "must not be empty"))?,
             keyring: keyring(options).ok_or_else(|| options.invalid(opt::KEYRING, "must not be empty"))?,
             key: options.parse_optional(opt::KEY, str::parse)?,
-            whereabouts,
-            mon_initial_members: list(options.text(opt::MON_INITIAL_MEMBERS)),
+            addresses: whereabouts,
+            mon_initial_members: split_list(options.text(opt::MON_INITIAL_MEMBERS)),
             mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
             crush_location: options.parse_optional(opt::CRUSH_LOCATION, parse_pairs)?.unwrap_or_default(),
             release,

@@ -55,7 +55,7 @@ pub struct Engine {
     pub net: NetHandle,
     pub requests: Requests,
     pub clock: Clock,
-    pub outlets: Outlets,
+    pub publishers: Publishers,
     pub latencies: Latencies,
     pub polling: Polling,
     pub process: Process,
@@ -64,7 +64,7 @@ pub struct Engine {
 }
 
 /// Snapshots and streams that the core publishes for the rest of the process.
-pub struct Outlets {
+pub struct Publishers {
     pub auth: Arc<ArcSwap<AuthView>>,
     pub status: watch::Sender<Arc<Status>>,
     pub kv: Arc<Feed<KvVersion>>,
@@ -90,7 +90,7 @@ impl Engine {
             if self.storage.can_show_next() {
                 // A commit usually arrives with the next proposal. The disk writes that while the services read the
                 // commit.
-                if let Some(event) = events.of_peer() {
+                if let Some(event) = events.try_peer() {
                     self.feed(event);
                 }
                 if let Some(id) = self.storage.show_next() {
@@ -101,56 +101,56 @@ impl Engine {
             // Yield to the connection tasks even while events keep arriving.
             tokio::task::consume_budget().await;
             // These events need no deadline check, and they are the majority on a leader.
-            if let Some(event) = events.urgent() {
-                self.take(event);
+            if let Some(event) = events.try_urgent() {
+                self.dispatch(event);
                 continue;
             }
             let core_deadline = self.monitor.next_deadline().map(|at| self.clock.instant(at));
             let deadline =
-                [core_deadline, self.storage.wake_at(), self.outlets.log_file.due()].into_iter().flatten().min();
-            match self.next(events, deadline).await {
-                Some(event) => self.take(event),
+                [core_deadline, self.storage.wake_at(), self.publishers.log_file.due()].into_iter().flatten().min();
+            match self.next_event(events, deadline).await {
+                Some(event) => self.dispatch(event),
                 None if deadline == core_deadline => self.feed(Event::Deadline),
                 None => {
                     self.storage.wake_writer();
-                    self.outlets.log_file.flush();
+                    self.publishers.log_file.flush();
                 }
             }
         }
     }
 
-    fn take(&mut self, event: Event) {
+    fn dispatch(&mut self, event: Event) {
         match event {
             Event::Persisted(id) if !self.storage.advance(id) => {}
             event => self.feed(event),
         }
     }
 
-    async fn next(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
+    async fn next_event(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
         let start = Instant::now();
-        if let Some(event) = events.of_client(start, deadline) {
+        if let Some(event) = events.try_client(start, deadline) {
             return Some(event);
         }
         if !events.is_empty() {
             return events.next(deadline).await;
         }
-        self.polling.until(start, || !events.is_empty()).await;
+        self.polling.poll_until(start, || !events.is_empty()).await;
         let event = events.next(deadline).await;
-        self.polling.waited(start.elapsed());
+        self.polling.record_wait(start.elapsed());
         event
     }
 
     fn readings(&self) -> Readings {
         let (commit, sync) = self.latencies.metrics().averages();
         Readings {
-            status: self.outlets.status.borrow().clone(),
+            status: self.publishers.status.borrow().clone(),
             connections: self.net.counts(),
             commit,
             sync,
         }
     }
 
-    fn use_mgr(&mut self, effect: MgrEffect) {
+    fn apply_mgr_effect(&mut self, effect: MgrEffect) {
         match effect {
             MgrEffect::Connect { connection, addrs } => self.net.set_mgr(Some((connection, addrs))),
             MgrEffect::Disconnect => self.net.set_mgr(None),
@@ -175,13 +175,13 @@ impl Engine {
                     message: format!("compaction failed: {error}"),
                     ..CommandReply::default()
                 };
-                return answer(&requests, &net, asker, reply);
+                return send_reply(&requests, &net, asker, reply);
             }
             let took = start.elapsed();
             info!(?took, "compacted the store");
             // Same text as Ceph's, because programs parse the number.
             let output = format!("compacted rocksdb in {:.3} seconds", took.as_secs_f64()).into();
-            answer(&requests, &net, asker, CommandReply { output, ..CommandReply::default() });
+            send_reply(&requests, &net, asker, CommandReply { output, ..CommandReply::default() });
         }));
     }
 }
@@ -193,12 +193,12 @@ impl Driver for Engine {
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
         let now = self.clock.now();
-        self.latencies.heard(self.clock.instant(now.mono), &event);
+        self.latencies.on_event(self.clock.instant(now.mono), &event);
         self.monitor.handle(now, self.storage.view(), event);
-        self.latencies.turn(Instant::now());
+        self.latencies.on_turn_end(Instant::now());
 
         let consensus = self.monitor.consensus();
-        self.latencies.paxos(consensus.in_flight(), consensus.last_committed());
+        self.latencies.on_paxos_progress(consensus.in_flight(), consensus.last_committed());
         self.monitor.effects().collect()
     }
 
@@ -207,45 +207,45 @@ impl Driver for Engine {
             Effect::Persist { id, transaction, sync } => {
                 self.storage.write(id, transaction, sync);
                 if sync {
-                    self.polling.syncs(Instant::now());
+                    self.polling.record_sync(Instant::now());
                 }
             }
             Effect::Compute(job) => self.jobs.submit(job),
             Effect::Send { to, message, linger, .. } => self.net.send(&to, message, linger),
             Effect::Reply { session, message, .. } => {
-                self.latencies.said(session, &message);
+                self.latencies.on_reply(session, &message);
                 self.net.reply(session, message);
             }
             Effect::CloseSession { session } => self.net.close(session),
             Effect::Peers { rank, peers } => self.net.set_peers(rank, &peers),
             Effect::RenewPeer { peer } => self.net.renew_peer(&peer),
-            Effect::Mgr(effect) => self.use_mgr(*effect),
+            Effect::Mgr(effect) => self.apply_mgr_effect(*effect),
             Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
-            Effect::GlobalId { request, id } => self.requests.answer_global_id(request, id),
-            Effect::AdminReply { request, reply } => self.requests.answer_command(request, reply),
+            Effect::GlobalId { request, id } => self.requests.complete_global_id(request, id),
+            Effect::AdminReply { request, reply } => self.requests.complete_command(request, reply),
             Effect::ProcessCommand { reply_target: asker, command: process::COMPACT, .. } => self.compact(asker),
             Effect::ProcessCommand { reply_target: asker, command, arguments } => {
                 // `log flush` and `log reopen` rely on this flush.
-                self.outlets.log_file.flush();
+                self.publishers.log_file.flush();
                 let readings = self.readings();
-                let reply = self.process.answer(command, &arguments, &readings);
-                answer(&self.requests, &self.net, asker, reply);
+                let reply = self.process.handle_command(command, &arguments, &readings);
+                send_reply(&self.requests, &self.net, asker, reply);
             }
-            Effect::PublishAuth(view) => self.outlets.auth.store(view),
+            Effect::PublishAuth(view) => self.publishers.auth.store(view),
             Effect::RequireFeatures(features) => self.net.require_features(features),
             Effect::PublishStatus(status) => {
-                self.outlets.status.send_replace(status);
+                self.publishers.status.send_replace(status);
             }
             Effect::PublishOptions(options) => {
-                self.outlets.log_file.flush();
+                self.publishers.log_file.flush();
                 self.process.apply_database(options);
             }
             Effect::ClusterLog(entries) => {
-                self.outlets.log.push_lines(&entries);
-                self.outlets.history.add_log(&entries);
-                self.outlets.log_file.add(entries);
+                self.publishers.log.push_lines(&entries);
+                self.publishers.history.add_log(&entries);
+                self.publishers.log_file.add(entries);
             }
-            Effect::KvChanged(versions) => self.outlets.kv.push_versions(versions),
+            Effect::KvChanged(versions) => self.publishers.kv.push_versions(versions),
             Effect::Log(Level::Debug, text) => debug!("{text}"),
             Effect::Log(Level::Info, text) => info!("{text}"),
             Effect::Log(Level::Warn, text) => warn!("{text}"),
@@ -259,9 +259,9 @@ impl Driver for Engine {
     }
 }
 
-fn answer(requests: &Requests, net: &NetHandle, asker: ReplyTarget, reply: CommandReply) {
+fn send_reply(requests: &Requests, net: &NetHandle, asker: ReplyTarget, reply: CommandReply) {
     match asker {
-        ReplyTarget::Request(request) => requests.answer_command(request, reply),
+        ReplyTarget::Request(request) => requests.complete_command(request, reply),
         ReplyTarget::Client { session, tid } => {
             net.reply(session, Message::from(MCommandReply::from(reply)).with_tid(tid));
         }

@@ -52,7 +52,7 @@ pub struct HttpConfig {
     /// Maximum number of concurrent connections.
     pub connections_max: usize,
     /// Client timeout for the handshake, the request headers, the request body, and each part of the response.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 /// PEM files, which are reloaded when they change.
@@ -122,12 +122,12 @@ pub fn router(state: AppState, access: Arc<Access>) -> Router {
         .route("/livez", get(probes::livez))
         .route("/startupz", get(probes::startupz))
         .route("/readyz", get(probes::readyz))
-        .route("/metrics", get(metrics::show))
+        .route("/metrics", get(metrics::scrape))
         .with_state(state)
         .merge(v1)
         .merge(ui::router())
         .fallback(problem::not_found)
-        .layer(middleware::map_response(problem::refusals))
+        .layer(middleware::map_response(problem::convert_rejections))
 }
 
 #[cfg(test)]

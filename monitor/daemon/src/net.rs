@@ -14,7 +14,7 @@
 mod budget;
 mod bulk;
 mod client;
-mod complaints;
+mod throttled_log;
 mod config;
 mod dial;
 mod handshake;
@@ -49,7 +49,7 @@ use crate::engine::clock::Clock;
 use crate::engine::queue::EventSender;
 use crate::engine::requests::Requests;
 use budget::Budget;
-use complaints::Complaints;
+use throttled_log::ThrottledLog;
 pub(crate) use config::NetConfig;
 pub(crate) use registry::Counts;
 use registry::Registry;
@@ -68,9 +68,9 @@ pub(crate) struct Shared {
     map_features: AtomicU64,
     registry: Registry,
     budget: Budget,
-    bulk_turns: Arc<tokio::sync::Semaphore>,
+    bulk_permits: Arc<tokio::sync::Semaphore>,
     probes: tokio::sync::Semaphore,
-    complaints: Complaints,
+    throttled_log: ThrottledLog,
 }
 
 /// The event loop's access to the network. No call blocks or fails: an undeliverable message is lost with its
@@ -110,10 +110,10 @@ pub(crate) async fn start(
         identity: ArcSwap::from_pointee(identity(&config, None)),
         registry: Registry::new(config.client_limits.unauthenticated_max),
         budget: Budget::new(config.client_bytes_max, config.client_limits.sessions_max),
-        bulk_turns: tokio::sync::Semaphore::new(bulk::TURNS).into(),
+        bulk_permits: tokio::sync::Semaphore::new(bulk::PERMITS).into(),
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
         map_features: AtomicU64::new(0),
-        complaints: Complaints::default(),
+        throttled_log: ThrottledLog::default(),
         global_seq: GlobalSeq::starting_at(wall.as_secs() * 1000 + u64::from(wall.subsec_millis())),
         config,
         auth,
@@ -140,7 +140,7 @@ pub(crate) async fn start(
         }
     }
     let logging = shared.clone();
-    tasks.push(tokio::spawn(async move { logging.complaints.run().await }));
+    tasks.push(tokio::spawn(async move { logging.throttled_log.run().await }));
     Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() })
 }
 

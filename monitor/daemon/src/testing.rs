@@ -26,7 +26,7 @@ use crate::engine::requests::Requests;
 use crate::http::HttpConfig;
 
 /// A core that replies by command prefix, and records each command with its input.
-pub struct Core {
+pub struct ScriptedCore {
     script: BTreeMap<String, CommandReply>,
     status: Status,
 }
@@ -61,7 +61,7 @@ fn parts(status: Status) -> (CoreHandle, Requests, watch::Sender<Arc<Status>>, E
     (CoreHandle::new(requests.clone(), published), requests, status_sender, receiver)
 }
 
-impl Core {
+impl ScriptedCore {
     pub fn new() -> Self {
         Self { script: BTreeMap::new(), status: Status::default() }
     }
@@ -114,7 +114,7 @@ impl Core {
                 asked.send_modify(|all| all.push(text));
                 let unknown =
                     CommandReply { code: -22, message: "not in the script".into(), ..Default::default() };
-                requests.answer_command(request, script.get(&prefix).cloned().unwrap_or(unknown));
+                requests.complete_command(request, script.get(&prefix).cloned().unwrap_or(unknown));
             }
         });
         (handle, receiver)
@@ -134,14 +134,14 @@ impl Feed<KvVersion> {
 }
 
 /// Returns the configuration of an endpoint on a free loopback port, without TLS or token.
-pub fn plain() -> HttpConfig {
+pub fn plain_http_config() -> HttpConfig {
     HttpConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         tls: None,
         token_file: None,
         read_token_file: None,
         connections_max: 256,
-        patience: Duration::from_secs(10),
+        timeout: Duration::from_secs(10),
     }
 }
 
@@ -153,7 +153,7 @@ pub fn certificate(dir: &std::path::Path, name: &str) -> String {
     pair.cert.pem()
 }
 
-impl Default for Core {
+impl Default for ScriptedCore {
     fn default() -> Self {
         Self::new()
     }

@@ -94,7 +94,7 @@ mod tests {
         let (action, read) = settings(&format!("{common} --public-addr=10.0.0.1 --mkfs"));
         assert_eq!(action, Action::Mkfs { monmap: None });
         assert_eq!(read.name, "a");
-        assert_eq!(read.whereabouts.mon_host.len(), 2);
+        assert_eq!(read.addresses.mon_host.len(), 2);
         assert_eq!(read.mon_initial_members, ["a", "b"]);
         assert_eq!(read.log.file, None);
         assert!(read.log.to_stderr && read.log.cluster.to_stderr);
@@ -105,7 +105,7 @@ mod tests {
                    --public-bind-addr=10.1.0.1 --set-crush-location=datacenter=a";
         let (action, read) = settings(&format!("{common} {run}"));
         assert_eq!(action, Action::Run { foreground: true });
-        assert_eq!(read.whereabouts.bind_addr, Some("10.1.0.1:3300".parse().unwrap()));
+        assert_eq!(read.addresses.bind_addr, Some("10.1.0.1:3300".parse().unwrap()));
         assert_eq!(read.crush_location, [("datacenter".to_owned(), "a".to_owned())]);
     }
 

@@ -12,7 +12,7 @@ use mon_types::id::{Rank, Version};
 use super::{Ctl, CtlError, run};
 use mon_daemon::http::metrics::Metrics;
 use mon_daemon::http::{AppState, HttpConfig, Listening, TlsFiles, serve};
-use mon_daemon::testing::{Core, certificate, plain};
+use mon_daemon::testing::{ScriptedCore, certificate, plain_http_config};
 
 #[derive(Debug, Parser)]
 struct Line {
@@ -20,9 +20,9 @@ struct Line {
     ctl: Ctl,
 }
 
-async fn endpoint(core: Core) -> (Listening, tokio::sync::watch::Receiver<Vec<String>>) {
+async fn endpoint(core: ScriptedCore) -> (Listening, tokio::sync::watch::Receiver<Vec<String>>) {
     let (core, asked) = core.start();
-    let config = plain();
+    let config = plain_http_config();
     let state = AppState::new(core, Arc::new(Metrics::default()));
     (serve(&config, state).await.unwrap(), asked)
 }
@@ -66,7 +66,7 @@ fn status() -> Status {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_and_quorum_print_tables_and_json() {
-    let (at, _) = endpoint(Core::new().with_status(status())).await;
+    let (at, _) = endpoint(ScriptedCore::new().with_status(status())).await;
     let text = mon(&at, "status").await.unwrap();
     assert!(text.starts_with("monitor   mon.a (rank 0), peon, serving\n"), "{text}");
     let roles: Vec<_> = text
@@ -89,7 +89,7 @@ async fn status_and_quorum_print_tables_and_json() {
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_written_read_and_listed() {
     let stat = r#"{"key":"a/b c","revision":7,"exists":true,"size":2,"text":"hi","version":9}"#;
-    let core = Core::new()
+    let core = ScriptedCore::new()
         .on("config-key stat", 0, "", stat)
         .on("config-key page", 0, "", r#"{"keys":["a","x"],"more":false}"#)
         .on("config-key set", 0, "set x", "")
@@ -113,7 +113,7 @@ async fn keys_are_written_read_and_listed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_key_and_token_errors_include_a_hint() {
     let stat = r#"{"key":"x","revision":0,"exists":false,"size":0,"text":null,"version":9}"#;
-    let (at, _asked) = endpoint(Core::new().on("config-key stat", 0, "", stat)).await;
+    let (at, _asked) = endpoint(ScriptedCore::new().on("config-key stat", 0, "", stat)).await;
     let error = mon(&at, "kv get x").await.unwrap_err();
     assert_eq!(error.to_string(), "key 'x' does not exist; `mon kv list` shows the existing keys");
 
@@ -121,8 +121,8 @@ async fn missing_key_and_token_errors_include_a_hint() {
     let (right, wrong) = (dir.path().join("right"), dir.path().join("wrong"));
     std::fs::write(&right, "0123456789abcdef\n").unwrap();
     std::fs::write(&wrong, "fedcba9876543210\n").unwrap();
-    let (core, _asked) = Core::new().with_status(status()).start();
-    let config = HttpConfig { token_file: Some(right.clone()), ..plain() };
+    let (core, _asked) = ScriptedCore::new().with_status(status()).start();
+    let config = HttpConfig { token_file: Some(right.clone()), ..plain_http_config() };
     let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let error = mon(&at, "status").await.unwrap_err().to_string();
     assert!(error.contains("requires a token: ") && error.ends_with("--token-file"), "{error}");
@@ -136,9 +136,9 @@ async fn missing_key_and_token_errors_include_a_hint() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_prints_changes_and_fails_on_a_trimmed_version() {
-    let (core, _) = Core::new().start();
+    let (core, _) = ScriptedCore::new().start();
     let feed = core.published().kv.clone();
-    let config = plain();
+    let config = plain_http_config();
     let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let change = |version, value: Option<&'static [u8]>| KvChange {
         version: Version(version),
@@ -192,7 +192,7 @@ impl std::io::Write for Lines {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_change_under_guards() {
-    let core = Core::new()
+    let core = ScriptedCore::new()
         .on("mon add", 0, "adding mon.d at [v2:10.0.0.4:3300/0]", "")
         .on("mon rm", -125, "the monmap is at epoch 5, not 4: look again before changing it", "")
         .on("mon replace", 0, "replaced", "")
@@ -217,7 +217,7 @@ async fn members_change_under_guards() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreachable_endpoint_error_includes_a_hint() {
-    let (at, _) = endpoint(Core::new()).await;
+    let (at, _) = endpoint(ScriptedCore::new()).await;
     let line = "mon status --url http://127.0.0.1:1";
     let Line { ctl } = Line::try_parse_from(line.split(' ')).unwrap();
     let error = tokio::task::spawn_blocking(move || run(ctl, &mut Vec::new())).await.unwrap().unwrap_err();
@@ -230,8 +230,8 @@ async fn untrusted_certificate_is_not_reported_as_unreachable() {
     let dir = tempfile::tempdir().unwrap();
     certificate(dir.path(), "mon-a");
     let tls = TlsFiles { certificate: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
-    let (core, _asked) = Core::new().with_status(status()).start();
-    let config = HttpConfig { tls: Some(tls), ..plain() };
+    let (core, _asked) = ScriptedCore::new().with_status(status()).start();
+    let config = HttpConfig { tls: Some(tls), ..plain_http_config() };
     let at = serve(&config, AppState::new(core, Arc::new(Metrics::default()))).await.unwrap();
     let mon = |line: String| {
         tokio::task::spawn_blocking(move || {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::CtlError;
-use mon_daemon::http::address_file::ENDING;
+use mon_daemon::http::address_file::EXTENSION;
 
 /// Connect timeout. A local process accepts sooner, unless it is stopped.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ pub(super) fn find(run_dir: &Path, mon: Option<&str>) -> Result<String, CtlError
         let is_wanted = wanted.as_deref().is_none_or(|name| {
             stem.strip_suffix(name).is_some_and(|cluster| cluster.is_empty() || cluster.ends_with('-'))
         });
-        path.extension().is_some_and(|ending| ending == ENDING) && is_wanted
+        path.extension().is_some_and(|ending| ending == EXTENSION) && is_wanted
     });
     files.sort();
     let urls = files.iter().filter_map(|path| std::fs::read_to_string(path).ok());

@@ -83,7 +83,7 @@ impl Cluster {
     pub(crate) fn next_member(&mut self) -> Member {
         let number = self.ever;
         self.ever += 1;
-        let name = mon_daemon::offline::mkfs::letters(number.into());
+        let name = mon_daemon::offline::mkfs::letter_name(number.into());
         Member {
             name,
             port: self.base_port + number,

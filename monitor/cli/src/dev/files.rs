@@ -148,7 +148,7 @@ mod tests {
         options.set_from_ceph_conf(CephConf::read(&cluster.conf()).unwrap().entries(), &cluster.conf());
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());
-        assert_eq!(settings.whereabouts.mon_host.len(), 2);
+        assert_eq!(settings.addresses.mon_host.len(), 2);
         assert_eq!(settings.data, folder.path().join("mon.c"));
         assert_eq!(settings.process.admin_socket, Some(cluster.admin_socket(&cluster.members[2])));
         assert_eq!(settings.http.listen, Some(cluster.members[2].http()));

@@ -156,7 +156,7 @@ pub(crate) fn create_data_dir(cluster: &Cluster, member: &Member, monmap: &MonMa
     let own_keyring = data.join("keyring");
     keyring_file::write(&own_keyring, &Keyring::of(EntityName::mon(), own))
         .map_err(|error| file_error("write", &own_keyring, &error))?;
-    host::note_creation(&data, cluster.release).map_err(|error| file_error("write in", &data, &error))?;
+    host::write_creation_info(&data, cluster.release).map_err(|error| file_error("write in", &data, &error))?;
     let store = mon_rocksdb::create(&data, TableFormat::for_release(cluster.release.number().0))?;
     store.apply(&[mon_core::mkfs::mkfs(monmap, &keyring)], true)?;
     drop(store);
@@ -234,7 +234,7 @@ mod tests {
         cluster.members.push(member.clone());
         files::create(&cluster).unwrap();
         create_data_dir(&cluster, &member, &initial_monmap(&cluster).unwrap()).unwrap();
-        let entries: Vec<_> = host::creation(&cluster.data(&member)).collect();
+        let entries: Vec<_> = host::read_creation_info(&cluster.data(&member)).collect();
         let [version, created] = entries.as_slice() else { panic!("{entries:?}") };
         assert_eq!(*version, ("ceph_version_when_created".to_owned(), host::version_text(Release::Reef)));
         assert_eq!(created.0, "created_at");

@@ -49,7 +49,7 @@ pub(crate) enum AsokError {
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 const CONNECTIONS_MAX: usize = 32;
 /// Timeout for a client to send its request, and to read the reply.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Opens the socket and serves it in the background.
 pub(crate) async fn serve(path: &Path, core: CoreHandle) -> Result<AdminSocket, AsokError> {
@@ -89,7 +89,7 @@ async fn accept(listener: UnixListener, core: CoreHandle) {
         };
         let core = core.clone();
         tokio::spawn(async move {
-            if let Err(error) = converse(stream, &core).await {
+            if let Err(error) = serve_connection(stream, &core).await {
                 tracing::debug!(%error, "admin socket client disconnected");
             }
             drop(permit);
@@ -97,13 +97,13 @@ async fn accept(listener: UnixListener, core: CoreHandle) {
     }
 }
 
-async fn converse(mut stream: UnixStream, core: &CoreHandle) -> io::Result<()> {
-    let request = tokio::time::timeout(PATIENCE, read_request(&mut stream)).await??;
-    let output = answer(&request, core).await;
+async fn serve_connection(mut stream: UnixStream, core: &CoreHandle) -> io::Result<()> {
+    let request = tokio::time::timeout(CLIENT_TIMEOUT, read_request(&mut stream)).await??;
+    let output = run_request(&request, core).await;
     let mut reply = Vec::with_capacity(4 + output.len());
     reply.extend_from_slice(&u32::try_from(output.len()).unwrap_or(u32::MAX).to_be_bytes());
     reply.extend_from_slice(&output);
-    tokio::time::timeout(PATIENCE, stream.write_all(&reply)).await??;
+    tokio::time::timeout(CLIENT_TIMEOUT, stream.write_all(&reply)).await??;
     stream.shutdown().await
 }
 
@@ -122,19 +122,19 @@ async fn read_request(stream: &mut UnixStream) -> io::Result<Vec<u8>> {
 }
 
 /// Runs a request. Failures are text, as the protocol has no result code.
-async fn answer(request: &[u8], core: &CoreHandle) -> Bytes {
+async fn run_request(request: &[u8], core: &CoreHandle) -> Bytes {
     let Some((words, arguments)) = parse(request) else {
-        return failure(-22, "invalid request: expected JSON with a prefix, or a plain command");
+        return format_error(-22, "invalid request: expected JSON with a prefix, or a plain command");
     };
-    match core.socket(&words, arguments).await {
+    match core.socket_command(&words, arguments).await {
         Ok(CommandReply { code, message, output }) if code < 0 => {
-            let mut text = failure(code, &message).to_vec();
+            let mut text = format_error(code, &message).to_vec();
             text.extend_from_slice(&output);
             text.into()
         }
         Ok(reply) if reply.output.is_empty() && !reply.message.is_empty() => (reply.message + "\n").into(),
         Ok(reply) => reply.output,
-        Err(error) => failure(-11, &error.to_string()),
+        Err(error) => format_error(-11, &error.to_string()),
     }
 }
 
@@ -150,7 +150,7 @@ fn parse(request: &[u8]) -> Option<(String, BTreeMap<String, Value>)> {
 }
 
 /// Formats an error as Ceph does: `ERROR: (22) Invalid argument`, then the reason.
-fn failure(code: i32, reason: &str) -> Bytes {
+fn format_error(code: i32, reason: &str) -> Bytes {
     let text = io::Error::from_raw_os_error(-code).to_string();
     let text = text.split(" (os error").next().unwrap_or_default();
     format!("ERROR: ({}) {text}\n{reason}", -code).into()
@@ -159,9 +159,9 @@ fn failure(code: i32, reason: &str) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Core;
+    use crate::testing::ScriptedCore;
 
-    async fn ask(path: &Path, request: &[u8]) -> String {
+    async fn query(path: &Path, request: &[u8]) -> String {
         let mut stream = UnixStream::connect(path).await.unwrap();
         stream.write_all(request).await.unwrap();
         let length = stream.read_u32().await.unwrap();
@@ -175,24 +175,24 @@ mod tests {
     async fn requests_are_json_or_words_ended_by_nul_or_newline() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
-        let (core, asked) = Core::new()
+        let (core, asked) = ScriptedCore::new()
             .on("mon_status", 0, "", "{\"name\":\"a\"}")
             .on("quorum enter", 0, "started responding to quorum, initiated new election", "")
             .on("sync_force", -1, "are you sure?", "")
             .start();
         let socket = serve(&path, core).await.unwrap();
         assert_eq!(
-            ask(&path, b"{\"prefix\": \"mon_status\", \"format\": \"json\"}\0").await,
+            query(&path, b"{\"prefix\": \"mon_status\", \"format\": \"json\"}\0").await,
             "{\"name\":\"a\"}"
         );
         assert_eq!(*asked.borrow(), ["mon_status {\"format\":\"json\"}"]);
-        assert_eq!(ask(&path, b"mon_status\n").await, "{\"name\":\"a\"}");
-        let entered = ask(&path, b"{\"prefix\": \"quorum enter\"}\0").await;
+        assert_eq!(query(&path, b"mon_status\n").await, "{\"name\":\"a\"}");
+        let entered = query(&path, b"{\"prefix\": \"quorum enter\"}\0").await;
         assert_eq!(entered, "started responding to quorum, initiated new election\n");
-        let refused = ask(&path, b"sync_force\0").await;
+        let refused = query(&path, b"sync_force\0").await;
         assert_eq!(refused, "ERROR: (1) Operation not permitted\nare you sure?");
-        assert!(ask(&path, b"nonsense\0").await.starts_with("ERROR: (22) Invalid argument\n"));
-        assert!(ask(&path, b"{\"prefix\": 5}\0").await.starts_with("ERROR: (22)"));
+        assert!(query(&path, b"nonsense\0").await.starts_with("ERROR: (22) Invalid argument\n"));
+        assert!(query(&path, b"{\"prefix\": 5}\0").await.starts_with("ERROR: (22)"));
         drop(socket);
         assert!(!path.exists());
     }
@@ -203,12 +203,12 @@ mod tests {
         let path = dir.path().join("mon.asok");
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists());
-        let socket = serve(&path, Core::new().handle()).await.unwrap();
-        let second = serve(&path, Core::new().handle()).await;
+        let socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
+        let second = serve(&path, ScriptedCore::new().handle()).await;
         assert!(matches!(second, Err(AsokError::InUse(_))));
         drop(socket);
         let nowhere = dir.path().join("none").join("mon.asok");
-        let error = serve(&nowhere, Core::new().handle()).await;
+        let error = serve(&nowhere, ScriptedCore::new().handle()).await;
         assert!(matches!(error, Err(AsokError::Open { .. })));
     }
 
@@ -216,7 +216,7 @@ mod tests {
     async fn oversized_request_closes_the_connection() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
-        let _socket = serve(&path, Core::new().handle()).await.unwrap();
+        let _socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
         let mut stream = UnixStream::connect(&path).await.unwrap();
         // The write may fail partway, if the daemon has already closed the connection.
         let _ = stream.write_all(&vec![b'x'; REQUEST_BYTES_MAX + 2]).await;

@@ -81,7 +81,7 @@ impl Counter {
         })
     }
 
-    fn shown(self, nick: &'static str, priority: u8) -> Self {
+    fn with_nick(self, nick: &'static str, priority: u8) -> Self {
         Self { nick, priority, ..self }
     }
 }
@@ -139,22 +139,22 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
     let voters = status.members.iter().filter(|member| member.rank.is_some()).count();
     let (paxos, disk) = (&status.paxos, &status.disk);
     vec![
-        size("cluster", "num_mon", "monitors in the monmap", voters).shown("", DEBUG_ONLY),
-        size("cluster", "num_mon_quorum", "monitors in quorum", status.quorum.len()).shown("", DEBUG_ONLY),
+        size("cluster", "num_mon", "monitors in the monmap", voters).with_nick("", DEBUG_ONLY),
+        size("cluster", "num_mon_quorum", "monitors in quorum", status.quorum.len()).with_nick("", DEBUG_ONLY),
         size("messenger", "connections_clients", "authenticated clients", connections.clients),
         size("messenger", "connections_peers", "other monitors", connections.peers),
         size("messenger", "connections_unauthenticated", "not authenticated yet", connections.handshakes),
-        gauge("mon", "num_sessions", "open client sessions", status.sessions).shown("sess", USEFUL),
-        count("mon", "session_add", "session_add", "client sessions opened").shown("sadd", INTERESTING),
-        count("mon", "session_rm", "session_rm", "client sessions closed").shown("srm", INTERESTING),
-        count("mon", "session_trim", "session_trim", "client sessions that timed out").shown("strm", USEFUL),
+        gauge("mon", "num_sessions", "open client sessions", status.sessions).with_nick("sess", USEFUL),
+        count("mon", "session_add", "session_add", "client sessions opened").with_nick("sadd", INTERESTING),
+        count("mon", "session_rm", "session_rm", "client sessions closed").with_nick("srm", INTERESTING),
+        count("mon", "session_trim", "session_trim", "client sessions that timed out").with_nick("strm", USEFUL),
         count("mon", "num_elections", "election_call", "elections participated in")
-            .shown("ecnt", USEFUL),
+            .with_nick("ecnt", USEFUL),
         count("mon", "election_call", "election_call", "elections participated in")
-            .shown("estt", INTERESTING),
-        count("mon", "election_win", "election_win", "elections won").shown("ewon", INTERESTING),
+            .with_nick("estt", INTERESTING),
+        count("mon", "election_win", "election_win", "elections won").with_nick("ewon", INTERESTING),
         count("mon", "election_lose", "election_lose", "elections lost")
-            .shown("elst", INTERESTING),
+            .with_nick("elst", INTERESTING),
         count("paxos", "start_leader", "election_win", "terms as the leader"),
         count("paxos", "start_peon", "election_lose", "terms as a peon"),
         gauge("paxos", "first_committed", "oldest retained Paxos version", paxos.first_committed.0),
@@ -165,9 +165,9 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
             "Paxos commits since the cluster was created",
             paxos.last_committed.0,
         )
-        .shown("cmt", USEFUL),
+        .with_nick("cmt", USEFUL),
         latency("paxos", "commit_latency", "latency from proposal to commit, on the leader", commit)
-            .shown("clat", USEFUL),
+            .with_nick("clat", USEFUL),
         latency("rocksdb", "submit_sync_latency", "latency of synchronous writes", sync),
         gauge("store", "bytes", "store size in bytes", disk.bytes_store),
         gauge("store", "disk_bytes_available", "free bytes on the store's file system", disk.bytes_available),

@@ -44,9 +44,9 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
             token_file: settings.http.token_file.clone(),
             read_token_file: settings.http.read_token_file.clone(),
             connections_max: settings.http.connections_max,
-            patience: settings.http.timeout,
+            timeout: settings.http.timeout,
         };
-        let open = http::serve(&config, state).await.map_err(failed_by)?;
+        let open = http::serve(&config, state).await.map_err(http_failure)?;
         tracing::info!(address = %open.address, "serving http");
         if let Some(path) = settings.http.address_file.as_ref().filter(in_a_folder) {
             match AddressFile::write(path, open.address, config.tls.is_some()) {
@@ -87,7 +87,7 @@ impl Drop for Endpoints {
     }
 }
 
-fn failed_by(error: HttpError) -> Failed {
+fn http_failure(error: HttpError) -> Failed {
     let exit = match &error {
         HttpError::Bind { source, .. } => Exit::of_bind(source),
         HttpError::Unprotected(_) | HttpError::Tls { .. } | HttpError::Token { .. } => Exit::Configuration,

@@ -10,7 +10,7 @@ use mon_options::show::help_json;
 use mon_options::{Flag, Options, Source, Stored, Support, Update, no_effect_notice};
 use serde_json::{Map, Value, json};
 
-use crate::admin::process::refused;
+use crate::admin::process::error_reply;
 use crate::config::Settings;
 use crate::startup::logging::Logs;
 
@@ -88,7 +88,7 @@ impl OptionCommands {
                     json!({ "options": options.names().into_iter().filter_map(help).collect::<Value>() }),
                 );
             }
-            (_, None) => return Err(refused(EINVAL, format!("name an option: {command} OPTION"))),
+            (_, None) => return Err(error_reply(EINVAL, format!("name an option: {command} OPTION"))),
             (_, Some(given)) => given,
         };
         let name = normal_name(&given);
@@ -98,8 +98,8 @@ impl OptionCommands {
             _ => help(&name).map(|help| json!({ "option": help })),
         };
         found.ok_or_else(|| match command {
-            "config help" => refused(ENOENT, format!("Setting not found: '{name}'")),
-            _ => refused(ENOENT, format!("error getting '{given}': {}", errno_text(ENOENT))),
+            "config help" => error_reply(ENOENT, format!("Setting not found: '{name}'")),
+            _ => error_reply(ENOENT, format!("error getting '{given}': {}", errno_text(ENOENT))),
         })
     }
 
@@ -113,7 +113,7 @@ impl OptionCommands {
             return Ok((json!({}), self.inject(&text(arguments, "injected_args").unwrap_or_default())?));
         }
         let given = text(arguments, "var")
-            .ok_or_else(|| refused(EINVAL, format!("name an option: {command} OPTION ...")))?;
+            .ok_or_else(|| error_reply(EINVAL, format!("name an option: {command} OPTION ...")))?;
         let name = normal_name(&given);
         if command == "config unset" {
             let failed = |rejected: Rejected| {
@@ -122,7 +122,7 @@ impl OptionCommands {
             return Ok((json!({}), self.unset(&name).map_err(failed)?));
         }
         let value = text(arguments, "val")
-            .ok_or_else(|| refused(EINVAL, "give a value: config set OPTION VALUE".into()))?;
+            .ok_or_else(|| error_reply(EINVAL, "give a value: config set OPTION VALUE".into()))?;
         let failed = |rejected: Rejected| rejected.reply(&format!("error setting '{given}' to '{value}'"));
         Ok((json!({ "success": self.set(&name, &value, Source::Override).map_err(failed)? }), String::new()))
     }
@@ -133,7 +133,7 @@ impl OptionCommands {
         let (mut changed, mut unknown) = (String::new(), Vec::new());
         while let Some(word) = words.pop_front() {
             let flag = word.strip_prefix("--").map(|long| Flag::read(long, &mut words));
-            let flag = flag.transpose().map_err(|why| refused(EINVAL, why))?;
+            let flag = flag.transpose().map_err(|why| error_reply(EINVAL, why))?;
             let Some(Flag { name, value, is_default }) =
                 flag.filter(|flag| mon_options::support(&flag.name) != Support::Unknown)
             else {
@@ -142,7 +142,7 @@ impl OptionCommands {
             };
             let source = if is_default { Source::DefaultFlag } else { Source::Override };
             changed += &self.set(&name, &value, source).map_err(|Rejected { code, why }| {
-                refused(
+                error_reply(
                     code,
                     format!("Parse error setting {name} to '{value}' using injectargs ({why}).\n{changed}"),
                 )
@@ -151,7 +151,7 @@ impl OptionCommands {
         match unknown.is_empty() {
             true => Ok(changed),
             false => {
-                Err(refused(EINVAL, format!(" failed to parse arguments: {}\n{changed}", unknown.join(","))))
+                Err(error_reply(EINVAL, format!(" failed to parse arguments: {}\n{changed}", unknown.join(","))))
             }
         }
     }
@@ -220,7 +220,7 @@ impl Rejected {
     /// Builds a reply with Ceph's message, followed by the reason.
     fn reply(self, action: &str) -> CommandReply {
         let why = if self.why.is_empty() { String::new() } else { format!(": {}", self.why) };
-        refused(self.code, format!("{action}: {}{why}", errno_text(self.code)))
+        error_reply(self.code, format!("{action}: {}{why}", errno_text(self.code)))
     }
 }
 

@@ -54,7 +54,7 @@ impl Process {
     }
 
     /// Handles a command of the kind `About::Process`.
-    pub fn answer(
+    pub fn handle_command(
         &mut self,
         command: &str,
         arguments: &BTreeMap<String, Value>,
@@ -88,10 +88,10 @@ impl Process {
                 }
                 // ceph-mon reports this with result 0, too.
                 Some(var) => Ok(json!({ "error": format!("Not find: {var}") })),
-                None => Err(refused(EINVAL, "name a logger, or all: perf reset LOGGER".into())),
+                None => Err(error_reply(EINVAL, "name a logger, or all: perf reset LOGGER".into())),
             },
             "dump_mempools" => Ok(json!({"mempool": {"by_pool": {}, "total": {"items": 0, "bytes": 0}}})),
-            other => Err(refused(EINVAL, format!("unknown command '{other}': see 'help'"))),
+            other => Err(error_reply(EINVAL, format!("unknown command '{other}': see 'help'"))),
         };
         found.map_or_else(
             |refusal| refusal,
@@ -106,7 +106,7 @@ impl Process {
 }
 
 /// Builds an error reply.
-pub(crate) fn refused(code: i32, message: String) -> CommandReply {
+pub(crate) fn error_reply(code: i32, message: String) -> CommandReply {
     CommandReply { code, message, ..CommandReply::default() }
 }
 
@@ -140,9 +140,9 @@ mod tests {
         Readings { status: Arc::new(status), connections, ..Readings::default() }
     }
 
-    fn ask(command: &str, arguments: &[(&str, &str)]) -> Result<Value, i32> {
+    fn run_command(command: &str, arguments: &[(&str, &str)]) -> Result<Value, i32> {
         let arguments = arguments.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();
-        let reply = process().answer(command, &arguments, &readings());
+        let reply = process().handle_command(command, &arguments, &readings());
         if reply.code < 0 {
             return Err(reply.code);
         }
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn every_command_that_the_core_passes_on_has_an_answer() {
         for words in socket::process_commands().filter(|words| *words != COMPACT) {
-            let reply = process().answer(words, &BTreeMap::new(), &readings());
+            let reply = process().handle_command(words, &BTreeMap::new(), &readings());
             assert!(!reply.message.starts_with("unknown command"), "{words}: {}", reply.message);
         }
     }
@@ -162,7 +162,7 @@ mod tests {
     fn perf_reset_zeroes_counters_but_not_gauges() {
         let mut process = process();
         let mut ask = |command, var| {
-            let reply = process.answer(command, &[("var".into(), json!(var))].into(), &readings());
+            let reply = process.handle_command(command, &[("var".into(), json!(var))].into(), &readings());
             serde_json::from_slice::<Value>(&reply.output).unwrap()
         };
         assert_eq!(ask("perf reset", "x"), json!({"error": "Not find: x"}));
@@ -177,9 +177,9 @@ mod tests {
 
     #[test]
     fn counters_have_cephs_shape() {
-        let dump = ask("perf dump", &[]).unwrap();
+        let dump = run_command("perf dump", &[]).unwrap();
         assert_eq!((&dump["mon"]["num_sessions"], &dump["mon"]["election_win"]), (&json!(3), &json!(2)));
-        let schema = ask("perf schema", &[]).unwrap();
+        let schema = run_command("perf schema", &[]).unwrap();
         let names = |value: &Value| -> Vec<(String, Vec<String>)> {
             let names = |object: &Value| object.as_object().unwrap().keys().cloned().collect();
             value.as_object().unwrap().iter().map(|(logger, all)| (logger.clone(), names(all))).collect()
@@ -187,9 +187,9 @@ mod tests {
         assert_eq!(names(&dump), names(&schema));
         assert_eq!(schema["mon"]["election_win"]["metric_type"], "counter");
         assert_eq!(
-            ask("perf dump", &[("logger", "store"), ("counter", "bytes")]),
+            run_command("perf dump", &[("logger", "store"), ("counter", "bytes")]),
             Ok(json!({"store": {"bytes": 0}}))
         );
-        assert_eq!(ask("counter dump", &[]).unwrap()["messenger"][0]["counters"]["connections_peers"], 4);
+        assert_eq!(run_command("counter dump", &[]).unwrap()["messenger"][0]["counters"]["connections_peers"], 4);
     }
 }

@@ -31,7 +31,7 @@ pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
         if status.wait_for(|status| status.ready && !status.health.status.is_empty()).await.is_err() {
             return;
         }
-        let is_done = match backups.turn(&core).await {
+        let is_done = match backups.acquire_permit(&core).await {
             Ok(turn) if turn.in_quorum => backups.clone().store(turn).await.is_ok(),
             not_now => {
                 backups

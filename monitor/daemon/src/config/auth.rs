@@ -3,7 +3,7 @@
 use mon_options::{InvalidOption, Key, Options, opt};
 use mon_types::crypto_key::CryptoKind;
 
-use crate::config::words::{parse_auth_method, parse_ciphers};
+use crate::config::parse::{parse_auth_method, parse_ciphers};
 
 /// The methods and keys that a monitor accepts.
 #[derive(Debug, Clone)]

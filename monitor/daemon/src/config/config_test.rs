@@ -28,7 +28,7 @@ fn mon_host_duplicates_are_merged() {
     let hosts = |text: &str| -> Vec<String> {
         settings(&[("mon_host", text)])
             .unwrap()
-            .whereabouts
+            .addresses
             .mon_host
             .iter()
             .map(ToString::to_string)
@@ -49,7 +49,7 @@ fn mon_host_duplicates_are_merged() {
 #[test]
 fn msgr1_only_monitor_causes_a_warning() {
     let settings = settings(&[("mon_host", "10.0.0.1,10.0.0.2:6789,v1:10.0.0.3:6790")]).unwrap();
-    let hosts: Vec<_> = settings.whereabouts.mon_host.iter().map(ToString::to_string).collect();
+    let hosts: Vec<_> = settings.addresses.mon_host.iter().map(ToString::to_string).collect();
     assert_eq!(hosts, ["[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]);
     let warnings = settings.warnings;
     assert_eq!(warnings.len(), 1);
@@ -125,7 +125,7 @@ fn monitors_are_found_in_their_sections_too() {
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());
         settings
-            .whereabouts
+            .addresses
             .named
             .into_iter()
             .map(|(name, addrs)| format!("{name} {addrs}"))

@@ -12,7 +12,7 @@ pub struct Network {
 
 /// Parses a list of networks, keeping their order.
 pub(crate) fn parse_networks(text: &str) -> Result<Vec<Network>, String> {
-    super::words::list(Some(text.into())).iter().map(|network| network.parse()).collect()
+    super::parse::split_list(Some(text.into())).iter().map(|network| network.parse()).collect()
 }
 
 impl Network {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, Sleep};
 pub(crate) struct Alarm {
     sleep: Option<Pin<Box<Sleep>>>,
     /// The armed deadline and its waker. Reading them from the timer would cost a cache miss per message.
-    set: Option<(Instant, Waker)>,
+    armed: Option<(Instant, Waker)>,
 }
 
 impl Alarm {
@@ -24,7 +24,7 @@ impl Alarm {
         let fires_in_time = |(at, waker): &(Instant, Waker)| {
             *at <= deadline && waker.will_wake(cx.waker()) && Instant::now() < *at
         };
-        if self.set.as_ref().is_some_and(fires_in_time) {
+        if self.armed.as_ref().is_some_and(fires_in_time) {
             return Poll::Pending;
         }
         let sleep = self.sleep.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
@@ -34,7 +34,7 @@ impl Alarm {
         // A task that has exhausted its coop budget would get `Pending` from a timer that has not registered the
         // waker.
         let polled = Pin::new(&mut tokio::task::coop::unconstrained(sleep)).poll(cx);
-        self.set = polled.is_pending().then(|| (deadline, cx.waker().clone()));
+        self.armed = polled.is_pending().then(|| (deadline, cx.waker().clone()));
         polled
     }
 }
@@ -63,7 +63,7 @@ mod tests {
     async fn wakes_the_currently_waiting_task() {
         let (mut alarm, deadline) = (Alarm::default(), Instant::now() + Duration::from_secs(5));
         assert!(alarm.poll(&mut Context::from_waker(Waker::noop()), deadline).is_pending());
-        assert_rings(async move { alarm.until(Some(deadline)).await }, deadline).await;
+        assert_fires(async move { alarm.until(Some(deadline)).await }, deadline).await;
     }
 
     #[tokio::test(start_paused = true)]
@@ -75,10 +75,10 @@ mod tests {
             }
             Alarm::default().until(Some(deadline)).await;
         };
-        assert_rings(busy, deadline).await;
+        assert_fires(busy, deadline).await;
     }
 
-    async fn assert_rings(waiting: impl Future<Output = ()> + Send + 'static, at: Instant) {
+    async fn assert_fires(waiting: impl Future<Output = ()> + Send + 'static, at: Instant) {
         let waited = tokio::time::timeout_at(at + Duration::from_secs(1), tokio::spawn(waiting)).await;
         waited.unwrap().unwrap();
         assert_eq!(Instant::now(), at);

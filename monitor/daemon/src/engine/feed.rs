@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 /// Recent entries of one kind.
 pub struct Feed<T> {
-    kept: Mutex<Kept<T>>,
+    kept: Mutex<Retained<T>>,
     newest: watch::Sender<u64>,
     entries_max: usize,
     bytes_max: usize,
@@ -32,7 +32,7 @@ pub struct Gone {
     pub newest: u64,
 }
 
-struct Kept<T> {
+struct Retained<T> {
     entries: VecDeque<(Numbered<T>, usize)>,
     bytes: usize,
     /// All entries after this sequence number are retained. `None` until the first entry is added.
@@ -41,7 +41,7 @@ struct Kept<T> {
 
 impl<T> Feed<T> {
     pub fn new(entries_max: usize, bytes_max: usize) -> Self {
-        let kept = Kept { entries: VecDeque::new(), bytes: 0, complete_after: None };
+        let kept = Retained { entries: VecDeque::new(), bytes: 0, complete_after: None };
         Self { kept: Mutex::new(kept), newest: watch::Sender::new(0), entries_max, bytes_max }
     }
 
@@ -103,7 +103,7 @@ impl<T> Feed<T> {
     }
 
     /// Locks the entries. Poisoning is ignored, because they are consistent between any two statements.
-    fn kept(&self) -> MutexGuard<'_, Kept<T>> {
+    fn kept(&self) -> MutexGuard<'_, Retained<T>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -20,7 +20,7 @@ use crate::engine::requests::Requests;
 pub struct CoreHandle {
     requests: Requests,
     /// Limits the number of pending requests; further ones are rejected.
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     published: Published,
     /// The HTTP client that the audit log names for commands.
     caller: Option<Caller>,
@@ -38,7 +38,7 @@ pub struct Published {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NoAnswer {
+pub enum RequestError {
     /// The monitor is shutting down.
     #[error("the monitor is stopping")]
     Stopping,
@@ -51,14 +51,14 @@ pub enum NoAnswer {
 }
 
 /// Maximum number of pending requests.
-const WAITING_MAX: usize = 1024;
+const PENDING_MAX: usize = 1024;
 /// Timeout for the core's reply.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl CoreHandle {
     /// Creates a handle that sends through `requests`.
     pub fn new(requests: Requests, published: Published) -> Self {
-        Self { requests, places: Arc::new(Semaphore::new(WAITING_MAX)), published, caller: None }
+        Self { requests, permits: Arc::new(Semaphore::new(PENDING_MAX)), published, caller: None }
     }
 
     /// Returns a handle whose commands are attributed to an HTTP client.
@@ -67,24 +67,24 @@ impl CoreHandle {
     }
 
     /// Runs a monitor command with full caps.
-    pub async fn command(&self, command: serde_json::Value, input: Bytes) -> Result<CommandReply, NoAnswer> {
+    pub async fn command(&self, command: serde_json::Value, input: Bytes) -> Result<CommandReply, RequestError> {
         let (command, caller) = (command.to_string(), self.caller.clone());
-        self.ask(AdminCommand::Monitor { command, input, caller }, ANSWER_WITHIN).await
+        self.request(AdminCommand::Monitor { command, input, caller }, REPLY_TIMEOUT).await
     }
 
     /// Runs an admin socket command.
-    pub async fn socket(
+    pub async fn socket_command(
         &self,
         prefix: &str,
         arguments: BTreeMap<String, serde_json::Value>,
-    ) -> Result<CommandReply, NoAnswer> {
-        self.ask(AdminCommand::Socket { prefix: prefix.into(), arguments }, ANSWER_WITHIN).await
+    ) -> Result<CommandReply, RequestError> {
+        self.request(AdminCommand::Socket { prefix: prefix.into(), arguments }, REPLY_TIMEOUT).await
     }
 
     /// Returns whether the core replies within `timeout`.
     pub async fn is_alive(&self, timeout: Duration) -> bool {
         let command = AdminCommand::Socket { prefix: "mon_status".into(), arguments: BTreeMap::new() };
-        self.ask(command, timeout).await.is_ok()
+        self.request(command, timeout).await.is_ok()
     }
 
     /// Returns the state that the core has published.
@@ -97,12 +97,12 @@ impl CoreHandle {
         self.published.status.borrow().clone()
     }
 
-    async fn ask(&self, command: AdminCommand, timeout: Duration) -> Result<CommandReply, NoAnswer> {
-        let _permit = self.places.try_acquire().map_err(|_| NoAnswer::Busy)?;
+    async fn request(&self, command: AdminCommand, timeout: Duration) -> Result<CommandReply, RequestError> {
+        let _permit = self.permits.try_acquire().map_err(|_| RequestError::Busy)?;
         match tokio::time::timeout(timeout, self.requests.command(command)).await {
             Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(Stopping)) => Err(NoAnswer::Stopping),
-            Err(_) => Err(NoAnswer::TimedOut),
+            Ok(Err(Stopping)) => Err(RequestError::Stopping),
+            Err(_) => Err(RequestError::TimedOut),
         }
     }
 }
@@ -110,11 +110,11 @@ impl CoreHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Core;
+    use crate::testing::ScriptedCore;
 
     #[tokio::test]
     async fn reply_reaches_the_caller() {
-        let core = Core::new().on("config-key get", 0, "there", "value");
+        let core = ScriptedCore::new().on("config-key get", 0, "there", "value");
         let reply =
             core.handle().command(serde_json::json!({"prefix": "config-key get"}), Bytes::new()).await;
         let reply = reply.unwrap();
@@ -127,8 +127,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stopped_and_unresponsive_engines_give_different_errors() {
         let (handle, receiver) = crate::testing::handle();
-        assert_eq!(handle.socket("ops", BTreeMap::new()).await, Err(NoAnswer::TimedOut));
+        assert_eq!(handle.socket_command("ops", BTreeMap::new()).await, Err(RequestError::TimedOut));
         drop(receiver);
-        assert_eq!(handle.socket("ops", BTreeMap::new()).await, Err(NoAnswer::Stopping));
+        assert_eq!(handle.socket_command("ops", BTreeMap::new()).await, Err(RequestError::Stopping));
     }
 }

@@ -12,7 +12,7 @@ const NICENESS: i32 = 10;
 
 pub struct Jobs {
     /// Low-priority pool, with one thread per CPU.
-    gentle: ThreadPool,
+    background: ThreadPool,
     urgent: ThreadPool,
     events: EventSender,
 }
@@ -24,14 +24,14 @@ impl Jobs {
         // On Linux the nice value is per thread. Setting it fails if the process is already nicer.
         let gentle = threads().start_handler(|_| _ = rustix::process::setpriority_process(None, NICENESS));
         Ok(Self {
-            gentle: gentle.build().map_err(failed)?,
+            background: gentle.build().map_err(failed)?,
             urgent: threads().num_threads(1).build().map_err(failed)?,
             events,
         })
     }
 
     pub fn submit(&self, job: Job) {
-        let threads = if job.is_urgent { &self.urgent } else { &self.gentle };
+        let threads = if job.is_urgent { &self.urgent } else { &self.background };
         let events = self.events.clone();
         threads.spawn(move || {
             let _stopping = events.internal(Event::Computed(job.run()));

@@ -34,7 +34,7 @@ impl Latencies {
     }
 
     /// Records an event just before the core handles it.
-    pub fn heard(&mut self, now: Instant, event: &Event) {
+    pub fn on_event(&mut self, now: Instant, event: &Event) {
         self.now = now;
         if let Event::ClientMessage { session, message } | Event::ClientCommand { session, message, .. } =
             event
@@ -53,12 +53,12 @@ impl Latencies {
     }
 
     /// Records that the core has finished handling the event.
-    pub fn turn(&mut self, now: Instant) {
+    pub fn on_turn_end(&mut self, now: Instant) {
         self.metrics.observe_turn(now - std::mem::replace(&mut self.now, now));
     }
 
     /// Records a reply just before it is sent.
-    pub fn said(&mut self, session: SessionId, reply: &Envelope) {
+    pub fn on_reply(&mut self, session: SessionId, reply: &Envelope) {
         if let Envelope { tid, message: Message::MonCommandAck(_) } = reply
             && let Some(since) = self.waiting.remove(&(session, *tid))
         {
@@ -67,7 +67,7 @@ impl Latencies {
     }
 
     /// Records the leader's proposal in flight and the last committed version, after an event.
-    pub fn paxos(&mut self, in_flight: Option<Version>, last_committed: Version) {
+    pub fn on_paxos_progress(&mut self, in_flight: Option<Version>, last_committed: Version) {
         if let Some((version, since)) = self.proposal
             && version <= last_committed
         {
@@ -95,13 +95,13 @@ mod tests {
             message: Envelope { tid, message: Message::MonCommand(Default::default()) }.into(),
         };
         let ack = |tid| Envelope { tid, message: Message::MonCommandAck(Default::default()) };
-        latencies.heard(Instant::now(), &command(1, 7));
-        latencies.heard(Instant::now(), &command(2, 7));
+        latencies.on_event(Instant::now(), &command(1, 7));
+        latencies.on_event(Instant::now(), &command(2, 7));
         tokio::time::advance(Duration::from_millis(30)).await;
-        latencies.turn(Instant::now());
-        latencies.said(SessionId(1), &ack(7));
-        latencies.said(SessionId(1), &ack(7));
-        latencies.heard(Instant::now(), &Event::ClientClosed { session: SessionId(2) });
+        latencies.on_turn_end(Instant::now());
+        latencies.on_reply(SessionId(1), &ack(7));
+        latencies.on_reply(SessionId(1), &ack(7));
+        latencies.on_event(Instant::now(), &Event::ClientClosed { session: SessionId(2) });
         assert!(latencies.waiting.is_empty());
         let text = metrics.render(&mon_core::status::Status::default());
         assert!(text.contains("moncluster_command_seconds_count 1\n"), "{text}");
@@ -113,24 +113,24 @@ mod tests {
         let metrics = Arc::new(Metrics::default());
         let mut latencies = Latencies::new(metrics.clone());
         let wait = |millis| tokio::time::advance(Duration::from_millis(millis));
-        latencies.paxos(None, Version(4));
-        latencies.paxos(Some(Version(5)), Version(4));
+        latencies.on_paxos_progress(None, Version(4));
+        latencies.on_paxos_progress(Some(Version(5)), Version(4));
         wait(20).await;
-        latencies.paxos(Some(Version(5)), Version(4));
+        latencies.on_paxos_progress(Some(Version(5)), Version(4));
         wait(20).await;
-        latencies.paxos(None, Version(5));
+        latencies.on_paxos_progress(None, Version(5));
         wait(500).await;
         // One value is committed and the next is proposed within one event.
-        latencies.paxos(Some(Version(6)), Version(5));
+        latencies.on_paxos_progress(Some(Version(6)), Version(5));
         wait(10).await;
-        latencies.paxos(Some(Version(7)), Version(6));
+        latencies.on_paxos_progress(Some(Version(7)), Version(6));
         wait(30).await;
-        latencies.paxos(None, Version(7));
+        latencies.on_paxos_progress(None, Version(7));
         // The leader loses its term, and another leader commits the value.
-        latencies.paxos(Some(Version(8)), Version(7));
+        latencies.on_paxos_progress(Some(Version(8)), Version(7));
         wait(700).await;
-        latencies.paxos(None, Version(7));
-        latencies.paxos(None, Version(8));
+        latencies.on_paxos_progress(None, Version(7));
+        latencies.on_paxos_progress(None, Version(8));
         let text = metrics.render(&mon_core::status::Status::default());
         assert!(text.contains("moncluster_commit_seconds_count 3\n"), "{text}");
         assert!(text.contains("moncluster_commit_seconds_sum 0.08\n"), "{text}");

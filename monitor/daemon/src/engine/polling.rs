@@ -11,12 +11,12 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub struct Polling {
     /// Maximum polling time per wait; zero disables polling.
-    longest: Duration,
+    poll_time: Duration,
     /// Rises with each short wait, and falls with each long one.
     credit: u32,
     last_sync: Option<Instant>,
     /// The end and the length of the last backoff.
-    pause: Option<(Instant, Duration)>,
+    backoff: Option<(Instant, Duration)>,
     /// Number of yields that returned quickly since the last backoff.
     quick_returns: u32,
 }
@@ -29,9 +29,9 @@ const CREDIT_MAX: u32 = 64;
 const LONG_WAIT_COST: u32 = 4;
 /// A yield that takes this long means that another thread used a whole time slice. A sleeping thread would have
 /// preempted it.
-const BUSY_TURN: Duration = Duration::from_micros(2500);
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+const SLOW_YIELD: Duration = Duration::from_micros(2500);
+const BACKOFF_MIN: Duration = Duration::from_millis(10);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// After this many quick yields, a slow one counts as an exception and the backoff restarts at its minimum.
 const QUICK_RETURNS: u32 = 32;
 
@@ -44,16 +44,16 @@ pub(crate) fn has_cpu_quota() -> bool {
 
 impl Polling {
     pub fn new(longest: Duration) -> Self {
-        Self { longest, credit: 0, last_sync: None, pause: None, quick_returns: 0 }
+        Self { poll_time: longest, credit: 0, last_sync: None, backoff: None, quick_returns: 0 }
     }
 
     /// Records that a synced write was queued.
-    pub fn syncs(&mut self, now: Instant) {
+    pub fn record_sync(&mut self, now: Instant) {
         self.last_sync = Some(now);
     }
 
     /// Polls until `is_ready` is true, or until sleeping is the better choice. Yields to other tasks and threads.
-    pub async fn until(&mut self, start: Instant, is_ready: impl Fn() -> bool) {
+    pub async fn poll_until(&mut self, start: Instant, is_ready: impl Fn() -> bool) {
         let mut now = start;
         while self.is_worthwhile(start, now) {
             tokio::task::yield_now().await;
@@ -63,13 +63,13 @@ impl Polling {
             let before = Instant::now();
             std::thread::yield_now();
             now = Instant::now();
-            self.gave_way(now - before, now);
+            self.record_yield(now - before, now);
         }
     }
 
     /// Records how long the event loop was idle.
-    pub fn waited(&mut self, time: Duration) {
-        self.credit = match time < self.longest {
+    pub fn record_wait(&mut self, time: Duration) {
+        self.credit = match time < self.poll_time {
             true => CREDIT_MAX.min(self.credit + 1),
             false => self.credit.saturating_sub(LONG_WAIT_COST),
         };
@@ -77,21 +77,21 @@ impl Polling {
 
     fn is_worthwhile(&self, start: Instant, now: Instant) -> bool {
         self.credit >= CREDIT_MIN
-            && now < start + self.longest
+            && now < start + self.poll_time
             && self.last_sync.is_some_and(|at| now < at + AFTER_SYNC)
-            && self.pause.is_none_or(|(end, _)| end <= now)
+            && self.backoff.is_none_or(|(end, _)| end <= now)
     }
 
     /// Records how long a yield took, and backs off after a slow one. Next to busy programs, polling without
     /// backoff made writes twenty times slower.
-    fn gave_way(&mut self, time: Duration, now: Instant) {
-        if time < BUSY_TURN {
+    fn record_yield(&mut self, time: Duration, now: Instant) {
+        if time < SLOW_YIELD {
             self.quick_returns = self.quick_returns.saturating_add(1);
             return;
         }
-        let again = self.pause.filter(|_| self.quick_returns < QUICK_RETURNS);
-        let length = again.map_or(PAUSE_MIN, |(_, length)| PAUSE_MAX.min(4 * length));
-        (self.pause, self.quick_returns) = (Some((now + length, length)), 0);
+        let again = self.backoff.filter(|_| self.quick_returns < QUICK_RETURNS);
+        let length = again.map_or(BACKOFF_MIN, |(_, length)| BACKOFF_MAX.min(4 * length));
+        (self.backoff, self.quick_returns) = (Some((now + length, length)), 0);
     }
 }
 
@@ -104,8 +104,8 @@ mod tests {
 
     fn writing(longest: Duration, now: Instant) -> Polling {
         let mut polling = Polling::new(longest);
-        (0..100).for_each(|_| polling.waited(SHORT));
-        polling.syncs(now);
+        (0..100).for_each(|_| polling.record_wait(SHORT));
+        polling.record_sync(now);
         polling
     }
 
@@ -124,9 +124,9 @@ mod tests {
         let now = Instant::now();
         let mut polling = writing(LONGEST, now);
         for round in 0..200 {
-            (0..3).for_each(|_| polling.waited(SHORT));
+            (0..3).for_each(|_| polling.record_wait(SHORT));
             assert!(round < 50 || !polling.is_worthwhile(now, now), "{round}");
-            polling.waited(2 * LONGEST);
+            polling.record_wait(2 * LONGEST);
         }
     }
 
@@ -137,10 +137,10 @@ mod tests {
         for (quick, millis) in
             [(0, 10), (1, 40), (0, 160), (3, 640), (0, 2000), (0, 2000), (QUICK_RETURNS, 10)]
         {
-            (0..quick).for_each(|_| polling.gave_way(SHORT, now));
-            polling.gave_way(BUSY_TURN, now);
+            (0..quick).for_each(|_| polling.record_yield(SHORT, now));
+            polling.record_yield(SLOW_YIELD, now);
             now += Duration::from_millis(millis);
-            polling.syncs(now);
+            polling.record_sync(now);
             assert!(
                 !polling.is_worthwhile(now - SHORT, now - SHORT) && polling.is_worthwhile(now, now),
                 "{millis}"

@@ -23,29 +23,29 @@ pub struct EventSender {
 /// A queue bounded in bytes. Each event has a minimum weight, which also bounds the number of events.
 #[derive(Debug, Clone)]
 struct Lane {
-    events: mpsc::UnboundedSender<Weighed>,
+    events: mpsc::UnboundedSender<WeightedEvent>,
     /// One permit for each byte of free capacity.
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
     weight_min: u32,
 }
 
 #[derive(Debug)]
-struct LaneEnd {
-    events: mpsc::UnboundedReceiver<Weighed>,
-    room: Arc<Semaphore>,
+struct LaneReceiver {
+    events: mpsc::UnboundedReceiver<WeightedEvent>,
+    capacity: Arc<Semaphore>,
 }
 
 /// The receiving end, for the event loop.
 #[derive(Debug)]
 pub struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
-    peers: LaneEnd,
-    clients: LaneEnd,
+    peers: LaneReceiver,
+    clients: LaneReceiver,
     alarm: Alarm,
 }
 
 /// An event with its weight in bytes.
-type Weighed = (Event, u32);
+type WeightedEvent = (Event, u32);
 
 /// Capacity of a queue in bytes. A single message may exceed it.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
@@ -66,37 +66,37 @@ pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventRe
 }
 
 impl Lane {
-    fn new(events_max: u32) -> (Self, LaneEnd) {
+    fn new(events_max: u32) -> (Self, LaneReceiver) {
         let (events, receiver) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(QUEUE_BYTES_MAX as usize));
-        let end = LaneEnd { events: receiver, room: room.clone() };
-        (Self { events, room, weight_min: QUEUE_BYTES_MAX / events_max }, end)
+        let end = LaneReceiver { events: receiver, capacity: room.clone() };
+        (Self { events, capacity: room, weight_min: QUEUE_BYTES_MAX / events_max }, end)
     }
 
     /// Queues an event, waiting until `bytes` of capacity are free.
     async fn put(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
         let weight = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(self.weight_min, QUEUE_BYTES_MAX);
-        self.room.acquire_many(weight).await.map_err(|_| Stopping)?.forget();
+        self.capacity.acquire_many(weight).await.map_err(|_| Stopping)?.forget();
         self.events.send((event, weight)).map_err(|_| Stopping)
     }
 }
 
-impl LaneEnd {
-    fn take_now(&mut self) -> Option<Event> {
+impl LaneReceiver {
+    fn try_take(&mut self) -> Option<Event> {
         let weighed = self.events.try_recv().ok()?;
         Some(self.release(weighed))
     }
 
     /// Frees the event's capacity. From here on the core's own limits apply.
-    fn release(&self, (event, weight): Weighed) -> Event {
-        self.room.add_permits(weight as usize);
+    fn release(&self, (event, weight): WeightedEvent) -> Event {
+        self.capacity.add_permits(weight as usize);
         event
     }
 }
 
-impl Drop for LaneEnd {
+impl Drop for LaneReceiver {
     fn drop(&mut self) {
-        self.room.close();
+        self.capacity.close();
     }
 }
 
@@ -149,19 +149,19 @@ impl EventReceiver {
     }
 
     /// Returns a queued event of another monitor, without waiting.
-    pub fn of_peer(&mut self) -> Option<Event> {
-        self.peers.take_now()
+    pub fn try_peer(&mut self) -> Option<Event> {
+        self.peers.try_take()
     }
 
     /// Returns a queued internal or peer event, which takes priority over any deadline. Cheaper than
     /// [`EventReceiver::next`], because it sets up no wait.
-    pub fn urgent(&mut self) -> Option<Event> {
-        self.internal.try_recv().ok().or_else(|| self.of_peer())
+    pub fn try_urgent(&mut self) -> Option<Event> {
+        self.internal.try_recv().ok().or_else(|| self.try_peer())
     }
 
     /// Returns a queued client event without waiting, unless the deadline has passed.
-    pub fn of_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
-        if deadline.is_some_and(|at| at <= now) { None } else { self.clients.take_now() }
+    pub fn try_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
+        if deadline.is_some_and(|at| at <= now) { None } else { self.clients.try_take() }
     }
 
     /// Waits for the next event in priority order. Returns `None` if the deadline comes first.
@@ -203,14 +203,14 @@ mod tests {
     #[tokio::test]
     async fn without_waiting_the_order_is_the_same_and_a_deadline_comes_before_clients() {
         let mut receiver = with_one_of_each().await;
-        assert!(matches!(receiver.urgent(), Some(Event::Persisted(WriteId(7)))));
-        assert!(matches!(receiver.urgent(), Some(Event::PeerDown { .. })));
-        assert!(receiver.urgent().is_none());
+        assert!(matches!(receiver.try_urgent(), Some(Event::Persisted(WriteId(7)))));
+        assert!(matches!(receiver.try_urgent(), Some(Event::PeerDown { .. })));
+        assert!(receiver.try_urgent().is_none());
         let now = Instant::now();
         let later = Some(now + std::time::Duration::from_millis(1));
-        assert!(receiver.of_client(now, Some(now)).is_none());
-        assert!(matches!(receiver.of_client(now, later), Some(Event::ClientClosed { .. })));
-        assert!(receiver.of_client(now, later).is_none());
+        assert!(receiver.try_client(now, Some(now)).is_none());
+        assert!(matches!(receiver.try_client(now, later), Some(Event::ClientClosed { .. })));
+        assert!(receiver.try_client(now, later).is_none());
     }
 
     #[tokio::test]
@@ -220,7 +220,7 @@ mod tests {
         assert!(alive().await.is_ok() && alive().await.is_ok());
         let (mut third, mut fourth) = (alive(), alive());
         assert!(poll_once(&mut third).await.is_none() && poll_once(&mut fourth).await.is_none());
-        assert!(receiver.of_client(Instant::now(), None).is_some());
+        assert!(receiver.try_client(Instant::now(), None).is_some());
         assert!(matches!(poll_once(&mut third).await, Some(Ok(()))));
         assert!(poll_once(&mut fourth).await.is_none());
         drop(receiver);

@@ -42,7 +42,7 @@ impl Requests {
     /// When the engine has stopped.
     pub async fn command(&self, command: AdminCommand) -> Result<CommandReply, Stopping> {
         let (sender, receiver) = oneshot::channel();
-        let pending = self.place();
+        let pending = self.register();
         let request = pending.request;
         self.waiting(|waiting| waiting.commands.insert(request, sender));
         self.events.client(Event::Admin { request, command }).await?;
@@ -55,7 +55,7 @@ impl Requests {
     /// When the engine has stopped.
     pub async fn global_id(&self) -> Result<Option<GlobalId>, Stopping> {
         let (sender, receiver) = oneshot::channel();
-        let pending = self.place();
+        let pending = self.register();
         let request = pending.request;
         self.waiting(|waiting| waiting.global_ids.insert(request, sender));
         self.events.client(Event::GlobalIdRequested { request }).await?;
@@ -63,22 +63,22 @@ impl Requests {
     }
 
     /// Passes a command's reply to the waiting task, if it still waits.
-    pub fn answer_command(&self, request: RequestId, reply: CommandReply) {
+    pub fn complete_command(&self, request: RequestId, reply: CommandReply) {
         if let Some(waiter) = self.waiting(|waiting| waiting.commands.remove(&request)) {
             let _gone = waiter.send(reply);
         }
     }
 
     /// Passes a global ID to the waiting handshake.
-    pub fn answer_global_id(&self, request: RequestId, id: Option<GlobalId>) {
+    pub fn complete_global_id(&self, request: RequestId, id: Option<GlobalId>) {
         if let Some(waiter) = self.waiting(|waiting| waiting.global_ids.remove(&request)) {
             let _gone = waiter.send(id);
         }
     }
 
     /// Allocates a request ID. Its entry is removed when the task ends, with or without a reply.
-    fn place(&self) -> Place<'_> {
-        Place { requests: self, request: RequestId(self.shared.last.fetch_add(1, Ordering::Relaxed) + 1) }
+    fn register(&self) -> PendingRequest<'_> {
+        PendingRequest { requests: self, request: RequestId(self.shared.last.fetch_add(1, Ordering::Relaxed) + 1) }
     }
 
     fn waiting<T>(&self, access: impl FnOnce(&mut Waiting) -> T) -> T {
@@ -88,12 +88,12 @@ impl Requests {
 }
 
 /// A guard that removes a request's entry on drop, so that a cancelled request leaks nothing.
-struct Place<'a> {
+struct PendingRequest<'a> {
     requests: &'a Requests,
     request: RequestId,
 }
 
-impl Drop for Place<'_> {
+impl Drop for PendingRequest<'_> {
     fn drop(&mut self) {
         self.requests.waiting(|waiting| {
             waiting.commands.remove(&self.request);
@@ -121,6 +121,6 @@ mod tests {
         assert_eq!(left, (0, 0));
         // The reply arrives after the caller has timed out.
         let Some(Event::Admin { request, .. }) = inbox.next(None).await else { panic!() };
-        requests.answer_command(request, CommandReply::default());
+        requests.complete_command(request, CommandReply::default());
     }
 }

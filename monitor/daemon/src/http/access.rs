@@ -81,7 +81,7 @@ impl Access {
     fn authorize_reader(&self, request: &Request, peer: &Peer) -> Option<Result<Caller, Problem>> {
         let Self::WithReader { reader, .. } = self else { return None };
         let is_readable = request.method() == Method::GET && READABLE.contains(&request.uri().path());
-        reader.is_shown(request.headers()).then(|| match is_readable {
+        reader.matches_header(request.headers()).then(|| match is_readable {
             true => Ok(Caller { name: "http-read-token".into(), ip: peer.ip() }),
             false => {
                 Err(Problem::new(StatusCode::FORBIDDEN, "the read-only token does not allow this request"))
@@ -89,10 +89,10 @@ impl Access {
         })
     }
 
-    fn admits(&self, headers: &HeaderMap) -> Result<(), Problem> {
+    fn check_headers(&self, headers: &HeaderMap) -> Result<(), Problem> {
         match self {
-            Self::WithReader { admin, .. } => admin.admits(headers),
-            Self::Token(token) if token.is_shown(headers) => Ok(()),
+            Self::WithReader { admin, .. } => admin.check_headers(headers),
+            Self::Token(token) if token.matches_header(headers) => Ok(()),
             Self::Token(_) => Err(Problem::new(
                 StatusCode::UNAUTHORIZED,
                 "send the token from the monitor's token file as 'Authorization: Bearer TOKEN'",
@@ -107,7 +107,7 @@ impl Access {
 
     /// Authorizes the client, and returns its name for the audit log.
     async fn authorize(&self, headers: &HeaderMap, peer: &Peer) -> Result<Caller, Problem> {
-        self.admits(headers)?;
+        self.check_headers(headers)?;
         let name = match self {
             Self::WithReader { admin, .. } => return Box::pin(admin.authorize(headers, peer)).await,
             Self::Token(_) => "http-token".to_owned(),
@@ -170,11 +170,11 @@ impl FromRequestParts<AppState> for Authorized {
 
 impl TokenFile {
     fn open(file: &Path) -> Result<Self, HttpError> {
-        let token = read(file).map_err(|reason| HttpError::Token { file: file.into(), reason })?;
+        let token = read_token(file).map_err(|reason| HttpError::Token { file: file.into(), reason })?;
         Ok(Self { file: file.into(), read: Mutex::new((modified(file), token)) })
     }
 
-    fn is_shown(&self, headers: &HeaderMap) -> bool {
+    fn matches_header(&self, headers: &HeaderMap) -> bool {
         let sent = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let Some((scheme, sent)) = sent.and_then(|value| value.split_once(' ')) else { return false };
         // RFC 9110, 11.1: schemes are compared without regard to case.
@@ -185,7 +185,7 @@ impl TokenFile {
         let stamp = modified(&self.file);
         // An unreadable or empty file keeps the previous token, so that a half-written file grants no access.
         if stamp != known.0
-            && let Ok(token) = read(&self.file)
+            && let Ok(token) = read_token(&self.file)
         {
             *known = (stamp, token);
         }
@@ -193,7 +193,7 @@ impl TokenFile {
     }
 }
 
-fn read(file: &Path) -> Result<Zeroizing<String>, String> {
+fn read_token(file: &Path) -> Result<Zeroizing<String>, String> {
     let text = Zeroizing::new(std::fs::read_to_string(file).map_err(|error| error.to_string())?);
     let token = text.lines().next().unwrap_or_default().trim();
     match token.len() {
@@ -235,7 +235,7 @@ mod tests {
         assert!(matches!(Access::new(Some(&file)), Err(HttpError::Token { .. })));
         std::fs::write(&file, "0123456789abcdef\n").unwrap();
         let access = Access::new(Some(&file)).unwrap();
-        let bearer = |token: &str| access.admits(&headers(&[(header::AUTHORIZATION, token)])).is_ok();
+        let bearer = |token: &str| access.check_headers(&headers(&[(header::AUTHORIZATION, token)])).is_ok();
         assert!(bearer("Bearer 0123456789abcdef"));
         assert!(bearer("bearer 0123456789abcdef") && bearer("BEARER 0123456789abcdef"));
         assert!(
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn without_a_token_web_pages_and_other_names_are_kept_out() {
-        let admits = |pairs: &[(header::HeaderName, &str)]| Access::Loopback.admits(&headers(pairs)).is_ok();
+        let admits = |pairs: &[(header::HeaderName, &str)]| Access::Loopback.check_headers(&headers(pairs)).is_ok();
         assert!(admits(&[(header::HOST, "127.0.0.1:9300")]));
         assert!(admits(&[(header::HOST, "localhost")]));
         assert!(admits(&[(header::HOST, "[::1]:9300")]));

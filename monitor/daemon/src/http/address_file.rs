@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// The file name extension of address files.
-pub const ENDING: &str = "http";
+pub const EXTENSION: &str = "http";
 
 /// A running monitor's address file. It is removed at exit, unless the process is killed.
 #[derive(Debug)]
@@ -14,7 +14,7 @@ pub struct AddressFile(PathBuf);
 impl AddressFile {
     /// Writes the URL atomically.
     pub fn write(path: &Path, address: SocketAddr, has_tls: bool) -> io::Result<Self> {
-        let temporary = path.with_extension(format!("{ENDING}.{}", std::process::id()));
+        let temporary = path.with_extension(format!("{EXTENSION}.{}", std::process::id()));
         let scheme = if has_tls { "https" } else { "http" };
         std::fs::write(&temporary, format!("{scheme}://{}\n", reachable(address)))?;
         std::fs::rename(&temporary, path).inspect_err(|_| {

@@ -3,7 +3,7 @@
 use rustls::pki_types::CertificateDer;
 
 /// Returns `notAfter` in Unix seconds, or `None` if the certificate is invalid.
-pub(super) fn end(certificate: &CertificateDer<'_>) -> Option<i64> {
+pub(super) fn expiry(certificate: &CertificateDer<'_>) -> Option<i64> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     Some(certificate.validity().not_after.timestamp())
 }
@@ -21,8 +21,8 @@ mod tests {
             params.not_before = date_time_ymd(1990, 1, 1);
             params.not_after = date_time_ymd(year, 12, 31);
             let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-            assert_eq!(end(certificate.der()), Some(wanted), "{year}");
-            assert_eq!(end(&certificate.der()[..100].into()), None);
+            assert_eq!(expiry(certificate.der()), Some(wanted), "{year}");
+            assert_eq!(expiry(&certificate.der()[..100].into()), None);
         }
     }
 }

@@ -31,7 +31,7 @@ use super::problem::Problem;
 /// Wraps another acceptor, and enforces the limit and the timeouts on its connections.
 #[derive(Clone)]
 pub(super) struct ConnectionLimit<A> {
-    inside: A,
+    inner: A,
     connections: Arc<Connections>,
 }
 
@@ -58,17 +58,17 @@ struct Connection {
     /// When the last request began or ended, or the connection was accepted.
     changed: Instant,
     /// Dropped to close the connection.
-    _stay: oneshot::Sender<()>,
+    _close_on_drop: oneshot::Sender<()>,
 }
 
 /// Minimum interval between warnings about too many connections.
-const WARN_EVERY: Duration = Duration::from_secs(60);
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 impl<A> ConnectionLimit<A> {
     /// Allows `connections_max` concurrent connections, and waits for each at most `timeout`.
     pub(super) fn new(inside: A, connections_max: usize, timeout: Duration) -> Self {
         Self {
-            inside,
+            inner: inside,
             connections: Arc::new(Connections { connections_max, timeout, state: Mutex::default() }),
         }
     }
@@ -81,11 +81,11 @@ impl Connections {
     }
 
     /// Allocates a slot for a new connection. Returns `None` if every connection has a request in progress.
-    fn enter(self: &Arc<Self>) -> Option<Slot> {
+    fn acquire_slot(self: &Arc<Self>) -> Option<Slot> {
         let mut state = self.state();
         if state.open.len() >= self.connections_max {
             let now = Instant::now();
-            if state.warned.is_none_or(|at| now >= at + WARN_EVERY) {
+            if state.warned.is_none_or(|at| now >= at + WARN_INTERVAL) {
                 state.warned = Some(now);
                 tracing::warn!(
                     connections = state.open.len(),
@@ -98,19 +98,19 @@ impl Connections {
         let (stay, cut) = oneshot::channel();
         state.last += 1;
         let number = state.last;
-        state.open.insert(number, Connection { requests: 0, changed: Instant::now(), _stay: stay });
-        Some(Slot { connections: self.clone(), number, cut })
+        state.open.insert(number, Connection { requests: 0, changed: Instant::now(), _close_on_drop: stay });
+        Some(Slot { connections: self.clone(), number, evicted: cut })
     }
 
     /// Returns the deadline for the next request, or `None` while one is in progress.
-    fn due(&self, number: u64) -> Option<Instant> {
+    fn request_deadline(&self, number: u64) -> Option<Instant> {
         let state = self.state();
         let one = state.open.get(&number)?;
         (one.requests == 0).then(|| one.changed + self.timeout)
     }
 
     /// Registers a new request. Returns `None` if too many `/v1` requests are in progress.
-    fn begin(self: &Arc<Self>, number: u64, is_v1: bool) -> Option<Answering> {
+    fn begin_request(self: &Arc<Self>, number: u64, is_v1: bool) -> Option<ActiveRequest> {
         let mut state = self.state();
         let v1_max = self.connections_max - self.connections_max.div_ceil(4);
         if is_v1 && state.v1 >= v1_max {
@@ -121,7 +121,7 @@ impl Connections {
             one.requests += 1;
             one.changed = Instant::now();
         }
-        Some(Answering { connections: self.clone(), number, is_v1 })
+        Some(ActiveRequest { connections: self.clone(), number, is_v1 })
     }
 }
 
@@ -129,7 +129,7 @@ impl Connections {
 struct Slot {
     connections: Arc<Connections>,
     number: u64,
-    cut: oneshot::Receiver<()>,
+    evicted: oneshot::Receiver<()>,
 }
 
 impl Drop for Slot {
@@ -139,13 +139,13 @@ impl Drop for Slot {
 }
 
 /// A request in progress, until the last byte of the response.
-struct Answering {
+struct ActiveRequest {
     connections: Arc<Connections>,
     number: u64,
     is_v1: bool,
 }
 
-impl Drop for Answering {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         let mut state = self.connections.state();
         state.v1 -= usize::from(self.is_v1);
@@ -156,11 +156,11 @@ impl Drop for Answering {
     }
 }
 
-fn crowded() -> io::Error {
+fn too_many_connections() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, "too many connections")
 }
 
-fn silent() -> io::Error {
+fn client_timed_out() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "the client timed out")
 }
 
@@ -171,53 +171,53 @@ where
     A::Stream: Send + 'static,
     A::Service: Send + 'static,
 {
-    type Stream = Watched<A::Stream>;
-    type Service = Counted<A::Service>;
+    type Stream = LimitedStream<A::Stream>;
+    type Service = CountingService<A::Service>;
     type Future = Pin<Box<dyn Future<Output = io::Result<(Self::Stream, Self::Service)>> + Send>>;
 
     fn accept(&self, stream: I, service: S) -> Self::Future {
-        let slot = self.connections.enter();
-        let inside = self.inside.accept(stream, service);
+        let slot = self.connections.acquire_slot();
+        let inside = self.inner.accept(stream, service);
         Box::pin(async move {
-            let mut slot = slot.ok_or_else(crowded)?;
+            let mut slot = slot.ok_or_else(too_many_connections)?;
             let timeout = slot.connections.timeout;
             let (stream, service) = tokio::select! {
-                accepted = tokio::time::timeout(timeout, inside) => accepted.map_err(|_| silent())??,
-                _ = &mut slot.cut => return Err(crowded()),
+                accepted = tokio::time::timeout(timeout, inside) => accepted.map_err(|_| client_timed_out())??,
+                _ = &mut slot.evicted => return Err(too_many_connections()),
             };
             let service =
-                Counted { inside: service, connections: slot.connections.clone(), number: slot.number };
+                CountingService { inner: service, connections: slot.connections.clone(), number: slot.number };
             let reading = Box::pin(sleep(timeout));
-            Ok((Watched { stream, slot, is_cut: false, reading, writing: None }, service))
+            Ok((LimitedStream { stream, slot, is_evicted: false, reading, writing: None }, service))
         })
     }
 }
 
 /// A connection that fails if its client is too slow, or if its slot is needed.
-pub(super) struct Watched<S> {
+pub(super) struct LimitedStream<S> {
     stream: S,
     slot: Slot,
-    is_cut: bool,
+    is_evicted: bool,
     reading: Pin<Box<Sleep>>,
     /// Write timeout, which runs while the client reads nothing.
     writing: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for LimitedStream<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if this.is_cut || Pin::new(&mut this.slot.cut).poll(cx).is_ready() {
-            this.is_cut = true;
-            return Poll::Ready(Err(crowded()));
+        if this.is_evicted || Pin::new(&mut this.slot.evicted).poll(cx).is_ready() {
+            this.is_evicted = true;
+            return Poll::Ready(Err(too_many_connections()));
         }
         if let Poll::Ready(read) = Pin::new(&mut this.stream).poll_read(cx, buf) {
             return Poll::Ready(read);
         }
         loop {
             let now = Instant::now();
-            let due = this.slot.connections.due(this.slot.number);
+            let due = this.slot.connections.request_deadline(this.slot.number);
             if due.is_some_and(|due| due <= now) {
-                return Poll::Ready(Err(silent()));
+                return Poll::Ready(Err(client_timed_out()));
             }
             // While a response is being sent, the deadline is rechecked periodically.
             this.reading.as_mut().reset(due.unwrap_or(now + this.slot.connections.timeout));
@@ -226,7 +226,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
     }
 }
 
-impl<S> Watched<S> {
+impl<S> LimitedStream<S> {
     /// Returns the result of a write, or an error if the client reads nothing for too long.
     fn timed<T>(&mut self, cx: &mut Context<'_>, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if result.is_ready() {
@@ -236,11 +236,11 @@ impl<S> Watched<S> {
         let timeout = self.slot.connections.timeout;
         let timer = self.writing.get_or_insert_with(|| Box::pin(sleep(timeout)));
         ready!(timer.as_mut().poll(cx));
-        Poll::Ready(Err(silent()))
+        Poll::Ready(Err(client_timed_out()))
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for LimitedStream<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let result = Pin::new(&mut this.stream).poll_write(cx, buf);
@@ -276,13 +276,13 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
 
 /// The service of one connection, which counts its requests in progress.
 #[derive(Clone)]
-pub(super) struct Counted<S> {
-    inside: S,
+pub(super) struct CountingService<S> {
+    inner: S,
     connections: Arc<Connections>,
     number: u64,
 }
 
-impl<S, B> Service<Request<B>> for Counted<S>
+impl<S, B> Service<Request<B>> for CountingService<S>
 where
     S: Service<Request<Body>, Response = Response>,
     S::Future: Send + 'static,
@@ -295,22 +295,22 @@ where
     type Future = Pin<Box<dyn Future<Output = Result<Response, S::Error>> + Send>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inside.poll_ready(cx)
+        self.inner.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let is_v1 = request.uri().path().starts_with("/v1");
-        let Some(answering) = self.connections.begin(self.number, is_v1) else {
+        let Some(answering) = self.connections.begin_request(self.number, is_v1) else {
             let detail = "too many requests in progress; try again later";
             let refusal = Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
             return Box::pin(std::future::ready(Ok(refusal)));
         };
         let timeout = self.connections.timeout;
         let timed = |body| Body::new(TimedBody { body: Box::pin(body), timer: Box::pin(sleep(timeout)) });
-        let responding = self.inside.call(request.map(timed));
+        let responding = self.inner.call(request.map(timed));
         Box::pin(async move {
             let response = responding.await?;
-            Ok(response.map(|body| Body::new(AnsweredBody { body, _answering: answering })))
+            Ok(response.map(|body| Body::new(TrackedBody { body, _request: answering })))
         })
     }
 }
@@ -338,7 +338,7 @@ where
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
         ready!(this.timer.as_mut().poll(cx));
-        Poll::Ready(Some(Err(silent().into())))
+        Poll::Ready(Some(Err(client_timed_out().into())))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -351,12 +351,12 @@ where
 }
 
 /// A response body, which keeps its request in progress until it is dropped.
-struct AnsweredBody {
+struct TrackedBody {
     body: Body,
-    _answering: Answering,
+    _request: ActiveRequest,
 }
 
-impl HttpBody for AnsweredBody {
+impl HttpBody for TrackedBody {
     type Data = Bytes;
     type Error = axum::Error;
 

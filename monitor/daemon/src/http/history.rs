@@ -15,11 +15,11 @@ use super::v1::events::LogLine;
 use crate::admin::counters::Average;
 
 #[derive(Default)]
-pub struct History(Mutex<Past>);
+pub struct History(Mutex<HistoryView>);
 
 /// All lists are oldest first.
 #[derive(Default, Clone, Serialize)]
-pub(super) struct Past {
+pub(super) struct HistoryView {
     quorums: VecDeque<QuorumChange>,
     samples: VecDeque<Sample>,
     log: VecDeque<LogLine>,
@@ -110,11 +110,11 @@ impl History {
         );
     }
 
-    pub(super) fn past(&self) -> Past {
+    pub(super) fn view(&self) -> HistoryView {
         self.lock().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Past> {
+    fn lock(&self) -> MutexGuard<'_, HistoryView> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -21,8 +21,8 @@ use super::metrics::Metrics;
 use super::peer::Peer;
 use super::{AppState, HttpConfig, HttpError, TlsFiles, router, serve};
 use crate::engine::handle::CoreHandle;
-use crate::testing::Core;
-use crate::testing::{certificate, plain};
+use crate::testing::ScriptedCore;
+use crate::testing::{certificate, plain_http_config};
 
 pub(crate) fn state(core: CoreHandle) -> AppState {
     AppState::new(core, Arc::new(Metrics::default()))
@@ -89,17 +89,17 @@ async fn get(core: &CoreHandle, path: &str) -> Reply {
 #[tokio::test]
 async fn probes_distinguish_liveness_from_readiness() {
     let lost = Status { state: Role::Electing, ready: false, ..leader() };
-    let core = Core::new().on("mon_status", 0, "", "{}").with_status(lost).handle();
+    let core = ScriptedCore::new().on("mon_status", 0, "", "{}").with_status(lost).handle();
     assert_eq!(get(&core, "/livez").await.text(), "ok");
     assert_eq!(get(&core, "/startupz").await.text(), "ok");
     let ready = get(&core, "/readyz").await;
     assert_eq!(ready.status, StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(ready.text(), "[-]quorum failed: electing, not in quorum\n[+]sync ok\nreadyz check failed\n");
 
-    let core = Core::new().with_status(leader()).handle();
+    let core = ScriptedCore::new().with_status(leader()).handle();
     assert_eq!(get(&core, "/readyz").await.text(), "ok");
     assert_eq!(get(&core, "/readyz?verbose").await.text(), "[+]quorum ok\n[+]sync ok\nreadyz check passed\n");
-    let core = Core::new().handle();
+    let core = ScriptedCore::new().handle();
     assert_eq!(get(&core, "/startupz").await.status, StatusCode::SERVICE_UNAVAILABLE);
 }
 
@@ -118,7 +118,7 @@ async fn metrics_include_moncluster_and_ceph_mixin_names() {
         checks: [("MON_DOWN".into(), "1/3 mons down, quorum a,b".into())].into(),
         severities: [("MON_DOWN".into(), "HEALTH_WARN")].into(),
     };
-    let core = Core::new().with_status(Status { health, ..leader() }).handle();
+    let core = ScriptedCore::new().with_status(Status { health, ..leader() }).handle();
     let metrics = Metrics::default();
     metrics.observe_fsync(Duration::from_micros(230));
     metrics.observe_commit(Duration::from_micros(350));
@@ -154,7 +154,7 @@ async fn metrics_include_moncluster_and_ceph_mixin_names() {
 
 #[tokio::test]
 async fn status_and_quorum_come_from_the_snapshot() {
-    let core = Core::new().with_status(leader()).handle();
+    let core = ScriptedCore::new().with_status(leader()).handle();
     let status = get(&core, "/v1/status").await.json();
     assert_eq!((&status["state"], &status["ready"]), (&json!("leader"), &json!(true)));
     let quorum = get(&core, "/v1/quorum").await.json();
@@ -167,7 +167,7 @@ async fn status_and_quorum_come_from_the_snapshot() {
 
 #[tokio::test]
 async fn monitor_errors_become_problem_json() {
-    let core = Core::new().on("mon dump", -13, "access denied", "").handle();
+    let core = ScriptedCore::new().on("mon dump", -13, "access denied", "").handle();
     let reply = get(&core, "/v1/monmap").await;
     assert_eq!(reply.status, StatusCode::FORBIDDEN);
     assert_eq!(reply.headers["content-type"], "application/problem+json");
@@ -180,7 +180,7 @@ async fn monitor_errors_become_problem_json() {
 
 #[tokio::test]
 async fn framework_rejections_become_problem_json() {
-    let core = Core::new().handle();
+    let core = ScriptedCore::new().handle();
     let json_body = ("content-type", "application/json");
     let too_long = "x".repeat(3 << 20);
     for (method, path, headers, body, status) in [
@@ -214,7 +214,7 @@ async fn framework_rejections_become_problem_json() {
 
 #[tokio::test]
 async fn list_limits_are_capped() {
-    let (core, asked) = Core::new().on("log last", 0, "", "[]").start();
+    let (core, asked) = ScriptedCore::new().on("log last", 0, "", "[]").start();
     for (query, lines) in [("", 20), ("?lines=1", 1), ("?lines=10000", 10_000), ("?lines=4294967295", 10_000)]
     {
         assert_eq!(get(&core, &format!("/v1/log{query}")).await.status, StatusCode::OK);
@@ -228,7 +228,7 @@ async fn list_limits_are_capped() {
     assert_eq!(asked.borrow().len(), 4);
 
     let stat = r#"{"revision": 0, "exists": false, "text": null, "version": 7}"#;
-    let (core, asked) = Core::new()
+    let (core, asked) = ScriptedCore::new()
         .on("config-key page", 0, "", r#"{"keys":[],"more":false}"#)
         .on("config-key stat", 0, "", stat)
         .start();
@@ -242,7 +242,7 @@ async fn list_limits_are_capped() {
 
 #[tokio::test]
 async fn membership_changes_carry_their_guards() {
-    let (core, asked) = Core::new()
+    let (core, asked) = ScriptedCore::new()
         .on("mon add", 0, "adding mon.d", "")
         .on("mon rm", -125, "the monmap is at epoch 5, not 4", "")
         .on("mon replace", 0, "done", "")
@@ -275,7 +275,7 @@ async fn membership_changes_carry_their_guards() {
 
 #[tokio::test]
 async fn misspelt_guard_is_rejected_before_any_command() {
-    let (core, asked) = Core::new().start();
+    let (core, asked) = ScriptedCore::new().start();
     let json_body = [("content-type", "application/json")];
     for (path, body) in [
         ("/v1/members", r#"{"name": "d", "addr": "10.0.0.4", "expectedEpoch": 4}"#),
@@ -304,7 +304,7 @@ async fn misspelt_guard_is_rejected_before_any_command() {
 async fn outside_loopback_both_tls_and_a_token_are_needed() {
     let (core, _events) = crate::testing::handle();
     let listen: SocketAddr = "0.0.0.0:0".parse().unwrap();
-    let config = HttpConfig { listen, ..plain() };
+    let config = HttpConfig { listen, ..plain_http_config() };
     assert!(matches!(serve(&config, state(core)).await, Err(HttpError::Unprotected(at)) if at == listen));
 }
 
@@ -314,9 +314,9 @@ async fn over_tls_the_token_opens_v1() {
     let pem = certificate(dir.path(), "mon-a");
     let token_file = dir.path().join("token");
     std::fs::write(&token_file, "0123456789abcdef\n").unwrap();
-    let core = Core::new().with_status(leader()).handle();
+    let core = ScriptedCore::new().with_status(leader()).handle();
     let tls = TlsFiles { certificate: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
-    let config = HttpConfig { tls: Some(tls), token_file: Some(token_file), ..plain() };
+    let config = HttpConfig { tls: Some(tls), token_file: Some(token_file), ..plain_http_config() };
     let state = state(core);
     let metrics = state.metrics.clone();
     let listening = serve(&config, state).await.unwrap();

@@ -26,18 +26,18 @@ pub struct Listening {
 impl Listening {
     /// Stops listening and closes idle connections. Streams are cut off.
     pub fn stop(&self) {
-        self.handle.graceful_shutdown(Some(GRACE));
+        self.handle.graceful_shutdown(Some(SHUTDOWN_GRACE));
     }
 }
 
 /// Time for requests in flight to finish at shutdown.
-const GRACE: Duration = Duration::from_millis(500);
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// Interval of the checks for changed certificate files.
-const RELOAD_EVERY: Duration = Duration::from_secs(10);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
 pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
-    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, patience: timeout } = config;
+    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, timeout: patience: timeout } = config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));
     }
@@ -52,7 +52,7 @@ pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, Ht
     match tls {
         Some(files) => {
             let certificates = load(files).await?;
-            metrics.show_certificate(end(files));
+            metrics.set_certificate_expiry(leaf_expiry(files));
             tokio::spawn(reload(files.clone(), certificates.clone(), metrics));
             let server =
                 axum_server::from_tcp_rustls(listener, certificates).map_err(bind)?.handle(handle.clone());
@@ -60,19 +60,19 @@ pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, Ht
             let server = server
                 .map(|tls| tls.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *timeout)))
                 .http1_only();
-            tokio::spawn(async move { report(server.serve(service).await) });
+            tokio::spawn(async move { log_server_error(server.serve(service).await) });
         }
         None => {
             let server = axum_server::from_tcp(listener).map_err(bind)?.handle(handle.clone());
             let server =
                 server.acceptor(ConnectionLimit::new(PeerAcceptor, *connections_max, *timeout)).http1_only();
-            tokio::spawn(async move { report(server.serve(service).await) });
+            tokio::spawn(async move { log_server_error(server.serve(service).await) });
         }
     }
     Ok(Listening { address, handle })
 }
 
-fn report(ended: std::io::Result<()>) {
+fn log_server_error(ended: std::io::Result<()>) {
     if let Err(error) = ended {
         tracing::error!(%error, "http endpoint failed");
     }
@@ -81,14 +81,14 @@ fn report(ended: std::io::Result<()>) {
 async fn load(files: &TlsFiles) -> Result<RustlsConfig, HttpError> {
     // The process may have installed it already, for another endpoint.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let read = read(files).await;
+    let read = read_tls_config(files).await;
     let source = |source| HttpError::Tls { certificate: files.certificate.clone(), source };
     Ok(RustlsConfig::from_config(read.map_err(source)?))
 }
 
 /// Builds the TLS configuration, for HTTP/1.1 only. An HTTP/2 connection may have hundreds of streams, the socket
 /// does not show which of their readers are slow, and the limits apply per connection.
-async fn read(files: &TlsFiles) -> std::io::Result<Arc<ServerConfig>> {
+async fn read_tls_config(files: &TlsFiles) -> std::io::Result<Arc<ServerConfig>> {
     let loaded = RustlsConfig::from_pem_file(&files.certificate, &files.key).await?;
     let mut config = ServerConfig::clone(&loaded.get_inner());
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -96,24 +96,24 @@ async fn read(files: &TlsFiles) -> std::io::Result<Arc<ServerConfig>> {
 }
 
 /// Returns the expiry time of the leaf certificate.
-fn end(files: &TlsFiles) -> Option<i64> {
+fn leaf_expiry(files: &TlsFiles) -> Option<i64> {
     let leaf = CertificateDer::pem_file_iter(&files.certificate).ok()?.next()?;
-    certificate::end(&leaf.ok()?)
+    certificate::expiry(&leaf.ok()?)
 }
 
 async fn reload(files: TlsFiles, certificates: RustlsConfig, metrics: Arc<Metrics>) {
-    let mut loaded = stamps(&files);
-    let mut clock = tokio::time::interval(RELOAD_EVERY);
+    let mut loaded = modification_times(&files);
+    let mut clock = tokio::time::interval(RELOAD_INTERVAL);
     loop {
         clock.tick().await;
-        let present = stamps(&files);
+        let present = modification_times(&files);
         if present == loaded {
             continue;
         }
-        match read(&files).await {
+        match read_tls_config(&files).await {
             Ok(config) => {
                 certificates.reload_from_config(config);
-                metrics.show_certificate(end(&files));
+                metrics.set_certificate_expiry(leaf_expiry(&files));
                 tracing::info!("tls certificate reloaded");
                 loaded = present;
             }
@@ -123,7 +123,7 @@ async fn reload(files: TlsFiles, certificates: RustlsConfig, metrics: Arc<Metric
     }
 }
 
-fn stamps(files: &TlsFiles) -> [Option<SystemTime>; 2] {
+fn modification_times(files: &TlsFiles) -> [Option<SystemTime>; 2] {
     [&files.certificate, &files.key]
         .map(|file| std::fs::metadata(file).and_then(|about| about.modified()).ok())
 }

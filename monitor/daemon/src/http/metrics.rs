@@ -107,7 +107,7 @@ impl Metrics {
     }
 
     /// Sets the expiry time of the endpoint's certificate.
-    pub(super) fn show_certificate(&self, end: Option<i64>) {
+    pub(super) fn set_certificate_expiry(&self, end: Option<i64>) {
         self.certificate.set(end.unwrap_or(0));
     }
 
@@ -160,7 +160,7 @@ impl Metrics {
 }
 
 /// Handles a scrape.
-pub(super) async fn show(State(state): State<AppState>) -> Response {
+pub(super) async fn scrape(State(state): State<AppState>) -> Response {
     let mut registry = Registry::default();
     if let Some(backups) = &state.backups {
         backups.record.view().register(&mut registry);
@@ -175,7 +175,7 @@ pub(super) async fn show(State(state): State<AppState>) -> Response {
 struct Snapshot(Status);
 
 #[derive(Debug, Clone, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct Of {
+struct DaemonLabel {
     ceph_daemon: String,
 }
 
@@ -194,14 +194,14 @@ struct Check {
 }
 
 #[derive(Debug, Clone, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct InState {
+struct StateLabel {
     state: &'static str,
 }
 
 impl Collector for Snapshot {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let status = &self.0;
-        let mut out = Out { encoder: &mut encoder };
+        let mut out = MetricWriter { encoder: &mut encoder };
         out.gauge(
             "moncluster_ready",
             "Whether the monitor is in quorum and serving",
@@ -220,7 +220,7 @@ impl Collector for Snapshot {
         out.gauge("moncluster_store_size_bytes", "Size of the store", status.disk.bytes_store)?;
         out.gauge("moncluster_disk_size_bytes", "Size of the store's file system", status.disk.bytes_total)?;
         out.gauge("moncluster_disk_available_bytes", "Free space for the store", status.disk.bytes_available)?;
-        let state = InState { state: status.state.as_str() };
+        let state = StateLabel { state: status.state.as_str() };
         out.family("moncluster_state", "State of the monitor", MetricType::Gauge, &[(state, 1)])?;
         for (name, count) in &status.counters {
             out.counter(&format!("moncluster_{name}"), "Count since the process started", *count)?;
@@ -229,9 +229,9 @@ impl Collector for Snapshot {
         // Only the leader exports cluster-wide metrics, as ceph-mgr would, because alerts count and join these
         // series.
         if status.state == Role::Leader {
-            cluster(status, &mut out)?;
+            encode_cluster_metrics(status, &mut out)?;
         }
-        let own = || Of { ceph_daemon: format!("mon.{}", status.name) };
+        let own = || DaemonLabel { ceph_daemon: format!("mon.{}", status.name) };
         out.family("ceph_mon_num_sessions", "Open sessions", MetricType::Gauge, &[(own(), status.sessions)])?;
         out.family(
             "ceph_mon_election_epoch",
@@ -254,12 +254,12 @@ impl Collector for Snapshot {
 }
 
 /// Encodes the cluster-wide metrics that ceph-mgr exports.
-fn cluster(status: &Status, out: &mut Out<'_, '_>) -> std::fmt::Result {
+fn encode_cluster_metrics(status: &Status, out: &mut MetricWriter<'_, '_>) -> std::fmt::Result {
     let in_quorum: Vec<_> = status
         .members
         .iter()
         .filter(|member| member.rank.is_some())
-        .map(|member| (Of { ceph_daemon: format!("mon.{}", member.name) }, u64::from(member.in_quorum)))
+        .map(|member| (DaemonLabel { ceph_daemon: format!("mon.{}", member.name) }, u64::from(member.in_quorum)))
         .collect();
     out.family("ceph_mon_quorum_status", "Monitors in quorum", MetricType::Gauge, &in_quorum)?;
     let metadata: Vec<_> = status
@@ -288,11 +288,11 @@ fn cluster(status: &Status, out: &mut Out<'_, '_>) -> std::fmt::Result {
     out.family("ceph_health_detail", "Failing health checks", MetricType::Gauge, &checks)
 }
 
-struct Out<'a, 'e> {
+struct MetricWriter<'a, 'e> {
     encoder: &'a mut DescriptorEncoder<'e>,
 }
 
-impl Out<'_, '_> {
+impl MetricWriter<'_, '_> {
     fn gauge(&mut self, name: &str, help: &str, value: u64) -> std::fmt::Result {
         let value = ConstGauge::<u64>::new(value);
         value.encode(self.encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)

@@ -59,12 +59,12 @@ impl<S> Accept<TcpStream, S> for PeerAcceptor {
     type Future = Ready<io::Result<(TcpStream, Self::Service)>>;
 
     fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
-        ready(Peer::of(&stream).map(|peer| (stream, Extension(Arc::new(peer)).layer(service))))
+        ready(Peer::from_stream(&stream).map(|peer| (stream, Extension(Arc::new(peer)).layer(service))))
     }
 }
 
 impl Peer {
-    fn of(stream: &TcpStream) -> io::Result<Self> {
+    fn from_stream(stream: &TcpStream) -> io::Result<Self> {
         let connection = Endpoints {
             client: canonical(stream.peer_addr()?),
             server: canonical(stream.local_addr()?),
@@ -193,7 +193,7 @@ mod tests {
 
     async fn accept(listener: &TcpListener) -> (TcpStream, Peer) {
         let (stream, _) = listener.accept().await.unwrap();
-        let peer = Peer::of(&stream).unwrap();
+        let peer = Peer::from_stream(&stream).unwrap();
         (stream, peer)
     }
 

@@ -18,30 +18,30 @@ use super::view::why_not_ready;
 
 /// Timeout for the core's reply. A slow disk can block the core for seconds, and a restart would not make the disk
 /// faster.
-const PATIENCE: Duration = Duration::from_secs(20);
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A check's name, and the reason if it fails.
 type Check = (&'static str, Option<String>);
 
 pub(super) async fn livez(State(state): State<AppState>, RawQuery(query): RawQuery) -> Response {
-    let core = if state.core.is_alive(PATIENCE).await { None } else { Some("no answer".into()) };
+    let core = if state.core.is_alive(LIVENESS_TIMEOUT).await { None } else { Some("no answer".into()) };
     // A failed write exits the process, so a core that replies has a working store.
-    answer("livez", query.as_deref(), &[("core", core.clone()), ("store", core)])
+    probe_response("livez", query.as_deref(), &[("core", core.clone()), ("store", core)])
 }
 
 pub(super) async fn startupz(State(state): State<AppState>, RawQuery(query): RawQuery) -> Response {
     let status = state.core.status();
     let started = if status.name.is_empty() { Some("not started".into()) } else { None };
-    answer("startupz", query.as_deref(), &[("started", started)])
+    probe_response("startupz", query.as_deref(), &[("started", started)])
 }
 
 pub(super) async fn readyz(State(state): State<AppState>, RawQuery(query): RawQuery) -> Response {
     let status = state.core.status();
     let sync = status.sync.as_ref().map(|sync| format!("{} keys from {} so far", sync.keys, sync.provider));
-    answer("readyz", query.as_deref(), &[("quorum", why_not_ready(&status)), ("sync", sync)])
+    probe_response("readyz", query.as_deref(), &[("quorum", why_not_ready(&status)), ("sync", sync)])
 }
 
-fn answer(name: &str, query: Option<&str>, checks: &[Check]) -> Response {
+fn probe_response(name: &str, query: Option<&str>, checks: &[Check]) -> Response {
     let is_healthy = checks.iter().all(|(_, failure)| failure.is_none());
     let is_verbose =
         query.is_some_and(|query| query.split('&').any(|word| word.split('=').next() == Some("verbose")));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ContentBuilder, Ref, RefOr, Response as Described, ResponseBuilder};
 use utoipa::{IntoResponses, ToSchema};
 
-use crate::engine::handle::NoAnswer;
+use crate::engine::handle::RequestError;
 
 /// An error response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -35,7 +35,7 @@ impl Problem {
     }
 
     /// Creates the problem for a failed monitor command.
-    pub fn refused(reply: &CommandReply) -> Self {
+    pub fn from_reply(reply: &CommandReply) -> Self {
         let status = status_of(-reply.code);
         let detail = if reply.message.is_empty() {
             std::io::Error::from_raw_os_error(-reply.code).to_string()
@@ -47,23 +47,23 @@ impl Problem {
 }
 
 /// Returns the reply if it is a success, and a problem otherwise.
-pub fn accepted(reply: CommandReply) -> Result<CommandReply, Problem> {
-    if reply.code < 0 { Err(Problem::refused(&reply)) } else { Ok(reply) }
+pub fn check_reply(reply: CommandReply) -> Result<CommandReply, Problem> {
+    if reply.code < 0 { Err(Problem::from_reply(&reply)) } else { Ok(reply) }
 }
 
 /// Maximum size of a framework rejection message that is passed on.
-const REFUSAL_BYTES_MAX: usize = 16 << 10;
+const REJECTION_BYTES_MAX: usize = 16 << 10;
 
 /// Converts the framework's own rejections (an unparsable body, an unsupported method) into problems. Other
 /// responses pass unchanged.
-pub async fn refusals(response: Response) -> Response {
+pub async fn convert_rejections(response: Response) -> Response {
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);
-    if !status.is_client_error() || kind.is_some_and(|kind| kind == KIND) {
+    if !status.is_client_error() || kind.is_some_and(|kind| kind == MEDIA_TYPE_HEADER) {
         return response;
     }
     let (head, body) = response.into_parts();
-    let text = to_bytes(body, REFUSAL_BYTES_MAX).await.unwrap_or_default();
+    let text = to_bytes(body, REJECTION_BYTES_MAX).await.unwrap_or_default();
     let detail = match std::str::from_utf8(&text) {
         Ok(text) if !text.trim().is_empty() => text.trim().to_owned(),
         _ if status == StatusCode::METHOD_NOT_ALLOWED => {
@@ -79,7 +79,7 @@ pub async fn refusals(response: Response) -> Response {
 }
 
 /// The media type of problems.
-const KIND: HeaderValue = HeaderValue::from_static(MEDIA_TYPE);
+const MEDIA_TYPE_HEADER: HeaderValue = HeaderValue::from_static(MEDIA_TYPE);
 const MEDIA_TYPE: &str = "application/problem+json";
 
 /// Handles unknown paths.
@@ -104,11 +104,11 @@ fn status_of(errno: i32) -> StatusCode {
     }
 }
 
-impl From<NoAnswer> for Problem {
-    fn from(error: NoAnswer) -> Self {
+impl From<RequestError> for Problem {
+    fn from(error: RequestError) -> Self {
         let status = match error {
-            NoAnswer::Stopping | NoAnswer::Busy => StatusCode::SERVICE_UNAVAILABLE,
-            NoAnswer::TimedOut => StatusCode::GATEWAY_TIMEOUT,
+            RequestError::Stopping | RequestError::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            RequestError::TimedOut => StatusCode::GATEWAY_TIMEOUT,
         };
         Self::new(status, error.to_string())
     }
@@ -117,12 +117,12 @@ impl From<NoAnswer> for Problem {
 /// The error response of every operation, in the OpenAPI document.
 impl IntoResponses for Problem {
     fn responses() -> BTreeMap<String, RefOr<Described>> {
-        BTreeMap::from([described::<Self>("default", "The request failed.", MEDIA_TYPE)])
+        BTreeMap::from([describe_response::<Self>("default", "The request failed.", MEDIA_TYPE)])
     }
 }
 
 /// Builds a response description for the OpenAPI document.
-pub fn described<T: ToSchema>(
+pub fn describe_response<T: ToSchema>(
     status: &str,
     description: &str,
     media_type: &str,
@@ -136,7 +136,7 @@ impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut response = (status, Json(self)).into_response();
-        response.headers_mut().insert(header::CONTENT_TYPE, KIND);
+        response.headers_mut().insert(header::CONTENT_TYPE, MEDIA_TYPE_HEADER);
         if status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }

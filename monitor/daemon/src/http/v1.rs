@@ -25,7 +25,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::AppState;
-use super::problem::{Problem, accepted, described};
+use super::problem::{Problem, check_reply, describe_response};
 
 /// The header of the OpenAPI document. Paths and schemas come from the router.
 #[derive(OpenApi)]
@@ -105,7 +105,7 @@ async fn command_json(state: &AppState, mut command: Value) -> Result<Value, Pro
 
 /// Runs a command. A negative result becomes a problem.
 async fn command_bytes(state: &AppState, command: Value, input: Bytes) -> Result<CommandReply, Problem> {
-    accepted(state.core.command(command, input).await?)
+    check_reply(state.core.command(command, input).await?)
 }
 
 /// Runs a command that makes a change and replies with a human-readable message.
@@ -125,7 +125,7 @@ struct Done {
 impl IntoResponses for Done {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         let mut all = Problem::responses();
-        all.extend([described::<Self>("200", "The change was committed.", "application/json")]);
+        all.extend([describe_response::<Self>("200", "The change was committed.", "application/json")]);
         all
     }
 }

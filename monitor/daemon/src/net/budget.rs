@@ -9,7 +9,7 @@ pub(crate) struct Budget {
     used: AtomicUsize,
     bytes_max: usize,
     /// A session that buffers at most this many bytes is never closed, whatever the total is.
-    blameless_max: usize,
+    fair_share: usize,
 }
 
 /// One session's share of the total, which is released on drop.
@@ -26,7 +26,7 @@ pub(crate) struct OverBudget(usize);
 impl Budget {
     /// Creates a budget of `bytes_max`, which is enforced on sessions that exceed an equal share of it.
     pub(crate) fn new(bytes_max: usize, sessions_max: usize) -> Self {
-        Self { used: AtomicUsize::new(0), bytes_max, blameless_max: bytes_max / sessions_max.max(1) }
+        Self { used: AtomicUsize::new(0), bytes_max, fair_share: bytes_max / sessions_max.max(1) }
     }
 
     pub(crate) fn share(&self) -> Share<'_> {
@@ -45,7 +45,7 @@ impl Share<'_> {
         // The subtraction wraps if the session buffers less than before.
         let change = bytes.wrapping_sub(before);
         let sum = used.fetch_add(change, Ordering::Relaxed).wrapping_add(change);
-        if sum > self.budget.bytes_max && bytes > self.budget.blameless_max {
+        if sum > self.budget.bytes_max && bytes > self.budget.fair_share {
             return Err(OverBudget(bytes));
         }
         Ok(())

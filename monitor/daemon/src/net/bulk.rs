@@ -15,33 +15,33 @@ use tokio::time::Instant;
 use super::mailbox;
 
 /// Number of large messages that are written concurrently.
-pub(super) const TURNS: usize = 8;
+pub(super) const PERMITS: usize = 8;
 const LARGE_BYTES: usize = 32 << 10;
 /// Maximum time that a slow client holds a permit, and so delays the others.
-const TURN_MAX: Duration = Duration::from_millis(200);
+const PERMIT_TIMEOUT: Duration = Duration::from_millis(200);
 
-type NextTurn = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>> + Send>>;
+type PermitFuture = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>> + Send>>;
 
 /// The core's replies to one client, in order.
 pub(super) struct Replies {
     from_core: mailbox::Receiver,
-    turns: Arc<Semaphore>,
-    waiting: Option<(Box<Envelope>, NextTurn)>,
+    permits: Arc<Semaphore>,
+    waiting: Option<(Box<Envelope>, PermitFuture)>,
     /// The permit for the current large message, and when it expires.
-    turn: Option<(OwnedSemaphorePermit, Instant)>,
+    permit: Option<(OwnedSemaphorePermit, Instant)>,
 }
 
 impl Replies {
     pub(super) fn new(from_core: mailbox::Receiver, turns: Arc<Semaphore>) -> Self {
-        Self { from_core, turns, waiting: None, turn: None }
+        Self { from_core, permits: turns, waiting: None, permit: None }
     }
 
     /// Waits for the next reply. Returns `None` when the core has closed the session. Cancel safe: even the
     /// position in the permit queue is kept.
     pub(super) async fn next(&mut self) -> Option<Box<Envelope>> {
-        if let Some((_, end)) = &self.turn {
+        if let Some((_, end)) = &self.permit {
             tokio::time::sleep_until(*end).await;
-            self.turn = None;
+            self.permit = None;
         }
         if self.waiting.is_none() {
             let reply = self.from_core.next().await?;
@@ -50,22 +50,22 @@ impl Replies {
             }
         }
         let permit = self.waiting.as_mut()?.1.as_mut().await.ok()?;
-        self.turn = Some((permit, Instant::now() + TURN_MAX));
+        self.permit = Some((permit, Instant::now() + PERMIT_TIMEOUT));
         self.waiting.take().map(|(reply, _)| reply)
     }
 
     /// Returns a further reply that can be batched into the same write.
-    pub(super) fn next_now(&mut self) -> Option<Box<Envelope>> {
+    pub(super) fn try_next(&mut self) -> Option<Box<Envelope>> {
         if self.waiting.is_some() {
             return None;
         }
-        let reply = self.from_core.next_now()?;
+        let reply = self.from_core.try_next()?;
         self.admit(reply)
     }
 
     /// Releases the permit, once the socket has accepted all replies so far.
     pub(super) fn written(&mut self) {
-        self.turn = None;
+        self.permit = None;
     }
 
     fn admit(&mut self, reply: Box<Envelope>) -> Option<Box<Envelope>> {
@@ -75,7 +75,7 @@ impl Replies {
         if bytes < LARGE_BYTES {
             return Some(reply);
         }
-        let turns = self.turns.clone();
+        let turns = self.permits.clone();
         let next_turn = async move {
             let turn = turns.acquire_owned().await;
             // Otherwise a task would release its permit before the next one requests it, and none would ever wait.
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     /// Returns a client's queue with maps of these sizes, with tids from 0.
-    fn owed(sizes: &[usize], turns: &Arc<Semaphore>) -> Replies {
+    fn queued_maps(sizes: &[usize], turns: &Arc<Semaphore>) -> Replies {
         let (core, replies) = mailbox::new(8);
         for (tid, size) in (0..).zip(sizes) {
             let maps = MOSDMap { maps: [(1, vec![0; *size].into())].into(), ..MOSDMap::default() };
@@ -103,19 +103,19 @@ mod tests {
         Replies::new(replies, turns.clone())
     }
 
-    async fn soon(replies: &mut Replies) -> Option<u64> {
-        tokio::time::timeout(TURN_MAX / 10, replies.next()).await.ok().flatten().map(|reply| reply.tid)
+    async fn next_tid(replies: &mut Replies) -> Option<u64> {
+        tokio::time::timeout(PERMIT_TIMEOUT / 10, replies.next()).await.ok().flatten().map(|reply| reply.tid)
     }
 
     #[tokio::test(start_paused = true)]
     async fn large_replies_wait_for_their_turn_and_keep_their_place() {
         let turns = Arc::new(Semaphore::new(1));
-        let (mut first, mut second) = (owed(&[LARGE_BYTES], &turns), owed(&[1, LARGE_BYTES, 1], &turns));
-        assert_eq!([soon(&mut first).await, soon(&mut second).await], [Some(0), Some(0)]);
-        assert_eq!(soon(&mut second).await, None);
-        assert!(second.next_now().is_none(), "a small one must not overtake");
+        let (mut first, mut second) = (queued_maps(&[LARGE_BYTES], &turns), queued_maps(&[1, LARGE_BYTES, 1], &turns));
+        assert_eq!([next_tid(&mut first).await, next_tid(&mut second).await], [Some(0), Some(0)]);
+        assert_eq!(next_tid(&mut second).await, None);
+        assert!(second.try_next().is_none(), "a small one must not overtake");
         first.written();
-        assert_eq!(soon(&mut second).await, Some(1));
+        assert_eq!(next_tid(&mut second).await, Some(1));
         // The client never reads.
         assert_eq!(second.next().await.map(|reply| reply.tid), Some(2));
         assert_eq!(turns.available_permits(), 1);

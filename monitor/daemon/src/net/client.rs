@@ -14,7 +14,7 @@ use tracing::debug;
 
 use super::Shared;
 use super::bulk::Replies;
-use super::complaints::Reason;
+use super::throttled_log::Reason;
 use super::handshake::Established;
 use super::mailbox;
 use super::socket::Socket;
@@ -54,7 +54,7 @@ pub(super) async fn serve(
                 if matches!(error, SessionError::PeerLacks(_)) { "; upgrade the client" } else { "" };
             let entity = &established.authenticated.entity;
             let text = format_args!("client {entity} from {remote} refused: {error}{remedy}");
-            shared.complaints.tell(remote.ip(), Reason::Session, text);
+            shared.throttled_log.log(remote.ip(), Reason::Session, text);
             if let Some(answer) = connection.poll_transmit() {
                 socket.write_last(&answer);
             }
@@ -79,12 +79,12 @@ pub(super) async fn run(
             "client {} from {remote} refused: session limit reached; see mon_sessions_max",
             authenticated.entity
         );
-        shared.complaints.tell(remote.ip(), Reason::Full, text);
+        shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
     let mut client = Client { shared, id, session, authenticated, remote, opened: false };
     // An error means that the engine has stopped, so there is nothing to report.
-    let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_turns.clone())).await;
+    let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await;
     shared.registry.close_client(id);
     if client.opened {
         let _stopping = shared.events.client(Event::ClientClosed { session: id }).await;
@@ -102,7 +102,7 @@ impl<T: Transport> Client<'_, T> {
             }
             let buffered = self.session.buffered_bytes() + socket.unwritten_bytes();
             if let Err(error) = share.set(buffered) {
-                self.complain(Reason::Budget, &error);
+                self.log_close(Reason::Budget, &error);
                 return Ok(());
             }
             if socket.is_written()
@@ -118,7 +118,7 @@ impl<T: Transport> Client<'_, T> {
             }
             let deadline = self.session.poll_timeout().map(|at| self.shared.clock.instant(at));
             tokio::select! {
-                turn = socket.turn(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
+                turn = socket.read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
                     if let Err(error) = turn {
                         self.session.handle_lost(now, error.to_string());
                     }
@@ -129,9 +129,9 @@ impl<T: Transport> Client<'_, T> {
                         socket.finish(&mut self.session, now).await;
                         return Ok(());
                     }
-                    for reply in first.into_iter().chain(std::iter::from_fn(|| replies.next_now())).take(BATCH) {
+                    for reply in first.into_iter().chain(std::iter::from_fn(|| replies.try_next())).take(BATCH) {
                         if let Err(error) = self.session.send(now, reply.to_raw()) {
-                            self.complain(Reason::Budget, &error);
+                            self.log_close(Reason::Budget, &error);
                             return Ok(());
                         }
                     }
@@ -156,7 +156,7 @@ impl<T: Transport> Client<'_, T> {
                     return self.shared.events.client_message(event, raw.payload_len()).await;
                 }
                 Err(error) => {
-                    self.complain(Reason::Message, &format_args!("message {}: {error}", raw.kind));
+                    self.log_close(Reason::Message, &format_args!("message {}: {error}", raw.kind));
                     self.session.close();
                     return Ok(());
                 }
@@ -170,16 +170,16 @@ impl<T: Transport> Client<'_, T> {
         self.shared.events.client(event).await
     }
 
-    fn complain(&self, reason: Reason, error: &dyn std::fmt::Display) {
+    fn log_close(&self, reason: Reason, error: &dyn std::fmt::Display) {
         let text = format_args!("closing client {} from {}: {error}", self.authenticated.entity, self.remote);
-        self.shared.complaints.tell(self.remote.ip(), reason, text);
+        self.shared.throttled_log.log(self.remote.ip(), reason, text);
     }
 
     fn info(&self, addrs: AddrVec, features: u64) -> ClientInfo {
         let Authenticated { entity, global_id, origin, caps, used_pending_key, .. } = &*self.authenticated;
         let caps = caps.parse().unwrap_or_else(|error| {
             let text = format_args!("{entity} has invalid mon caps and is denied all access: {error}");
-            self.shared.complaints.tell(self.remote.ip(), Reason::Caps, text);
+            self.shared.throttled_log.log(self.remote.ip(), Reason::Caps, text);
             MonCap::default()
         });
         ClientInfo {

@@ -20,7 +20,7 @@ pub(crate) struct NetConfig {
     /// Bind address for msgr1, if enabled.
     pub legacy: Option<SocketAddr>,
     /// The name sent to other monitors if monitors do not authenticate each other. `None` if they use cephx.
-    pub unproven: Option<EntityName>,
+    pub auth_none_name: Option<EntityName>,
     /// The advertised wire features.
     pub features: Features,
     /// The release whose commands the core knows.
@@ -44,7 +44,7 @@ impl NetConfig {
             addrs,
             bind,
             legacy: None,
-            unproven: None,
+            auth_none_name: None,
             features,
             release: Release::Tentacle,
             cluster_modes: vec![Mode::Secure, Mode::Crc],

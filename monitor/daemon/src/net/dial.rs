@@ -18,7 +18,7 @@ use super::socket::Socket;
 
 /// Timeout for connecting and authenticating. Monitors are close to each other, so a longer wait would only hide
 /// that one is down.
-const DIAL_MAX: Duration = Duration::from_secs(2);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Connects and authenticates.
 pub(super) async fn dial(
@@ -28,13 +28,13 @@ pub(super) async fn dial(
     let view = shared.auth.load_full();
     let with_either_key = async {
         match (connect(&shared, to, &view.mon.key, view.ttl.service).await, &view.mon_fallback) {
-            (Err(HandshakeError::RefusedUs(_)), Some(key)) => {
+            (Err(HandshakeError::RejectedByPeer(_)), Some(key)) => {
                 connect(&shared, to, key, view.ttl.service).await
             }
             (result, _) => result,
         }
     };
-    tokio::time::timeout(DIAL_MAX, with_either_key).await.map_err(|_| HandshakeError::TooSlow)?
+    tokio::time::timeout(DIAL_TIMEOUT, with_either_key).await.map_err(|_| HandshakeError::TimedOut)?
 }
 
 /// Connects to the active mgr and authenticates, within the handshake timeout of `limits`.
@@ -43,18 +43,18 @@ pub(super) async fn dial_mgr(
     to: SocketAddr,
     limits: Arc<Limits>,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    let proof = match &shared.config.unproven {
+    let proof = match &shared.config.auth_none_name {
         Some(_) => None,
         None => {
             let authorizer =
                 Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
-            Some(authorizer.map_err(HandshakeError::NotNow)?)
+            Some(authorizer.map_err(HandshakeError::Unavailable)?)
         }
     };
     let timeout = limits.handshake_age_max;
     tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
         .await
-        .map_err(|_| HandshakeError::TooSlow)?
+        .map_err(|_| HandshakeError::TimedOut)?
 }
 
 async fn connect(
@@ -63,7 +63,7 @@ async fn connect(
     key: &CryptoKey,
     ttl: Duration,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    let proof = match &shared.config.unproven {
+    let proof = match &shared.config.auth_none_name {
         Some(_) => None,
         None => Some(Authorizer::for_monitor(key, ttl, shared.clock.now().wall, &mut rand::rng())?),
     };
@@ -82,7 +82,7 @@ async fn authenticate(
         Connection::new(Side::Connector, EntityType::Mon, remote, limits, shared.clock.mono());
     loop {
         match handshake::next_event(&mut connection, &mut socket, shared).await? {
-            Event::Hello(_) => match (&proof, &shared.config.unproven) {
+            Event::Hello(_) => match (&proof, &shared.config.auth_none_name) {
                 (Some(authorizer), _) => {
                     let payload = authorizer.request(&mut rand::rng())?;
                     connection.auth_request(AuthMethod::CEPHX, &shared.config.cluster_modes, payload)?;
@@ -97,7 +97,7 @@ async fn authenticate(
                 let answer = authorizer.respond_to_challenge(&challenge, &mut rand::rng())?;
                 connection.auth_request_more(&answer)?;
             }
-            Event::AuthBadMethod(refusal) => return Err(HandshakeError::RefusedUs(refusal.result)),
+            Event::AuthBadMethod(refusal) => return Err(HandshakeError::RejectedByPeer(refusal.result)),
             Event::AuthDone(done) => {
                 let Some(authorizer) = &proof else {
                     connection.auth_complete(&Secret::default(), &Secret::default())?;

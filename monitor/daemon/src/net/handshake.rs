@@ -9,7 +9,7 @@ use mon_wire::auth::{AuthBadMethod, AuthMethod, AuthRequest, Mode};
 use mon_wire::{Connection, ConnectionError, Event, Secret, SessionFrame};
 
 use super::Shared;
-use super::complaints::{self, Reason};
+use super::throttled_log::{self, Reason};
 use super::socket::Socket;
 
 /// A failure to establish a session.
@@ -23,25 +23,25 @@ pub(super) enum HandshakeError {
     Connection(#[from] ConnectionError),
     /// The peer failed to authenticate too many times.
     #[error("gave up after {0} failed authentications")]
-    Refused(u32),
+    TooManyFailures(u32),
     /// No client can be authenticated right now, so the connection is closed, as ceph-mon does. A client treats a
     /// rejection as final, but after a closed connection it retries, also at other monitors, until its own timeout.
     #[error("{0}; the client will retry")]
-    NotNow(Rejection),
+    Unavailable(Rejection),
     /// The peer rejected this monitor's authentication.
     #[error(
         "authentication refused with error {0}; check that the mon. keys are the same, and auth_cluster_required"
     )]
-    RefusedUs(i32),
+    RejectedByPeer(i32),
     /// The peer's reply cannot be decrypted with this monitor's key.
     #[error("{0}; check that the mon. keys are the same")]
-    Seal(#[from] mon_cephx::seal::SealError),
+    Crypto(#[from] mon_cephx::seal::SealError),
     /// The handshake was evicted by too many newer ones.
     #[error("evicted by newer connections before it was authenticated")]
-    Crowded,
+    Evicted,
     /// The handshake timed out.
     #[error("handshake timed out")]
-    TooSlow,
+    TimedOut,
     /// The process is shutting down.
     #[error("the monitor is stopping")]
     Stopping,
@@ -61,7 +61,7 @@ pub(super) struct Established {
 }
 
 /// Failed authentications on one connection before it is closed. A client may try another method.
-const REFUSALS_MAX: u32 = 3;
+const AUTH_FAILURES_MAX: u32 = 3;
 
 /// Reads and writes until the connection has an event.
 pub(super) async fn next_event(
@@ -75,7 +75,7 @@ pub(super) async fn next_event(
         if let Some(event) = event {
             return Ok(event);
         }
-        socket.turn(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
+        socket.read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
     }
 }
 
@@ -91,7 +91,7 @@ async fn flush(
             let Some(bytes) = connection.poll_transmit() else { return Ok(()) };
             socket.write(bytes);
         }
-        socket.turn(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
+        socket.read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
     }
 }
 
@@ -127,7 +127,7 @@ pub(super) async fn accept(
     let mut done = None;
     loop {
         let event = next_event(&mut connection, socket, shared).await?;
-        let mut authenticator = Judge { shared, server: &mut server };
+        let mut authenticator = Authenticator { shared, server: &mut server };
         let mut step = match event {
             Event::AuthRequest(received) => {
                 let step = authenticator.request(&connection, &received);
@@ -151,7 +151,7 @@ pub(super) async fn accept(
         let mode = mode(shared, &connection, request.as_ref());
         if let Step::NeedGlobalId = step {
             let id = shared.requests.global_id().await.map_err(|_| HandshakeError::Stopping)?;
-            step = Judge { shared, server: &mut server }.global_id(mode, id);
+            step = Authenticator { shared, server: &mut server }.global_id(mode, id);
         }
         match step {
             Step::More(payload) => connection.auth_reply_more(&payload)?,
@@ -167,15 +167,15 @@ pub(super) async fn accept(
                 done = Some(authenticated);
             }
             Step::Rejected(refusal @ (Rejection::NotReady | Rejection::NoGlobalId)) => {
-                return Err(HandshakeError::NotNow(refusal));
+                return Err(HandshakeError::Unavailable(refusal));
             }
             Step::Rejected(refusal) => {
                 refusals += 1;
-                note(shared, &connection, &server, &refusal);
-                refuse(&mut connection, shared, request.as_ref(), &refusal)?;
-                if refusals >= REFUSALS_MAX {
+                log_rejection(shared, &connection, &server, &refusal);
+                reject(&mut connection, shared, request.as_ref(), &refusal)?;
+                if refusals >= AUTH_FAILURES_MAX {
                     flush(&mut connection, socket, shared).await?;
-                    return Err(HandshakeError::Refused(refusals));
+                    return Err(HandshakeError::TooManyFailures(refusals));
                 }
             }
             Step::NeedGlobalId => return Err(ConnectionError::OutOfTurn.into()),
@@ -205,12 +205,12 @@ fn allowed_modes<'a>(shared: &'a Shared, connection: &Connection) -> &'a [Mode] 
 }
 
 /// Runs the authentication steps of one handshake. The RNG does not outlive a step, so that the task stays `Send`.
-pub(super) struct Judge<'a> {
+pub(super) struct Authenticator<'a> {
     pub(super) shared: &'a Shared,
     pub(super) server: &'a mut ServerHandshake,
 }
 
-impl Judge<'_> {
+impl Authenticator<'_> {
     pub(super) fn step(
         &mut self,
         mode: Option<Mode>,
@@ -222,7 +222,7 @@ impl Judge<'_> {
             view: &view,
             wall: self.shared.clock.now().wall,
             secure: mode == Mode::Secure,
-            allow_unauthenticated_monitors: self.shared.config.unproven.is_some(),
+            allow_unauthenticated_monitors: self.shared.config.auth_none_name.is_some(),
             rng: &mut rand::rng(),
         };
         step(self.server, &mut context)
@@ -242,13 +242,13 @@ impl Judge<'_> {
     }
 }
 
-fn refuse(
+fn reject(
     connection: &mut Connection,
     shared: &Shared,
     request: Option<&AuthRequest>,
     refusal: &Rejection,
 ) -> Result<(), ConnectionError> {
-    let methods = match shared.config.unproven {
+    let methods = match shared.config.auth_none_name {
         Some(_) if connection.peer_kind() == EntityType::Mon as u8 => &[METHOD_NONE],
         Some(_) | None => ServerHandshake::methods(&shared.auth.load()),
     };
@@ -261,10 +261,10 @@ fn refuse(
     })
 }
 
-fn note(shared: &Shared, connection: &Connection, server: &ServerHandshake, refusal: &Rejection) {
+fn log_rejection(shared: &Shared, connection: &Connection, server: &ServerHandshake, refusal: &Rejection) {
     let remote = connection.remote();
     let who = server.claimant().map(|entity| format!("{entity} from ")).unwrap_or_default();
     let reason = Reason::Login(std::mem::discriminant(refusal));
     let text = format_args!("{who}{remote} refused: {refusal}");
-    shared.complaints.tell(complaints::host(&remote), reason, text);
+    shared.throttled_log.log(throttled_log::host(&remote), reason, text);
 }

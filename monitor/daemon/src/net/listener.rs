@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::oneshot;
 use tracing::debug;
 
-use super::complaints::Reason;
+use super::throttled_log::Reason;
 use super::handshake::{self, Established, HandshakeError};
 use super::socket::Socket;
 use super::{Shared, client, peer};
@@ -47,7 +47,7 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
             }
             Err(error) => {
                 let peer = Ipv4Addr::UNSPECIFIED.into();
-                shared.complaints.tell(
+                shared.throttled_log.log(
                     peer,
                     Reason::Accept,
                     format_args!("cannot accept connections: {error}"),
@@ -68,7 +68,7 @@ pub(super) async fn serve(
 ) {
     let established = tokio::select! {
         established = handshake(stream, remote, &shared) => established,
-        _ = evicted => Err(HandshakeError::Crowded),
+        _ = evicted => Err(HandshakeError::Evicted),
     };
     shared.registry.remove_handshake(id);
     match established {
@@ -81,13 +81,13 @@ pub(super) async fn serve(
                 "connection from {remote} refused: it does not speak msgr2 on the msgr2 port; kernel clients need the option \
                  ms_mode, or the monitor's v1 address (port 6789 by default)"
             );
-            shared.complaints.tell(remote.ip(), Reason::Protocol, text);
+            shared.throttled_log.log(remote.ip(), Reason::Protocol, text);
         }
         Err(HandshakeError::Connection(ConnectionError::Banner(error @ BannerError::Features { .. }))) => {
             let text = format_args!(
                 "connection from {remote} refused: {error}; upgrade the client to one with msgr2.1, or use msgr1"
             );
-            shared.complaints.tell(remote.ip(), Reason::Protocol, text);
+            shared.throttled_log.log(remote.ip(), Reason::Protocol, text);
         }
         Err(error) => debug!("connection from {remote}: {error}"),
     }
@@ -110,6 +110,6 @@ async fn handshake(
         Ok::<_, HandshakeError>((established, ident))
     };
     let (established, ident) =
-        tokio::time::timeout(age_max, whole).await.map_err(|_| HandshakeError::TooSlow)??;
+        tokio::time::timeout(age_max, whole).await.map_err(|_| HandshakeError::TimedOut)??;
     Ok((established, socket, ident))
 }

@@ -78,7 +78,7 @@ impl Receiver {
     }
 
     /// Returns a queued reply, without waiting.
-    pub(super) fn next_now(&mut self) -> Option<Box<Envelope>> {
+    pub(super) fn try_next(&mut self) -> Option<Box<Envelope>> {
         lock(&self.0).take()
     }
 }
@@ -107,7 +107,7 @@ mod tests {
     async fn queued_replies_arrive_in_order_even_after_close() {
         let (sender, mut receiver) = new(2);
         assert_eq!([1, 2, 3].map(|tid| sender.send(reply(tid))), [Ok(()), Ok(()), Err(Full)]);
-        assert_eq!(receiver.next_now(), Some(reply(1)));
+        assert_eq!(receiver.try_next(), Some(reply(1)));
         assert_eq!(sender.send(reply(4)), Ok(()));
         drop(sender);
         for expected in [Some(reply(2)), Some(reply(4)), None, None] {

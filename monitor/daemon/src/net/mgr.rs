@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tracing::debug;
 
 use super::Shared;
-use super::complaints::Reason;
+use super::throttled_log::Reason;
 use super::dial::dial_mgr;
 use super::handshake::HandshakeError;
 use crate::engine::alarm::Alarm;
@@ -41,16 +41,16 @@ async fn run(
     mut messages: mpsc::UnboundedReceiver<Box<Envelope>>,
 ) -> Result<(), Failure> {
     let log_failure = |reason, problem: &dyn std::fmt::Display| {
-        let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::complaints::host);
-        shared.complaints.tell(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
+        let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::throttled_log::host);
+        shared.throttled_log.log(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
         Failure::from(problem.to_string())
     };
     let to = addrs.msgr2_socket().ok_or_else(|| log_failure(Reason::Session, &"it has no msgr2 address"))?;
     let limits = Arc::new(limits(&shared.config.peer_limits));
     let (connection, mut socket) =
         dial_mgr(shared, to, limits.clone()).await.map_err(|error| match error {
-            HandshakeError::RefusedUs(_) | HandshakeError::Seal(_) => log_failure(
-                Reason::RefusedUs,
+            HandshakeError::RejectedByPeer(_) | HandshakeError::Crypto(_) => log_failure(
+                Reason::RejectedByPeer,
                 &"authentication failed; check the clocks and auth_cluster_required",
             ),
             other => other.into(),
@@ -84,7 +84,7 @@ async fn run(
         }
         let deadline = session.poll_timeout().map(|at| shared.clock.instant(at));
         tokio::select! {
-            turn = socket.turn(|bytes| session.handle_bytes(shared.clock.mono(), bytes)) => {
+            turn = socket.read_or_write(|bytes| session.handle_bytes(shared.clock.mono(), bytes)) => {
                 turn?;
             }
             message = messages.recv() => match message {

@@ -22,8 +22,8 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tracing::debug;
 
-use super::complaints::Reason;
-use super::handshake::{HandshakeError, Judge};
+use super::throttled_log::Reason;
+use super::handshake::{HandshakeError, Authenticator};
 use super::socket::Socket;
 use super::{NetConfig, Shared, client};
 
@@ -67,8 +67,8 @@ pub(super) async fn serve(
         login.run().await.map(|authenticated| (login, authenticated))
     };
     let result = tokio::select! {
-        result = tokio::time::timeout(age_max, log_in) => result.unwrap_or(Err(HandshakeError::TooSlow.into())),
-        _ = evicted => Err(HandshakeError::Crowded.into()),
+        result = tokio::time::timeout(age_max, log_in) => result.unwrap_or(Err(HandshakeError::TimedOut.into())),
+        _ = evicted => Err(HandshakeError::Evicted.into()),
     };
     shared.registry.remove_handshake(id);
     match result {
@@ -118,12 +118,12 @@ impl<'a> Login<'a> {
         let (reason, result, why) = match (self.authenticate(&hello, not_served.is_none()).await?, not_served)
         {
             (Ok(authenticated), None) => {
-                self.answer(0, authenticated.payload.clone())?;
+                self.send_auth_reply(0, authenticated.payload.clone())?;
                 self.session.set_authenticated(authenticated.global_id.0);
                 return Ok(authenticated);
             }
             (Err(refusal @ (Rejection::NotReady | Rejection::NoGlobalId)), _) => {
-                return Err(HandshakeError::NotNow(refusal).into());
+                return Err(HandshakeError::Unavailable(refusal).into());
             }
             (Err(refusal), _) => {
                 (Reason::Login(std::mem::discriminant(&refusal)), Some(refusal.code()), refusal.to_string())
@@ -133,13 +133,13 @@ impl<'a> Login<'a> {
                 (Reason::Protocol, self.session.features().is_kernel().then_some(NOT_SUPPORTED), why.into())
             }
         };
-        self.shared.complaints.tell(
+        self.shared.throttled_log.log(
             remote.ip(),
             reason,
             format_args!("{entity} from v1:{remote} refused: {why}"),
         );
         if let Some(result) = result {
-            self.answer(result, Bytes::new())?;
+            self.send_auth_reply(result, Bytes::new())?;
             self.linger().await;
         }
         Err(LoginError::Rejected)
@@ -169,18 +169,18 @@ impl<'a> Login<'a> {
         let server = &mut ServerHandshake::new();
         let mode = Some(Mode::Crc);
         let mut step =
-            Judge { shared, server }.step(mode, |server, context| server.hello(context, method, hello));
+            Authenticator { shared, server }.step(mode, |server, context| server.hello(context, method, hello));
         loop {
             step = match step {
                 Step::More(challenge) => {
-                    self.answer(0, challenge)?;
+                    self.send_auth_reply(0, challenge)?;
                     let proof = self.next_auth().await?.auth_payload;
-                    Judge { shared, server }.step(mode, |server, context| server.more(context, &proof))
+                    Authenticator { shared, server }.step(mode, |server, context| server.more(context, &proof))
                 }
                 Step::NeedGlobalId => {
                     // A client that is not served never gets its tickets, so any ID is enough to check its caps.
                     let id = if is_served { global_id } else { GlobalId(u64::MAX) };
-                    Judge { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
+                    Authenticator { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
                 }
                 Step::Done(authenticated) => return Ok(Ok(authenticated)),
                 Step::Rejected(refusal) => return Ok(Err(refusal)),
@@ -207,7 +207,7 @@ impl<'a> Login<'a> {
                     ) = &error
                     {
                         let text = format!("connection from v1:{} refused: {error}", self.remote);
-                        self.shared.complaints.tell(self.remote.ip(), Reason::Protocol, text);
+                        self.shared.throttled_log.log(self.remote.ip(), Reason::Protocol, text);
                         self.linger().await;
                     }
                     return Err(error.into());
@@ -215,14 +215,14 @@ impl<'a> Login<'a> {
                 None => {
                     self.fill_socket();
                     let turn =
-                        self.socket.turn(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes));
+                        self.socket.read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes));
                     turn.await.map_err(HandshakeError::from)?;
                 }
             }
         }
     }
 
-    fn answer(&mut self, result: i32, result_bl: Bytes) -> Result<(), ConnectionError> {
+    fn send_auth_reply(&mut self, result: i32, result_bl: Bytes) -> Result<(), ConnectionError> {
         let reply = MAuthReply { result, result_bl, ..self.reply.clone() };
         Ok(self.session.send(Envelope::from(reply).to_raw())?)
     }
@@ -241,7 +241,7 @@ impl<'a> Login<'a> {
         let mut discarded = 0;
         while discarded <= self.shared.config.client_limits.handshake_bytes_max {
             self.fill_socket();
-            let Ok(read) = self.socket.turn(<[u8]>::len).await else { return };
+            let Ok(read) = self.socket.read_or_write(<[u8]>::len).await else { return };
             discarded += read.unwrap_or(0);
         }
     }

@@ -15,7 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
 
 use super::Shared;
-use super::complaints::{self, Reason};
+use super::throttled_log::{self, Reason};
 use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
@@ -31,11 +31,11 @@ pub(super) enum PeerCommand {
     /// The monitor is in the monmap: stay connected. Sent after every change of this monitor's rank.
     Keep,
     /// The monitor has opened a connection to this one.
-    Incoming(Box<Call>),
+    Incoming(Box<IncomingConnection>),
 }
 
 /// An authenticated incoming connection and its ident frame.
-pub(super) struct Call {
+pub(super) struct IncomingConnection {
     connection: Connection,
     socket: Socket,
     ident: SessionFrame,
@@ -43,14 +43,14 @@ pub(super) struct Call {
     answered: oneshot::Sender<(Box<Connection>, Socket)>,
 }
 
-impl std::fmt::Debug for Call {
+impl std::fmt::Debug for IncomingConnection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "IncomingConnection({:?})", self.connection)
     }
 }
 
 /// Failed connection attempts after which a session with a monitor outside the monmap is dropped.
-const STRANGER_FAILURES_MAX: u32 = 10;
+const NON_MEMBER_FAILURES_MAX: u32 = 10;
 
 /// Maximum number of commands taken from the engine at a time.
 const BATCH: usize = 256;
@@ -113,12 +113,12 @@ pub(super) async fn incoming(
         let Some(key) = SessionKey::of(addrs) else {
             let remote = connection.remote();
             let text = format_args!("monitor at {remote} has no msgr2 address, refused");
-            shared.complaints.tell(complaints::host(&remote), Reason::Session, text);
+            shared.throttled_log.log(throttled_log::host(&remote), Reason::Session, text);
             return;
         };
         let (answered, answer) = oneshot::channel();
         let addrs = addrs.clone();
-        let call = Call { connection, socket, ident, answered };
+        let call = IncomingConnection { connection, socket, ident, answered };
         command(shared, key, &addrs, PeerCommand::Incoming(Box::new(call)));
         let Ok((back, back_socket)) = answer.await else { return };
         (connection, socket) = (*back, back_socket);
@@ -134,14 +134,14 @@ pub(super) async fn incoming(
 fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
     let generation = shared.registry.next_id();
     let (commands, receiver) = mpsc::unbounded_channel();
-    let session = session(shared, addrs);
+    let session = new_session(shared, addrs);
     let peer = Peer {
         shared: shared.clone(),
         key,
         session,
         socket: None,
-        call: None,
-        kept: false,
+        dialing: None,
+        in_monmap: false,
         failures: 0,
         held_until: None,
     };
@@ -150,7 +150,7 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
 }
 
 /// Creates a session that is not connected yet.
-fn session(shared: &Shared, addrs: &AddrVec) -> Session {
+fn new_session(shared: &Shared, addrs: &AddrVec) -> Session {
     let identity = Identity {
         features_required: Features::REQUIRED_OF_MONS.0,
         ..Identity::clone(&shared.identity.load())
@@ -167,9 +167,9 @@ struct Peer {
     session: Session,
     socket: Option<Socket>,
     /// The outgoing connection attempt in progress.
-    call: Option<Dialing>,
+    dialing: Option<Dialing>,
     /// Whether the peer is in the monmap.
-    kept: bool,
+    in_monmap: bool,
     failures: u32,
     /// Time until which pending output may be held back to be batched with the next message.
     held_until: Option<Duration>,
@@ -198,7 +198,7 @@ impl Peer {
             }
             if self.session.poll_dial(now) {
                 let to = self.key.addr().socket;
-                self.call = to.map(|to| Box::pin(dial(self.shared.clone(), to)) as Dialing);
+                self.dialing = to.map(|to| Box::pin(dial(self.shared.clone(), to)) as Dialing);
             }
             self.held_until.take_if(|until| *until <= now);
             if let Some(socket) = &mut self.socket
@@ -208,19 +208,19 @@ impl Peer {
             {
                 socket.write(bytes);
             }
-            if !self.kept && self.failures >= STRANGER_FAILURES_MAX {
+            if !self.in_monmap && self.failures >= NON_MEMBER_FAILURES_MAX {
                 return Ok(());
             }
             let deadline = self.session.poll_timeout().into_iter().chain(self.held_until).min();
             tokio::select! {
-                turn = turn(&mut self.socket, |bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
+                turn = socket_io(&mut self.socket, |bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
                     if let Err(error) = turn {
                         self.session.handle_lost(self.shared.clock.mono(), error.to_string());
                     }
                 }
-                result = call(&mut self.call) => {
-                    self.call = None;
-                    self.called(result).await?;
+                result = wait_for_dial(&mut self.dialing) => {
+                    self.dialing = None;
+                    self.handle_dial_result(result).await?;
                 }
                 count = commands.recv_many(&mut batch, BATCH) => {
                     if count == 0 {
@@ -249,48 +249,48 @@ impl Peer {
                 if let Err(error) = self.session.send(now, message.to_raw()) {
                     // A lossless session must not have gaps, so start a new one.
                     warn!("resetting the session with monitor {}: {error}", self.session.peer());
-                    self.session = session(&self.shared, self.session.peer());
-                    self.session.set_persistent(now, self.kept);
-                    self.call = None;
-                    self.down(false).await?;
+                    self.session = new_session(&self.shared, self.session.peer());
+                    self.session.set_persistent(now, self.in_monmap);
+                    self.dialing = None;
+                    self.report_down(false).await?;
                 }
             }
             PeerCommand::Keep => {
-                self.kept = true;
+                self.in_monmap = true;
                 // The next process at that address may be a ceph-mon, which identifies this monitor by the rank in
                 // its ident.
                 self.session.set_number(self.shared.identity.load().number);
                 self.session.set_persistent(now, true);
             }
-            PeerCommand::Incoming(call) => self.take_call(*call),
+            PeerCommand::Incoming(call) => self.handle_incoming(*call),
         }
         Ok(())
     }
 
-    fn take_call(&mut self, call: Call) {
-        let Call { connection, mut socket, ident, answered } = call;
+    fn handle_incoming(&mut self, call: IncomingConnection) {
+        let IncomingConnection { connection, mut socket, ident, answered } = call;
         match self.session.attach_incoming(connection, &ident, rand::random()) {
             Ok(Incoming::Attached) => {
                 self.socket = Some(socket);
-                self.call = None;
+                self.dialing = None;
                 self.failures = 0;
             }
             Ok(Incoming::Answered(connection)) => drop(answered.send((connection, socket))),
             Ok(Incoming::Refused(mut connection, error)) => {
                 let text = format_args!("monitor {} refused: {error}", self.session.peer());
-                self.shared.complaints.tell(self.host(), Reason::Session, text);
+                self.shared.throttled_log.log(self.host(), Reason::Session, text);
                 if let Some(answer) = connection.poll_transmit() {
                     socket.write_last(&answer);
                 }
             }
             Err(error) => {
                 let text = format_args!("monitor {}: {error}", self.session.peer());
-                self.shared.complaints.tell(self.host(), Reason::Session, text);
+                self.shared.throttled_log.log(self.host(), Reason::Session, text);
             }
         }
     }
 
-    async fn called(&mut self, result: Result<(Connection, Socket), HandshakeError>) -> Result<(), Stopping> {
+    async fn handle_dial_result(&mut self, result: Result<(Connection, Socket), HandshakeError>) -> Result<(), Stopping> {
         match result {
             Ok((connection, socket)) => {
                 if self.session.attach_outgoing(connection, rand::random()) {
@@ -299,10 +299,10 @@ impl Peer {
                 Ok(())
             }
             Err(error) => {
-                self.cannot_reach(&error);
+                self.log_dial_error(&error);
                 self.failures = self.failures.saturating_add(1);
                 self.session.handle_dial_failed(self.shared.clock.mono());
-                self.down(error.is_refused_connection()).await
+                self.report_down(error.is_refused_connection()).await
             }
         }
     }
@@ -324,56 +324,56 @@ impl Peer {
                     // The same bytes would arrive again after a reconnect: skip them, and log an error.
                     let peer = self.session.peer();
                     let text = format_args!("cannot decode message {} from monitor {peer}: {error}", raw.kind);
-                    self.shared.complaints.tell(self.host(), Reason::Unreadable, text);
+                    self.shared.throttled_log.log(self.host(), Reason::Unreadable, text);
                     Ok(())
                 }
             },
             SessionEvent::Alive => Ok(()),
             SessionEvent::Down(error) | SessionEvent::Closed(error) => {
                 debug!("connection with monitor {}: {error}", self.session.peer());
-                self.down(false).await
+                self.report_down(false).await
             }
         }
     }
 
     /// Logs a failed connection attempt. The core handles unreachable monitors, but a monitor with a different key
     /// stays out until an administrator intervenes.
-    fn cannot_reach(&self, error: &HandshakeError) {
+    fn log_dial_error(&self, error: &HandshakeError) {
         let text = format_args!("cannot reach monitor {}: {error}", self.session.peer());
         match error {
-            HandshakeError::RefusedUs(_) | HandshakeError::Seal(_) => {
-                self.shared.complaints.tell(self.host(), Reason::RefusedUs, text);
+            HandshakeError::RejectedByPeer(_) | HandshakeError::Crypto(_) => {
+                self.shared.throttled_log.log(self.host(), Reason::RejectedByPeer, text);
             }
             HandshakeError::Socket(_)
             | HandshakeError::Connection(_)
-            | HandshakeError::Refused(_)
-            | HandshakeError::NotNow(_)
-            | HandshakeError::Crowded
-            | HandshakeError::TooSlow
+            | HandshakeError::TooManyFailures(_)
+            | HandshakeError::Unavailable(_)
+            | HandshakeError::Evicted
+            | HandshakeError::TimedOut
             | HandshakeError::Stopping => debug!("{text}"),
         }
     }
 
     fn host(&self) -> std::net::IpAddr {
-        complaints::host(&self.key.addr())
+        throttled_log::host(&self.key.addr())
     }
 
     /// Notifies the core that the peer is down. `refused` means that the TCP connection was refused.
-    async fn down(&mut self, refused: bool) -> Result<(), Stopping> {
+    async fn report_down(&mut self, refused: bool) -> Result<(), Stopping> {
         self.shared.events.peer(Event::PeerDown { peer: self.session.peer().clone(), refused }).await
     }
 }
 
 /// Performs one read or write on the socket, or waits forever if there is none.
-async fn turn(socket: &mut Option<Socket>, receive: impl FnMut(&[u8])) -> std::io::Result<()> {
+async fn socket_io(socket: &mut Option<Socket>, receive: impl FnMut(&[u8])) -> std::io::Result<()> {
     match socket {
-        Some(socket) => socket.turn(receive).await.map(drop),
+        Some(socket) => socket.read_or_write(receive).await.map(drop),
         None => std::future::pending().await,
     }
 }
 
 /// Waits for the outgoing connection attempt, or forever if there is none.
-async fn call(call: &mut Option<Dialing>) -> Result<(Connection, Socket), HandshakeError> {
+async fn wait_for_dial(call: &mut Option<Dialing>) -> Result<(Connection, Socket), HandshakeError> {
     match call {
         Some(call) => call.await,
         None => std::future::pending().await,

@@ -18,7 +18,7 @@ pub(super) const PROBES_MAX: usize = 256;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A process that is exiting closes its sockets one by one, and resets connections that it had not accepted yet.
 const ATTEMPTS: usize = 5;
-const RETRY_AFTER: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 const MSGR2_BANNER: &[u8] = b"ceph v2\n";
 /// The server's address follows: four bytes of type, then the nonce.
@@ -27,19 +27,19 @@ const MSGR1_BANNER: &[u8] = b"ceph v027";
 pub(super) async fn run(shared: Arc<Shared>, probe: DaemonProbe) {
     let result = match shared.probes.try_acquire() {
         Ok(_permit) => {
-            tokio::time::timeout(TIMEOUT, find(&probe.addrs)).await.unwrap_or(ProbeResult::Unknown)
+            tokio::time::timeout(TIMEOUT, probe_with_retries(&probe.addrs)).await.unwrap_or(ProbeResult::Unknown)
         }
         Err(_) => ProbeResult::Unknown,
     };
     let _stopping = shared.events.internal(Event::DaemonProbed { probe, result });
 }
 
-async fn find(addrs: &AddrVec) -> ProbeResult {
+async fn probe_with_retries(addrs: &AddrVec) -> ProbeResult {
     for _ in 0..ATTEMPTS {
         match connect(addrs).await {
             Ok(result) => return result,
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => return ProbeResult::Gone,
-            Err(_) => tokio::time::sleep(RETRY_AFTER).await,
+            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
     ProbeResult::Unknown
@@ -50,20 +50,20 @@ async fn connect(addrs: &AddrVec) -> io::Result<ProbeResult> {
     let legacy = addrs.legacy().and_then(|addr| Some((addr.socket?, addr.nonce)));
     let Some(socket) = addrs.msgr2_socket() else {
         let Some((socket, nonce)) = legacy else { return Ok(ProbeResult::Unknown) };
-        return by_nonce(socket, nonce).await;
+        return check_nonce(socket, nonce).await;
     };
     if read::<8>(socket).await? != MSGR2_BANNER {
         return Ok(ProbeResult::Unknown);
     }
     let Some((socket, nonce)) = legacy else { return Ok(ProbeResult::Alive) };
     // The msgr1 port may be filtered.
-    match tokio::time::timeout(TIMEOUT / 4, by_nonce(socket, nonce)).await {
+    match tokio::time::timeout(TIMEOUT / 4, check_nonce(socket, nonce)).await {
         Ok(Ok(ProbeResult::Gone)) => Ok(ProbeResult::Gone),
         _ => Ok(ProbeResult::Alive),
     }
 }
 
-async fn by_nonce(socket: SocketAddr, nonce: u32) -> io::Result<ProbeResult> {
+async fn check_nonce(socket: SocketAddr, nonce: u32) -> io::Result<ProbeResult> {
     let bytes = read::<17>(socket).await?;
     Ok(match (bytes.starts_with(MSGR1_BANNER), bytes.ends_with(&nonce.to_le_bytes())) {
         (true, true) => ProbeResult::Alive,
@@ -114,7 +114,7 @@ mod tests {
             (format!("v2:{closes}/7"), ProbeResult::Unknown),
             (format!("v2:{foreign}/7"), ProbeResult::Unknown),
         ] {
-            assert_eq!(find(&addrs.parse().unwrap()).await, expected, "{addrs}");
+            assert_eq!(probe_with_retries(&addrs.parse().unwrap()).await, expected, "{addrs}");
         }
     }
 }

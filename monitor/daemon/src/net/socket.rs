@@ -51,7 +51,7 @@ impl Socket {
     ///
     /// # Errors
     /// The socket failed or the peer closed it.
-    pub(crate) async fn turn<T>(&mut self, mut receive: impl FnMut(&[u8]) -> T) -> io::Result<Option<T>> {
+    pub(crate) async fn read_or_write<T>(&mut self, mut receive: impl FnMut(&[u8]) -> T) -> io::Result<Option<T>> {
         std::future::poll_fn(|cx| {
             if !self.is_written() && self.poll_write(cx)?.is_ready() {
                 return Poll::Ready(Ok(None));
@@ -98,12 +98,12 @@ impl Socket {
                         None => return,
                     }
                 }
-                if self.turn(|_| ()).await.is_err() {
+                if self.read_or_write(|_| ()).await.is_err() {
                     return;
                 }
             }
         };
-        let _best_effort = tokio::time::timeout(FINISH_MAX, all).await;
+        let _best_effort = tokio::time::timeout(FLUSH_TIMEOUT, all).await;
     }
 
     /// Writes `bytes` as far as the socket accepts them immediately, unless other output is still pending.
@@ -115,4 +115,4 @@ impl Socket {
 }
 
 /// Timeout for flushing the output of a closed session.
-const FINISH_MAX: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

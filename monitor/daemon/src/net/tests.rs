@@ -1,8 +1,8 @@
 mod mon_key;
 mod msgr1;
 mod refusals;
-mod stock;
-mod unproven;
+mod ceph_mon;
+mod auth_none;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -31,7 +31,7 @@ use super::*;
 use crate::engine::queue::{EventReceiver, channel};
 use socket::Socket;
 
-const WAIT_MAX: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// The test client's result for a connection that closes without a rejection.
 const CUT_OFF: i32 = 0;
 
@@ -110,10 +110,10 @@ impl Mon {
     async fn next(&mut self) -> Event {
         loop {
             let event =
-                tokio::time::timeout(WAIT_MAX, self.events.next(None)).await.expect("an event in time");
+                tokio::time::timeout(TIMEOUT, self.events.next(None)).await.expect("an event in time");
             match event.unwrap() {
                 Event::GlobalIdRequested { request } => {
-                    self.requests.answer_global_id(request, Some(GlobalId(4100)))
+                    self.requests.complete_global_id(request, Some(GlobalId(4100)))
                 }
                 event => return event,
             }
@@ -216,12 +216,12 @@ impl Client {
                 }
             }
             while !socket.is_written() {
-                socket.turn(|_| ()).await.unwrap();
+                socket.read_or_write(|_| ()).await.unwrap();
             }
             match connection.poll_transmit() {
                 Some(bytes) => socket.write(bytes),
                 None => {
-                    let turn = socket.turn(|bytes| connection.handle_bytes(clock.now().mono, bytes).unwrap());
+                    let turn = socket.read_or_write(|bytes| connection.handle_bytes(clock.now().mono, bytes).unwrap());
                     turn.await.map_err(|_| CUT_OFF)?;
                 }
             }
@@ -239,8 +239,8 @@ impl Client {
             {
                 self.socket.write(bytes);
             }
-            let turn = self.socket.turn(|bytes| self.session.handle_bytes(now, bytes));
-            if let Err(error) = tokio::time::timeout(WAIT_MAX, turn).await.expect("bytes in time") {
+            let turn = self.socket.read_or_write(|bytes| self.session.handle_bytes(now, bytes));
+            if let Err(error) = tokio::time::timeout(TIMEOUT, turn).await.expect("bytes in time") {
                 self.session.handle_lost(now, error.to_string());
             }
         }
@@ -374,7 +374,7 @@ async fn garbage_closes_only_its_own_connection() {
         let mut rest = Vec::new();
         // The monitor sends its banner, then resets or closes the connection.
         let _end =
-            tokio::time::timeout(WAIT_MAX, stream.read_to_end(&mut rest)).await.expect("closed in time");
+            tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.expect("closed in time");
     }
     let addrs = mon.addrs.clone();
     let (client, _) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());

@@ -20,7 +20,7 @@ use mon_types::monmap::{ElectionStrategy, MonInfo, MonMap};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use crate::config::{Settings, Whereabouts};
+use crate::config::{Settings, AddressSettings};
 use crate::offline::monmap_store;
 use crate::startup::check;
 use crate::startup::exit::{Exit, Failed};
@@ -31,17 +31,17 @@ use crate::startup::release;
 
 /// The result of mkfs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Made {
-    New(Fsid),
+pub enum MkfsOutcome {
+    Created(Fsid),
     /// A monitor of the same cluster already exists.
-    Already(Fsid),
+    AlreadyExists(Fsid),
 }
 
 /// Creates the configured data directory.
-pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> {
+pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, Failed> {
     let data = &settings.data;
-    if let Some(found) = existing(settings)? {
-        return Ok(Made::Already(found));
+    if let Some(found) = existing_fsid(settings)? {
+        return Ok(MkfsOutcome::AlreadyExists(found));
     }
     let monmap = match monmap {
         Some(path) => with_own_fsid(read_monmap(path)?, settings)?,
@@ -71,14 +71,14 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<Made, Failed> 
         let own = Keyring::of(EntityName::mon(), mon.clone());
         keyring_file::write(&data.join("keyring"), &own).map_err(io)?;
     }
-    host::note_creation(data, settings.release).map_err(io)?;
+    host::write_creation_info(data, settings.release).map_err(io)?;
     let store = mon_rocksdb::create(data, release::table_format(settings, &monmap))?;
     store.apply(&[mon_core::mkfs::mkfs(&monmap, &keyring)], true)?;
-    Ok(Made::New(monmap.fsid))
+    Ok(MkfsOutcome::Created(monmap.fsid))
 }
 
 /// Returns the fsid of an existing monitor. Fails if it differs from the configured one.
-fn existing(settings: &Settings) -> Result<Option<Fsid>, Failed> {
+fn existing_fsid(settings: &Settings) -> Result<Option<Fsid>, Failed> {
     if !mon_rocksdb::is_made(&settings.data) {
         return Ok(None);
     }
@@ -168,16 +168,16 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
 
 fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
     let Settings { name: own_name, mon_initial_members: names, .. } = settings;
-    let Whereabouts { mon_host, named, .. } = &settings.whereabouts;
+    let AddressSettings { mon_host, named, .. } = &settings.addresses;
     // If the own address cannot be determined, startup reports it. The other members may still be known.
-    let own = own_address::given(settings).unwrap_or_default();
+    let own = own_address::configured(settings).unwrap_or_default();
     let own = own.as_ref();
     let is_own = |addrs: &AddrVec| own.is_some_and(|own| own.0.iter().any(|addr| addrs.0.contains(addr)));
     let mut members: Vec<(String, AddrVec)> = mon_host
         .iter()
         .enumerate()
         .map(|(index, addrs)| {
-            let name = if is_own(addrs) { own_name.clone() } else { format!("noname-{}", letters(index)) };
+            let name = if is_own(addrs) { own_name.clone() } else { format!("noname-{}", letter_name(index)) };
             (name, addrs.clone())
         })
         .chain(named.iter().cloned())
@@ -191,22 +191,22 @@ fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
     }
     for (index, name) in names.iter().enumerate() {
         if members.len() < names.len() && members.iter().all(|(member, _)| member != name) {
-            members.push((name.clone(), blank(index)));
+            members.push((name.clone(), blank_addrs(index)));
         }
     }
     members
 }
 
 /// Returns a unique, unusable address for a member whose address is unknown.
-fn blank(index: usize) -> AddrVec {
+fn blank_addrs(index: usize) -> AddrVec {
     let socket = std::net::SocketAddr::from(([0, 0, 0, 0], 0));
     AddrVec([EntityAddr { kind: AddrType::Msgr2, nonce: index as u32 + 1, socket: Some(socket) }].into())
 }
 
 /// Returns the name for an index: `a` to `z`, then `aa`.
-pub fn letters(index: usize) -> String {
+pub fn letter_name(index: usize) -> String {
     let last = char::from(b'a' + (index % 26) as u8);
-    if index < 26 { last.into() } else { letters(index / 26 - 1) + &last.to_string() }
+    if index < 26 { last.into() } else { letter_name(index / 26 - 1) + &last.to_string() }
 }
 
 #[cfg(test)]
@@ -251,6 +251,6 @@ mod tests {
 
     #[test]
     fn placeholder_names() {
-        assert_eq!([0, 25, 26, 27, 702].map(letters), ["a", "z", "aa", "ab", "aaa"]);
+        assert_eq!([0, 25, 26, 27, 702].map(letter_name), ["a", "z", "aa", "ab", "aaa"]);
     }
 }

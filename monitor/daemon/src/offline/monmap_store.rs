@@ -41,7 +41,7 @@ fn newest_bytes(store: &dyn KvRead) -> Result<Option<(&'static str, String, Byte
 
 /// Returns the monmap with only the survivors, at their new addresses if they moved, or `None` if nothing changes.
 /// The result is deterministic, because survivors must not end up with different maps of the same epoch.
-pub fn shrunk(
+pub fn shrink(
     monmap: &MonMap,
     own: &str,
     survivors: &[String],
@@ -89,19 +89,19 @@ pub fn without_msgr2(monmap: &MonMap) -> Option<&MonInfo> {
 
 /// Returns the transaction that replaces the newest monmap: in place if it is the uncommitted one from mkfs,
 /// otherwise as the next version.
-pub fn replacement(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, StoreError> {
+pub fn replace_transaction(store: &dyn KvRead, monmap: MonMap) -> Result<Transaction, StoreError> {
     match newest_bytes(store)? {
         Some((prefix @ "mkfs", key, _)) => {
             let mut transaction = Transaction::new();
             transaction.put(prefix, key, monmap.to_bytes());
             Ok(transaction)
         }
-        Some(_) | None => Ok(injection(store, monmap)?.1),
+        Some(_) | None => Ok(inject_transaction(store, monmap)?.1),
     }
 }
 
 /// Returns the transaction that makes `monmap` the newest. Its epoch becomes the next version.
-pub fn injection(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
+pub fn inject_transaction(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
     let version = store.read_version("monmap", "last_committed")?.next();
     // Monmap versions are epochs, which never exhaust a u32.
     monmap.epoch = MapEpoch(version.0 as u32);
@@ -143,7 +143,7 @@ mod tests {
         }
         let shrunk = |own: &str, survivors: &[&str]| {
             let survivors: Vec<_> = survivors.iter().map(ToString::to_string).collect();
-            shrunk(&map, own, &survivors, &[])
+            shrink(&map, own, &survivors, &[])
         };
         let left = shrunk("c", &["c"]).unwrap().unwrap();
         assert_eq!((left.ranks.as_slice(), left.is_consistent()), (&["c".to_owned()][..], true));
@@ -167,7 +167,7 @@ mod tests {
                 .iter()
                 .map(|(name, host)| ((*name).to_owned(), ([10, 0, 0, *host], 3300).into()))
                 .collect();
-            shrunk(&map, "a", &survivors, &moves)
+            shrink(&map, "a", &survivors, &moves)
         };
         // A survivor may take over another's old address.
         let moved = to(&[("a", 2), ("b", 9)]).unwrap().unwrap();
@@ -187,7 +187,7 @@ mod tests {
         let mut map = map(7);
         map.add(MonInfo::new("a", AddrVec::at_default_ports([10, 0, 0, 1].into()))).unwrap();
         let moves = [("a".to_owned(), ([10, 0, 0, 2], 3300).into())];
-        let moved = shrunk(&map, "a", &["a".to_owned()], &moves).unwrap().unwrap();
+        let moved = shrink(&map, "a", &["a".to_owned()], &moves).unwrap().unwrap();
         assert_eq!(moved.mons["a"].addrs.to_string(), "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]");
     }
 
@@ -208,11 +208,11 @@ mod tests {
         assert_eq!(map.mons["a"].addrs.to_string(), "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]");
         assert_eq!(map.mons["c"].addrs.to_string(), "v1:10.0.0.3:6790/0");
         assert_eq!(without_msgr2(&map).map(|info| info.name.as_str()), Some("c"));
-        store.apply(&[replacement(&store, map.clone()).unwrap()], true).unwrap();
+        store.apply(&[replace_transaction(&store, map.clone()).unwrap()], true).unwrap();
         assert_eq!(newest(&store), Ok(Some(map.clone())));
         assert_eq!(store.read_version("monmap", "last_committed").unwrap().0, 0, "it is not committed");
-        store.apply(&[injection(&store, map.clone()).unwrap().1], true).unwrap();
-        store.apply(&[replacement(&store, map).unwrap()], true).unwrap();
+        store.apply(&[inject_transaction(&store, map.clone()).unwrap().1], true).unwrap();
+        store.apply(&[replace_transaction(&store, map).unwrap()], true).unwrap();
         assert_eq!(newest(&store).unwrap().unwrap().epoch, MapEpoch(2));
     }
 
@@ -228,11 +228,11 @@ mod tests {
         assert_eq!(newest(&store), Ok(None));
         assert_eq!(put("mkfs", "monmap", map(1).to_bytes()), Some(1));
         assert_eq!(put("mon_sync", "latest_monmap", map(2).to_bytes()), Some(2));
-        let (injected, transaction) = injection(&store, map(3)).unwrap();
+        let (injected, transaction) = inject_transaction(&store, map(3)).unwrap();
         store.apply(&[transaction], true).unwrap();
         assert_eq!(injected.epoch, MapEpoch(1));
         assert_eq!(newest(&store), Ok(Some(injected)));
-        let (again, transaction) = injection(&store, map(4)).unwrap();
+        let (again, transaction) = inject_transaction(&store, map(4)).unwrap();
         store.apply(&[transaction], true).unwrap();
         assert_eq!(again.epoch, MapEpoch(2));
         assert_eq!(newest(&store), Ok(Some(again)));

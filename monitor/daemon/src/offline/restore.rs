@@ -46,7 +46,7 @@ pub fn restore(
     let secret = settings.backup.secret()?;
     let open = || Reader::new(target.open(file)?, secret.as_ref());
 
-    let (summary, monmap) = examine(open()?, settings, members)?;
+    let (summary, monmap) = verify_backup(open()?, settings, members)?;
     let (staging, io) = (data.join(STAGING), |error| cannot_write(data, &error));
     // As with mkfs, the parent is not created: it may be a disk that is not mounted.
     for directory in [data, &staging] {
@@ -63,7 +63,7 @@ pub fn restore(
 }
 
 /// Verifies the whole backup. Returns the monmap to inject, if the members change.
-fn examine(
+fn verify_backup(
     reader: Reader<impl io::Read>,
     settings: &Settings,
     members: &[(String, AddrVec)],
@@ -111,7 +111,7 @@ fn build<R: io::Read>(
         })?;
         keyring_file::write(&data.join("keyring"), &keyring).map_err(io)?;
     }
-    host::note_creation(data, settings.release).map_err(io)?;
+    host::write_creation_info(data, settings.release).map_err(io)?;
     for name in ["kv_backend", "store.db"] {
         std::fs::rename(staging.join(name), data.join(name)).map_err(io)?;
         File::open(data).and_then(|directory| directory.sync_all()).map_err(io)?;
@@ -120,7 +120,7 @@ fn build<R: io::Read>(
 }
 
 fn complete(store: &RocksStore, monmap: Option<MonMap>) -> Result<MonMap, Failed> {
-    let changes = monmap.map(|monmap| monmap_store::injection(store, monmap)).transpose()?;
+    let changes = monmap.map(|monmap| monmap_store::inject_transaction(store, monmap)).transpose()?;
     let write = mon_core::restore::complete(store, changes.map(|(_, changes)| changes).unwrap_or_default());
     let mut write = write.map_err(|halt| Failed::new(Exit::StoreDamaged, halt))?;
     write.erase(KEYRING.0, KEYRING.1);

@@ -13,7 +13,7 @@ use crate::startup::exit::{Exit, Failed};
 
 /// The reason that a store must not be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unfit {
+pub enum StoreCheckError {
     #[error("the store has no monitor in it: mkfs did not finish; run it again")]
     Empty,
     #[error("the store's magic is '{0}', expected '{expected}'; is this a monitor's data directory?", expected = MAGIC.trim())]
@@ -33,14 +33,14 @@ pub enum Unfit {
 }
 
 /// Checks a store, and returns its fsid.
-pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result<Fsid, Unfit> {
-    let magic = store.read("monitor", "magic")?.ok_or(Unfit::Empty)?;
+pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result<Fsid, StoreCheckError> {
+    let magic = store.read("monitor", "magic")?.ok_or(StoreCheckError::Empty)?;
     if magic.trim_ascii() != MAGIC.trim().as_bytes() {
-        return Err(Unfit::NotAMonitor(magic.trim_ascii().escape_ascii().to_string()));
+        return Err(StoreCheckError::NotAMonitor(magic.trim_ascii().escape_ascii().to_string()));
     }
     let found = fsid(store)?;
     if let Some(wanted) = wanted.filter(|wanted| *wanted != found) {
-        return Err(Unfit::WrongFsid { found, wanted });
+        return Err(StoreCheckError::WrongFsid { found, wanted });
     }
     if let Some(bytes) = store.read("monitor", "feature_set")? {
         let needed = CompatSet::from_bytes(&bytes)
@@ -49,32 +49,32 @@ pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result
         let lacking: Vec<String> =
             supported.lacking(&needed).map(|(id, name)| format!("{id} {name}")).collect();
         if !lacking.is_empty() {
-            return Err(Unfit::Features(lacking));
+            return Err(StoreCheckError::Features(lacking));
         }
     }
     if let Some(monmap) = monmap_store::newest(store)?
         && monmap.min_mon_release > shown.number()
     {
-        return Err(Unfit::Release { required: monmap.min_mon_release.name(), shown });
+        return Err(StoreCheckError::Release { required: monmap.min_mon_release.name(), shown });
     }
     Ok(found)
 }
 
-fn fsid(store: &dyn KvRead) -> Result<Fsid, Unfit> {
+fn fsid(store: &dyn KvRead) -> Result<Fsid, StoreCheckError> {
     let damaged = |why: String| StoreError::Damaged { what: "monitor/cluster_uuid".into(), why };
     let bytes = store.read("monitor", "cluster_uuid")?.ok_or_else(|| damaged("absent".into()))?;
     let text = String::from_utf8_lossy(&bytes);
     Ok(text.trim().parse().map_err(|_| damaged(format!("'{}' is not a valid UUID", text.trim())))?)
 }
 
-impl From<Unfit> for Failed {
-    fn from(unfit: Unfit) -> Self {
+impl From<StoreCheckError> for Failed {
+    fn from(unfit: StoreCheckError) -> Self {
         let exit = match &unfit {
-            Unfit::Empty => Exit::StoreMissing,
-            Unfit::NotAMonitor(_) => Exit::StoreDamaged,
-            Unfit::WrongFsid { .. } => Exit::WrongFsid,
-            Unfit::Features(_) | Unfit::Release { .. } => Exit::FeaturesMissing,
-            Unfit::Store(error) => Exit::of_store(error),
+            StoreCheckError::Empty => Exit::StoreMissing,
+            StoreCheckError::NotAMonitor(_) => Exit::StoreDamaged,
+            StoreCheckError::WrongFsid { .. } => Exit::WrongFsid,
+            StoreCheckError::Features(_) | StoreCheckError::Release { .. } => Exit::FeaturesMissing,
+            StoreCheckError::Store(error) => Exit::of_store(error),
         };
         Self::new(exit, unfit)
     }
@@ -94,7 +94,7 @@ mod tests {
         Fsid(uuid::Uuid::from_bytes([byte; 16]))
     }
 
-    fn made(min_mon_release: Release) -> MemoryStore {
+    fn new_store(min_mon_release: Release) -> MemoryStore {
         let store = MemoryStore::new();
         let min_mon_release = min_mon_release.number();
         let monmap = MonMap { fsid: fsid_of(1), min_mon_release, ..MonMap::default() };
@@ -102,7 +102,7 @@ mod tests {
         store
     }
 
-    fn with(store: &MemoryStore, key: &str, value: Vec<u8>) {
+    fn put_monitor_key(store: &MemoryStore, key: &str, value: Vec<u8>) {
         let mut transaction = Transaction::new();
         transaction.put("monitor", key, value);
         store.apply(&[transaction], true).unwrap();
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn fresh_store_passes() {
-        let store = made(Release::Pacific);
+        let store = new_store(Release::Pacific);
         assert_eq!(check(&store, None, Release::Pacific), Ok(fsid_of(1)));
         assert_eq!(check(&store, Some(fsid_of(1)), Release::Tentacle), Ok(fsid_of(1)));
     }
@@ -119,11 +119,11 @@ mod tests {
     fn unusable_stores_are_rejected() {
         let found = fsid_of(1);
         let wanted = fsid_of(2);
-        let store = made(Release::Reef);
-        assert_eq!(check(&store, Some(wanted), Release::Reef), Err(Unfit::WrongFsid { found, wanted }));
-        let release = Unfit::Release { required: "reef", shown: Release::Pacific };
+        let store = new_store(Release::Reef);
+        assert_eq!(check(&store, Some(wanted), Release::Reef), Err(StoreCheckError::WrongFsid { found, wanted }));
+        let release = StoreCheckError::Release { required: "reef", shown: Release::Pacific };
         assert_eq!(check(&store, None, Release::Pacific), Err(release));
-        assert_eq!(check(&MemoryStore::new(), None, Release::Reef), Err(Unfit::Empty));
+        assert_eq!(check(&MemoryStore::new(), None, Release::Reef), Err(StoreCheckError::Empty));
 
         // Two empty sets, then one (the incompat set) with a feature 40: mask, count, id, name.
         let mut newer = CompatSet::default().to_bytes()[..24].to_vec();
@@ -131,20 +131,20 @@ mod tests {
         {
             newer.extend_from_slice(&part);
         }
-        with(&store, "feature_set", newer);
+        put_monitor_key(&store, "feature_set", newer);
         let error = check(&store, None, Release::Tentacle).unwrap_err();
         assert!(
-            matches!(&error, Unfit::Features(lacking) if lacking == &["40 from the future"]),
+            matches!(&error, StoreCheckError::Features(lacking) if lacking == &["40 from the future"]),
             "{error:?}"
         );
 
-        with(&store, "feature_set", vec![1, 2, 3]);
+        put_monitor_key(&store, "feature_set", vec![1, 2, 3]);
         let error = check(&store, None, Release::Tentacle).unwrap_err();
-        assert!(matches!(error, Unfit::Store(StoreError::Damaged { .. })), "{error:?}");
-        with(&store, "cluster_uuid", b"x\n".to_vec());
+        assert!(matches!(error, StoreCheckError::Store(StoreError::Damaged { .. })), "{error:?}");
+        put_monitor_key(&store, "cluster_uuid", b"x\n".to_vec());
         let error = check(&store, None, Release::Tentacle).unwrap_err();
-        assert!(matches!(error, Unfit::Store(StoreError::Damaged { .. })), "{error:?}");
-        with(&store, "magic", b"ceph osd volume v026\n".to_vec());
-        assert!(matches!(check(&store, None, Release::Tentacle), Err(Unfit::NotAMonitor(_))));
+        assert!(matches!(error, StoreCheckError::Store(StoreError::Damaged { .. })), "{error:?}");
+        put_monitor_key(&store, "magic", b"ceph osd volume v026\n".to_vec());
+        assert!(matches!(check(&store, None, Release::Tentacle), Err(StoreCheckError::NotAMonitor(_))));
     }
 }

@@ -9,13 +9,13 @@ use std::process::{Command, Stdio};
 use crate::startup::exit::{Exit, Failed};
 
 /// Environment variable that marks the background process.
-const MARK: &str = "MONCLUSTER_DETACHED";
+const DETACHED_VARIABLE: &str = "MONCLUSTER_DETACHED";
 /// The line that the background process writes to stdout once it is serving.
 const READY: &str = "ready";
 
 /// Returns whether this is the background process.
 pub fn is_detached() -> bool {
-    std::env::var_os(MARK).is_some()
+    std::env::var_os(DETACHED_VARIABLE).is_some()
 }
 
 /// Leaves the caller's session, so that closing the terminal does not stop the monitor.
@@ -34,7 +34,7 @@ pub fn detach() -> Result<Exit, Failed> {
     if let Some(name) = arguments.next() {
         command.arg0(name);
     }
-    command.args(arguments).env(MARK, "1").stdin(Stdio::null()).stdout(Stdio::piped());
+    command.args(arguments).env(DETACHED_VARIABLE, "1").stdin(Stdio::null()).stdout(Stdio::piped());
     let mut child = command.spawn().map_err(|error| failed("cannot start in the background", error))?;
     let mut line = String::new();
     if let Some(stdout) = child.stdout.take() {

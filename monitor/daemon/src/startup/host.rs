@@ -30,20 +30,20 @@ pub fn version_number(release: Release) -> &'static str {
 
 /// Files in a data directory that record when and by which version it was created. ceph-mon 18 and later write them
 /// and report their content.
-const CREATION: [&str; 2] = ["ceph_version_when_created", "created_at"];
+const CREATION_FILES: [&str; 2] = ["ceph_version_when_created", "created_at"];
 
 /// Records the creation time and version in a new data directory.
-pub fn note_creation(data: &Path, release: Release) -> std::io::Result<()> {
+pub fn write_creation_info(data: &Path, release: Release) -> std::io::Result<()> {
     if release < Release::Reef {
         return Ok(());
     }
     let contents = [version_text(release), format!("{:.6}", jiff::Timestamp::now())];
-    CREATION.iter().zip(contents).try_for_each(|(name, text)| std::fs::write(data.join(name), text + "\n"))
+    CREATION_FILES.iter().zip(contents).try_for_each(|(name, text)| std::fs::write(data.join(name), text + "\n"))
 }
 
 /// Reads the creation time and version of a data directory. Directories of older releases have neither.
-pub fn creation(data: &Path) -> impl Iterator<Item = (String, String)> {
-    CREATION.into_iter().filter_map(|name| {
+pub fn read_creation_info(data: &Path) -> impl Iterator<Item = (String, String)> {
+    CREATION_FILES.into_iter().filter_map(|name| {
         let text = std::fs::read_to_string(data.join(name)).ok()?;
         Some((name.to_owned(), text.trim().to_owned()))
     })
@@ -112,11 +112,11 @@ fn distribution(os_release: &str) -> (String, String, String) {
 }
 
 /// Initial size of the file descriptor table. Enough for the largest known clusters, at 128 KiB of kernel memory.
-const FILES_PREPARED: u64 = 16_384;
+const FD_TABLE_SIZE: u64 = 16_384;
 
 /// Raises the open file limit to its maximum. Shells and systemd start it at 1,024, and each OSD takes one
 /// descriptor.
-pub fn allow_many_connections() {
+pub fn raise_open_file_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
     // If the limit stays low, failures to accept connections are logged.
@@ -124,7 +124,7 @@ pub fn allow_many_connections() {
     // Linux doubles the descriptor table on demand, and with several threads each doubling blocks the caller for
     // about 20 ms. That would happen during a failover, when the dead monitor's OSDs reconnect. The table never
     // shrinks.
-    let last = maximum.map_or(FILES_PREPARED, |most| most.min(FILES_PREPARED)).saturating_sub(1);
+    let last = maximum.map_or(FD_TABLE_SIZE, |most| most.min(FD_TABLE_SIZE)).saturating_sub(1);
     let _ = rustix::io::fcntl_dupfd_cloexec(std::io::stderr(), last as i32);
 }
 
@@ -134,11 +134,11 @@ mod tests {
 
     #[test]
     fn the_table_of_open_files_is_grown_ahead() {
-        allow_many_connections();
+        raise_open_file_limit();
         let status = std::fs::read_to_string("/proc/self/status").unwrap();
         let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")).unwrap();
         let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap();
-        assert!(size.trim().parse::<u64>().unwrap() >= limit.min(FILES_PREPARED), "{size}");
+        assert!(size.trim().parse::<u64>().unwrap() >= limit.min(FD_TABLE_SIZE), "{size}");
     }
 
     #[test]

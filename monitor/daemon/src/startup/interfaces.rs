@@ -25,8 +25,8 @@ const DONE: u16 = 3;
 const ERROR: u16 = 2;
 /// `NLM_F_REQUEST | NLM_F_DUMP`
 const DUMP: u16 = 0x301;
-const HEAD: usize = 16;
-const ADDRESS_HEAD: usize = 8;
+const HEADER_BYTES: usize = 16;
+const IFADDRMSG_BYTES: usize = 8;
 const IPV4: u8 = 2;
 const IPV6: u8 = 10;
 /// `IFA_ADDRESS`: on a point-to-point link, the peer's address.
@@ -38,18 +38,18 @@ const LOCAL: u16 = 2;
 pub(crate) fn all() -> io::Result<Vec<Interface>> {
     let socket =
         rustix::net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
-    let mut request = Vec::with_capacity(HEAD + ADDRESS_HEAD);
-    request.extend_from_slice(&((HEAD + ADDRESS_HEAD) as u32).to_ne_bytes());
+    let mut request = Vec::with_capacity(HEADER_BYTES + IFADDRMSG_BYTES);
+    request.extend_from_slice(&((HEADER_BYTES + IFADDRMSG_BYTES) as u32).to_ne_bytes());
     request.extend_from_slice(&GET_ADDRESSES.to_ne_bytes());
     request.extend_from_slice(&DUMP.to_ne_bytes());
-    request.resize(HEAD + ADDRESS_HEAD, 0);
+    request.resize(HEADER_BYTES + IFADDRMSG_BYTES, 0);
     let kernel = netlink::SocketAddrNetlink::new(0, 0);
     rustix::net::sendto(&socket, &request, SendFlags::empty(), &kernel)?;
     let mut found = Vec::new();
     let mut buffer = vec![0; 64 << 10];
     loop {
         let (length, _) = rustix::net::recv(&socket, &mut buffer[..], RecvFlags::empty())?;
-        let (addresses, ended) = read(&buffer[..length]);
+        let (addresses, ended) = parse_datagram(&buffer[..length]);
         for (index, ip) in addresses {
             // An interface that was removed in the meantime has no name.
             let name = netdevice::index_to_name(&socket, index).unwrap_or_default();
@@ -62,13 +62,13 @@ pub(crate) fn all() -> io::Result<Vec<Interface>> {
 }
 
 /// Parses one datagram. Returns its addresses, each with its interface index, and whether it is the last datagram.
-fn read(mut datagram: &[u8]) -> (Vec<(u32, IpAddr)>, bool) {
+fn parse_datagram(mut datagram: &[u8]) -> (Vec<(u32, IpAddr)>, bool) {
     let mut found = Vec::new();
     while let (Some(length), Some(kind)) = (u32_at(datagram, 0), u16_at(datagram, 4)) {
-        let Some(message) = datagram.get(HEAD..length as usize) else { break };
+        let Some(message) = datagram.get(HEADER_BYTES..length as usize) else { break };
         match kind {
             DONE | ERROR => return (found, true),
-            NEW_ADDRESS => found.extend(address(message)),
+            NEW_ADDRESS => found.extend(parse_address(message)),
             _ => {}
         }
         datagram = datagram.get((length as usize).next_multiple_of(4)..).unwrap_or_default();
@@ -76,11 +76,11 @@ fn read(mut datagram: &[u8]) -> (Vec<(u32, IpAddr)>, bool) {
     (found, false)
 }
 
-fn address(message: &[u8]) -> Option<(u32, IpAddr)> {
+fn parse_address(message: &[u8]) -> Option<(u32, IpAddr)> {
     let family = *message.first()?;
     let index = u32_at(message, 4)?;
     let (mut local, mut other) = (None, None);
-    let mut attributes = message.get(ADDRESS_HEAD..)?;
+    let mut attributes = message.get(IFADDRMSG_BYTES..)?;
     while let (Some(length), Some(kind)) = (u16_at(attributes, 0), u16_at(attributes, 2)) {
         let Some(content) = attributes.get(4..length.into()) else { break };
         let ip = match family {
@@ -127,10 +127,10 @@ mod tests {
         message.extend_from_slice(&[4, 0, 3, 0]);
         if cfg!(target_endian = "little") {
             let local = (7, IpAddr::from([10, 0, 0, 1]));
-            assert_eq!(read(&message), (vec![local], false));
+            assert_eq!(parse_datagram(&message), (vec![local], false));
         }
         for length in 0..message.len() {
-            assert_eq!(read(&message[..length]), (vec![], false), "{length}");
+            assert_eq!(parse_datagram(&message[..length]), (vec![], false), "{length}");
         }
     }
 }

@@ -34,7 +34,7 @@ pub(crate) struct LogFile {
 /// The daemon log, its filter, and the outputs of the cluster log.
 #[derive(Debug, Clone, Default)]
 pub struct Logs {
-    own: Arc<DaemonLog>,
+    daemon: Arc<DaemonLog>,
     filter: Option<reload::Handle<EnvFilter, Registry>>,
     cluster: Arc<Mutex<Outputs>>,
 }
@@ -47,13 +47,13 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     let filter = filter(settings).map_err(|why| Failed::new(Exit::Configuration, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let logs = Logs {
-        own: Arc::default(),
+        daemon: Arc::default(),
         filter: Some(handle),
         cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))),
     };
     let mut errors = logs.cluster().open();
-    errors.extend(logs.own.change(settings).err());
-    let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.own.clone());
+    errors.extend(logs.daemon.change(settings).err());
+    let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.daemon.clone());
     let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
     let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
     started.map_err(|error| Failed::new(Exit::Failure, error))?;
@@ -69,7 +69,7 @@ fn filter(settings: &LogSettings) -> Result<EnvFilter, String> {
 }
 
 /// Returns whether debug lines are logged.
-pub(crate) fn takes_debug(settings: &LogSettings) -> bool {
+pub(crate) fn is_debug_enabled(settings: &LogSettings) -> bool {
     filter(settings).is_ok_and(|filter| filter.max_level_hint().is_none_or(|most| most >= LevelFilter::DEBUG))
 }
 
@@ -86,18 +86,18 @@ impl Logs {
     /// Applies the settings that can change at run time.
     pub fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
-        if let Some(path) = settings.file.as_deref().filter(|path| !self.own.has_file(Some(path))) {
+        if let Some(path) = settings.file.as_deref().filter(|path| !self.daemon.has_file(Some(path))) {
             LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes).open()?;
         }
         self.cluster().change(&settings.cluster)?;
-        self.own.change(settings)?;
+        self.daemon.change(settings)?;
         self.reload(filter)
     }
 
     /// Like [`Logs::change`], but a file that cannot be opened is only reported. Returns the errors.
     pub fn force(&self, settings: &LogSettings) -> Vec<String> {
         let mut errors = self.cluster().force(&settings.cluster);
-        errors.extend(self.own.change(settings).err());
+        errors.extend(self.daemon.change(settings).err());
         errors.extend(filter(settings).and_then(|filter| self.reload(filter)).err());
         errors
     }
@@ -111,7 +111,7 @@ impl Logs {
 
     /// Opens all files. A file that cannot be opened is reported, and keeps its previous handle.
     fn open(&self) -> Vec<String> {
-        let own = self.own.lock().file.as_ref().and_then(|file| file.open().err());
+        let own = self.daemon.lock().file.as_ref().and_then(|file| file.open().err());
         own.into_iter().chain(self.cluster().open()).collect()
     }
 

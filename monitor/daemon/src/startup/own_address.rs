@@ -6,18 +6,18 @@ use std::net::{IpAddr, SocketAddr};
 use mon_types::addr::AddrVec;
 
 use crate::config::address::default_addrs;
-use crate::config::{Settings, Whereabouts};
+use crate::config::{Settings, AddressSettings};
 use crate::startup::exit::{Exit, Failed};
 use crate::startup::interfaces::{self, Interface};
 
 /// Returns the first of: the configured public address, a local address in `public_network`, the address in this
 /// monitor's ceph.conf section, and a local address in `mon_host`.
 pub(crate) fn find(settings: &Settings) -> Result<AddrVec, Failed> {
-    if let Some(addrs) = given(settings)? {
+    if let Some(addrs) = configured(settings)? {
         return Ok(addrs);
     }
     let is_own = |addrs: &&AddrVec| addrs.msgr2_socket().is_some_and(is_local);
-    settings.whereabouts.mon_host.iter().find(is_own).cloned().ok_or_else(|| {
+    settings.addresses.mon_host.iter().find(is_own).cloned().ok_or_else(|| {
         let name = &settings.name;
         let message =
             format!("mon.{name} is not in the monmap and has no address: give public_addr or public_network");
@@ -26,8 +26,8 @@ pub(crate) fn find(settings: &Settings) -> Result<AddrVec, Failed> {
 }
 
 /// Like [`find`], but without guessing from `mon_host`.
-pub(crate) fn given(settings: &Settings) -> Result<Option<AddrVec>, Failed> {
-    let config = &settings.whereabouts;
+pub(crate) fn configured(settings: &Settings) -> Result<Option<AddrVec>, Failed> {
+    let config = &settings.addresses;
     if config.public_addrs.is_some() {
         return Ok(config.public_addrs.clone());
     }
@@ -43,8 +43,8 @@ pub(crate) fn given(settings: &Settings) -> Result<Option<AddrVec>, Failed> {
 
 /// Picks an address in `public_network`. As in Ceph, networks are tried in their order, and within each the
 /// interfaces in the host's order.
-fn in_network(config: &Whereabouts, interfaces: &[Interface]) -> Result<AddrVec, Failed> {
-    let Whereabouts { public_networks, public_interfaces, mon_host, .. } = config;
+fn in_network(config: &AddressSettings, interfaces: &[Interface]) -> Result<AddrVec, Failed> {
+    let AddressSettings { public_networks, public_interfaces, mon_host, .. } = config;
     let is_allowed =
         |interface: &&Interface| public_interfaces.is_empty() || public_interfaces.contains(&interface.name);
     let found = public_networks
@@ -99,7 +99,7 @@ mod tests {
             interface("eth1", "fd00::1"),
         ];
         let picked = |given: &[(&str, &str)]| {
-            let found = in_network(&settings(given).whereabouts, &interfaces);
+            let found = in_network(&settings(given).addresses, &interfaces);
             found.map(|addrs| addrs.to_string()).map_err(|failed| failed.message)
         };
         let network = |text| ("public_network", text);

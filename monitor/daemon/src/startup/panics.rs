@@ -13,7 +13,7 @@ const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
 
 /// Installs a hook that exits silently when stdout is a closed pipe (`mon dev status | head`), where `println!`
 /// would panic.
-pub fn end_with_the_reader() {
+pub fn exit_on_broken_pipe() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         let message = info.payload_as_str().unwrap_or_default();
@@ -25,19 +25,19 @@ pub fn end_with_the_reader() {
 }
 
 /// Installs a hook that logs panics, and exits if the process cannot continue.
-pub fn watch() {
+pub fn install_hook() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         tracing::error!("{}; report it, with this log", in_one_line(info));
         before(info);
-        if let Some(exit) = exit_of(std::thread::current().name()) {
+        if let Some(exit) = exit_code_for(std::thread::current().name()) {
             std::process::exit(exit as i32);
         }
     }));
 }
 
 /// Returns the exit code after a panic in this thread, or `None` if the process continues.
-fn exit_of(thread: Option<&str>) -> Option<Exit> {
+fn exit_code_for(thread: Option<&str>) -> Option<Exit> {
     thread.is_some_and(|name| VITAL.contains(&name)).then_some(Exit::Invariant)
 }
 
@@ -60,7 +60,7 @@ mod tests {
     fn panic_in_child_process() {
         let Ok(name) = std::env::var(THREAD) else { return };
         tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
-        watch();
+        install_hook();
         let ended = std::thread::Builder::new().name(name).spawn(|| panic!("two\nlines")).unwrap().join();
         assert!(ended.is_err());
     }

@@ -20,7 +20,7 @@ const FILE: &str = "min_mon_release";
 
 /// Returns the settings with the release to present: `mon_release`, else the cluster's, else the newest.
 pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed> {
-    let release = match (of_cluster(monmap), settings.core.follows_release) {
+    let release = match (cluster_release(monmap), settings.core.follows_release) {
         (None, _) => settings.release,
         (Some(cluster), true) => Release::from_number(cluster).ok_or_else(|| {
             let message = format!(
@@ -52,14 +52,14 @@ pub fn resolve(settings: &Settings, monmap: &MonMap) -> Result<Settings, Failed>
 /// Returns the format of new SST files. While the release is unknown, it is the one that every ceph-mon can read.
 pub fn table_format(settings: &Settings, monmap: &MonMap) -> TableFormat {
     match settings.core.follows_release {
-        true => TableFormat::for_release(of_cluster(monmap).unwrap_or_default().0),
+        true => TableFormat::for_release(cluster_release(monmap).unwrap_or_default().0),
         false => TableFormat::for_release(settings.release.number().0),
     }
 }
 
 /// Returns the cluster's release, if known. A map of epoch 0 comes from mkfs or `monmaptool`, and does not reflect
 /// the cluster.
-fn of_cluster(monmap: &MonMap) -> Option<ReleaseNumber> {
+fn cluster_release(monmap: &MonMap) -> Option<ReleaseNumber> {
     Some(monmap.min_mon_release).filter(|release| release.0 > 0 && monmap.epoch.0 > 0)
 }
 

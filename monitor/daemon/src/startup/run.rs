@@ -48,7 +48,7 @@ use crate::engine::polling::Polling;
 use crate::engine::queue::{self, EventSender};
 use crate::engine::requests::Requests;
 use crate::engine::storage::Storage;
-use crate::engine::{Engine, Outlets};
+use crate::engine::{Engine, Publishers};
 use crate::http::AppState;
 use crate::http::metrics::Metrics;
 use crate::net::{self, NetConfig};
@@ -71,7 +71,7 @@ const DISK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long replies may still be sent after the core has halted.
 const FLUSH_TIME: Duration = Duration::from_millis(100);
 /// Timeout for tasks to finish at shutdown.
-const SHUTDOWN_TIME: Duration = Duration::from_millis(500);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 /// Limits on the recent key changes and log entries that are retained for watchers.
 const FEED_ENTRIES_MAX: usize = 100_000;
 const FEED_BYTES_MAX: usize = 16 << 20;
@@ -83,13 +83,13 @@ pub fn run(settings: &Settings) -> Result<Exit, Failed> {
     if detach::is_detached() {
         detach::leave_session();
     }
-    host::allow_many_connections();
+    host::raise_open_file_limit();
     // This may change the user, which must happen before any thread starts.
     user::become_user(&settings.process, &endpoints::folders(settings))?;
     let mut prepared = start::prepare(settings)?;
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;
     let logs = logging::start(&prepared.settings.log)?;
-    panics::watch();
+    panics::install_hook();
     loop {
         let presented = prepared.settings.release;
         let halt = run_once(prepared, &logs).inspect_err(|failed| error!("{failed}"))?;
@@ -102,17 +102,17 @@ pub fn run(settings: &Settings) -> Result<Exit, Failed> {
 }
 
 fn run_once(prepared: Prepared, logs: &Logs) -> Result<Halt, Failed> {
-    for note in &prepared.notes {
+    for note in &prepared.warnings {
         warn!("{note}");
     }
     for notice in prepared.settings.options.without_effect() {
         info!("{notice}");
     }
     let settings = prepared.settings.clone();
-    let runtime = start_threads(settings.process.threads)
+    let runtime = start_runtime(settings.process.threads)
         .map_err(|error| Failed::new(Exit::Failure, format!("cannot start threads: {error}")))?;
     let halt = runtime.block_on(serve(&settings, prepared, logs.clone()));
-    runtime.shutdown_timeout(SHUTDOWN_TIME);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     halt
 }
 
@@ -120,11 +120,11 @@ fn run_once(prepared: Prepared, logs: &Logs) -> Result<Halt, Failed> {
 /// all depend on the release. Every other halt is a failure.
 fn prepare_restart(settings: &Settings, presented: Release, halt: &Halt) -> Result<Prepared, Failed> {
     if !matches!(halt, Halt::ReleaseMismatch(_)) {
-        return Err(failed_by(halt));
+        return Err(halt_failure(halt));
     }
     let prepared = start::prepare(settings)?;
     if prepared.settings.release == presented {
-        return Err(failed_by(halt));
+        return Err(halt_failure(halt));
     }
     info!("restarting as {}, the release of the cluster", prepared.settings.release);
     Ok(prepared)
@@ -132,7 +132,7 @@ fn prepare_restart(settings: &Settings, presented: Release, halt: &Halt) -> Resu
 
 /// Starts the tokio runtime. With few CPUs, waking another thread costs more than it gains. On two CPUs, a single
 /// thread cuts one client's write latency by a quarter, with the same throughput for many clients.
-fn start_threads(wanted: u8) -> std::io::Result<Runtime> {
+fn start_runtime(wanted: u8) -> std::io::Result<Runtime> {
     let cpus = cpus();
     let threads = match usize::from(wanted) {
         0 if cpus <= 2 => 1,
@@ -158,7 +158,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
 
     let clock = Clock::new();
     let core = core_config(settings, &prepared.mon_key);
-    let auth = Arc::new(ArcSwap::from_pointee(closed_auth(&core.services)));
+    let auth = Arc::new(ArcSwap::from_pointee(not_ready_auth(&core.services)));
     let (events, inbox) = queue::channel(PEER_EVENTS_MAX, CLIENT_EVENTS_MAX);
     let requests = Requests::new(events.clone());
     let config = net_config(settings, &prepared, &identity);
@@ -171,7 +171,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         }));
     }
     let monitor =
-        Monitor::new(identity, core, rand::random(), storage.view()).map_err(|halt| failed_by(&halt))?;
+        Monitor::new(identity, core, rand::random(), storage.view()).map_err(|halt| halt_failure(&halt))?;
     let net = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
         .await
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
@@ -201,7 +201,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     };
     let options = OptionCommands::new(settings.clone(), logs.clone(), Box::new(apply));
     let process = Process::new(options, logs.clone());
-    let outlets = Outlets { auth, status, kv, log, history, log_file: ClusterLogQueue::new(logs) };
+    let outlets = Publishers { auth, status, kv, log, history, log_file: ClusterLogQueue::new(logs) };
     let engine = Engine {
         monitor,
         storage,
@@ -209,7 +209,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         net: net.clone(),
         requests,
         clock,
-        outlets,
+        publishers: outlets,
         latencies,
         process,
         durability: DurabilityQueue::default(),
@@ -226,7 +226,7 @@ fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
     let release = settings.release;
     let mut metadata = host::metadata(&prepared.addrs, release);
     metadata.extend(settings.crush_location.iter().cloned());
-    metadata.extend(host::creation(&settings.data));
+    metadata.extend(host::read_creation_info(&settings.data));
     Identity {
         name: settings.name.clone(),
         crush_location: settings.crush_location.iter().cloned().collect(),
@@ -257,14 +257,14 @@ fn service_settings(settings: &Settings, mon_key: &CryptoKey) -> ServiceSettings
         sessions_max: settings.limits.client.sessions_max,
         operations_bytes_max: settings.limits.client_bytes_max,
         session_timeout: settings.limits.session_timeout,
-        trace_commands: logging::takes_debug(&settings.log),
+        trace_commands: logging::is_debug_enabled(&settings.log),
         ..ServiceSettings::default()
     }
 }
 
 /// Returns the auth state for handshakes until the core has loaded its store. Monitors must wait too: the keyring
 /// file may hold a revoked key.
-fn closed_auth(services: &ServiceSettings) -> AuthView {
+fn not_ready_auth(services: &ServiceSettings) -> AuthView {
     AuthView {
         ready: false,
         entities: Default::default(),
@@ -289,7 +289,7 @@ fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> 
     config.release = identity.release;
     config.legacy = prepared.legacy;
     let name = || EntityName::new(EntityType::Mon, identity.name.as_str());
-    config.unproven = (!settings.auth.cluster_cephx).then(name);
+    config.auth_none_name = (!settings.auth.cluster_cephx).then(name);
     config
 }
 
@@ -345,7 +345,7 @@ fn store_bytes(folder: &Path) -> u64 {
     entries.filter_map(|entry| entry.metadata().ok()).map(|metadata| metadata.len()).sum()
 }
 
-fn failed_by(halt: &Halt) -> Failed {
+fn halt_failure(halt: &Halt) -> Failed {
     let exit = match halt {
         Halt::Terminated => Exit::Success,
         Halt::Removed => Exit::Removed,

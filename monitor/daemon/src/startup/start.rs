@@ -13,7 +13,7 @@ use mon_types::id::Fsid;
 use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
-use crate::config::{Settings, Whereabouts};
+use crate::config::{Settings, AddressSettings};
 use crate::offline::mkfs;
 use crate::offline::monmap_store;
 use crate::startup::check;
@@ -40,7 +40,7 @@ pub(crate) struct Prepared {
     /// Other monitors to probe besides those in the monmap.
     pub seeds: Vec<AddrVec>,
     /// Warnings to log once logging has started.
-    pub notes: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// The PID file, which is removed on drop.
@@ -92,7 +92,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     drop(peeked);
     let enabled = monmap.enable_msgr2();
     let addrs = own_addrs(settings, &monmap)?;
-    let bind = match settings.whereabouts.bind_addr {
+    let bind = match settings.addresses.bind_addr {
         // Without a bind address, listen on the public one.
         Some(bind) => bind,
         None => listening_socket(&addrs)?,
@@ -104,17 +104,17 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     let store = mon_rocksdb::open(&settings.data, table_format)?;
     let mut notes: Vec<String> = settings.database_warnings().cloned().collect();
     if !enabled.is_empty() {
-        store.apply(&[monmap_store::replacement(&store, monmap)?], true)?;
+        store.apply(&[monmap_store::replace_transaction(&store, monmap)?], true)?;
         notes.push(format!(
             "the monmap had mon.{} with msgr1 only: added msgr2 at port 3300, as `ceph mon enable-msgr2` does. A \
              ceph-mon among them is only reachable after that command was run on it",
             enabled.join(", mon.")
         ));
     }
-    let Whereabouts { mon_host, named, .. } = &settings.whereabouts;
+    let AddressSettings { mon_host, named, .. } = &settings.addresses;
     let seeds = mon_host.iter().chain(named.iter().map(|(_, addrs)| addrs));
     let seeds = seeds.filter(|seed| !shares_addr(seed, &addrs)).cloned().collect();
-    let legacy = legacy_socket(&addrs, bind).filter(|_| settings.whereabouts.bind_msgr1);
+    let legacy = legacy_socket(&addrs, bind).filter(|_| settings.addresses.bind_msgr1);
     Ok(Prepared {
         settings: settings.clone(),
         legacy,
@@ -124,7 +124,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
         bind,
         mon_key,
         seeds,
-        notes,
+        warnings: notes,
     })
 }
 

@@ -29,7 +29,7 @@ pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), F
         Account { uid: rustix::process::geteuid().as_raw(), gid: rustix::process::getegid().as_raw() };
     let wanted = match (&process.user, &process.group) {
         (None, None) => current,
-        (Some(_), _) | (_, Some(_)) => match wanted(process, current) {
+        (Some(_), _) | (_, Some(_)) => match target_account(process, current) {
             wanted if current.uid == 0 => wanted?,
             Ok(wanted) if wanted == current => current,
             // As in ceph-mon: the unit file or the container has already set the user.
@@ -57,16 +57,16 @@ pub fn become_user(process: &ProcessSettings, folders: &[&Path]) -> Result<(), F
 }
 
 /// Returns the configured account, or the current one if its user and group do not both own `setuser_match_path`.
-fn wanted(process: &ProcessSettings, current: Account) -> Result<Account, Failed> {
+fn target_account(process: &ProcessSettings, current: Account) -> Result<Account, Failed> {
     let failed = |why: String| Failed::new(Exit::Configuration, why);
     let mut wanted = current;
     if let Some(user) = &process.user {
         wanted =
-            account_of(user, Path::new("/etc/passwd")).map_err(|why| failed(format!("setuser: {why}")))?;
+            lookup_user(user, Path::new("/etc/passwd")).map_err(|why| failed(format!("setuser: {why}")))?;
     }
     if let Some(group) = &process.group {
         wanted.gid =
-            number_of(group, Path::new("/etc/group")).map_err(|why| failed(format!("setgroup: {why}")))?;
+            lookup_group(group, Path::new("/etc/group")).map_err(|why| failed(format!("setgroup: {why}")))?;
     }
     let Some(path) = &process.user_match_path else { return Ok(wanted) };
     let owner = std::fs::metadata(path)
@@ -100,7 +100,7 @@ fn switch(to: Account) -> io::Result<()> {
 }
 
 /// Looks up a user by name or uid. For a uid that is not in the file, the gid is the same number.
-fn account_of(user: &str, passwd: &Path) -> Result<Account, String> {
+fn lookup_user(user: &str, passwd: &Path) -> Result<Account, String> {
     let text = std::fs::read_to_string(passwd).unwrap_or_default();
     let found = text.lines().find_map(|line| {
         let mut fields = line.split(':');
@@ -115,7 +115,7 @@ fn account_of(user: &str, passwd: &Path) -> Result<Account, String> {
     }
 }
 
-fn number_of(group: &str, file: &Path) -> Result<u32, String> {
+fn lookup_group(group: &str, file: &Path) -> Result<u32, String> {
     if let Ok(number) = group.parse() {
         return Ok(number);
     }
@@ -157,13 +157,13 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), "root:x:0:0::/root:/bin/sh\nceph:x:167:168:Ceph:/:/bin/false\nbroken\n")
             .unwrap();
-        assert_eq!(account_of("ceph", file.path()), Ok(Account { uid: 167, gid: 168 }));
-        assert_eq!(account_of("167", file.path()), Ok(Account { uid: 167, gid: 168 }));
-        assert_eq!(account_of("64045", file.path()), Ok(Account { uid: 64045, gid: 64045 }));
-        assert!(account_of("nobody-here", file.path()).is_err());
+        assert_eq!(lookup_user("ceph", file.path()), Ok(Account { uid: 167, gid: 168 }));
+        assert_eq!(lookup_user("167", file.path()), Ok(Account { uid: 167, gid: 168 }));
+        assert_eq!(lookup_user("64045", file.path()), Ok(Account { uid: 64045, gid: 64045 }));
+        assert!(lookup_user("nobody-here", file.path()).is_err());
         std::fs::write(file.path(), "ceph:x:167:\n").unwrap();
-        assert_eq!(number_of("ceph", file.path()), Ok(167));
-        assert_eq!(number_of("5", file.path()), Ok(5));
-        assert!(number_of("none", file.path()).is_err());
+        assert_eq!(lookup_group("ceph", file.path()), Ok(167));
+        assert_eq!(lookup_group("5", file.path()), Ok(5));
+        assert!(lookup_group("none", file.path()).is_err());
     }
 }

@@ -8,15 +8,15 @@ use tokio::net::TcpStream;
 
 use crate::http::http_test::state;
 use crate::http::{HttpConfig, Listening, serve};
-use crate::testing::plain;
-use crate::testing::{Core, log_line};
+use crate::testing::plain_http_config;
+use crate::testing::{ScriptedCore, log_line};
 
 /// Timeout for expected events, long enough for the slowest machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn listening(connections_max: usize, timeout: Duration) -> Listening {
-    let core = Core::new().on("mon_status", 0, "", "{}").handle();
-    serve(&HttpConfig { connections_max, patience: timeout, ..plain() }, state(core)).await.unwrap()
+    let core = ScriptedCore::new().on("mon_status", 0, "", "{}").handle();
+    serve(&HttpConfig { connections_max, timeout, ..plain_http_config() }, state(core)).await.unwrap()
 }
 
 async fn connect(to: SocketAddr) -> TcpStream {
@@ -24,18 +24,18 @@ async fn connect(to: SocketAddr) -> TcpStream {
 }
 
 /// Reads until the server closes the connection.
-async fn rest(stream: &mut TcpStream) -> String {
+async fn read_to_close(stream: &mut TcpStream) -> String {
     let mut text = Vec::new();
     // An evicted connection may end with or without an error.
     let _ = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut text)).await.expect("an end");
     String::from_utf8_lossy(&text).into_owned()
 }
 
-async fn ask(to: SocketAddr, path: &str) -> String {
+async fn http_get(to: SocketAddr, path: &str) -> String {
     let mut stream = connect(to).await;
     let head = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(head.as_bytes()).await.unwrap();
-    rest(&mut stream).await
+    read_to_close(&mut stream).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,12 +56,12 @@ async fn among_thousands_of_half_open_connections_a_probe_is_answered() {
         }
         held.push(stream);
         if number % 500 == 499 {
-            let answer = ask(endpoint.address, "/livez").await;
+            let answer = http_get(endpoint.address, "/livez").await;
             assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
         }
     }
     // The oldest connections were evicted.
-    assert_eq!(rest(&mut held[0]).await, "");
+    assert_eq!(read_to_close(&mut held[0]).await, "");
     endpoint.stop();
 }
 
@@ -69,21 +69,21 @@ async fn among_thousands_of_half_open_connections_a_probe_is_answered() {
 async fn slow_clients_time_out() {
     let endpoint = listening(256, Duration::from_millis(300)).await;
     let mut silent = connect(endpoint.address).await;
-    assert_eq!(rest(&mut silent).await, "");
+    assert_eq!(read_to_close(&mut silent).await, "");
     let mut half = connect(endpoint.address).await;
     half.write_all(b"GET /livez HTTP/1.1\r\nHost:").await.unwrap();
-    let answer = rest(&mut half).await;
+    let answer = read_to_close(&mut half).await;
     assert!(!answer.contains("200"), "{answer}");
     // Send the headers, but not the whole body.
     let mut bodiless = connect(endpoint.address).await;
     let head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\nabc";
     bodiless.write_all(head.as_bytes()).await.unwrap();
-    let answer = rest(&mut bodiless).await;
+    let answer = read_to_close(&mut bodiless).await;
     assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{answer}");
     // After a response, the connection is kept open until the timeout.
     let mut kept = connect(endpoint.address).await;
     kept.write_all(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
-    let answer = rest(&mut kept).await;
+    let answer = read_to_close(&mut kept).await;
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok"), "{answer}");
     endpoint.stop();
 }
@@ -100,14 +100,14 @@ async fn streams_leave_room_for_probes_and_outlive_the_timeout() {
         assert_eq!(&start, b"HTTP/1.1 200");
         streams.push(stream);
     }
-    let answer = ask(endpoint.address, "/v1/events").await;
+    let answer = http_get(endpoint.address, "/v1/events").await;
     assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
     // Let twelve other connections time out in sequence. The streams stay open.
     for _ in 0..12 {
         let mut silent = connect(endpoint.address).await;
-        assert_eq!(rest(&mut silent).await, "");
+        assert_eq!(read_to_close(&mut silent).await, "");
     }
-    let answer = ask(endpoint.address, "/livez").await;
+    let answer = http_get(endpoint.address, "/livez").await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     for stream in &mut streams {
         let mut buffer = [0; 4096];
@@ -122,7 +122,7 @@ async fn streams_leave_room_for_probes_and_outlive_the_timeout() {
     }
     drop(streams.pop());
     // The slot is freed once the server notices the close.
-    let freed = async { while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {} };
+    let freed = async { while !http_get(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {} };
     tokio::time::timeout(TIMEOUT, freed).await.expect("room again");
     endpoint.stop();
 }
@@ -135,7 +135,7 @@ async fn only_http_1_is_supported() {
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();
     stream.write_all(&settings).await.unwrap();
-    let answer = rest(&mut stream).await;
+    let answer = read_to_close(&mut stream).await;
     assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{answer:?}");
     endpoint.stop();
 }
@@ -143,8 +143,8 @@ async fn only_http_1_is_supported() {
 /// The kernel buffers part of a response for a client that does not read. After that the timeout expires.
 #[tokio::test(flavor = "multi_thread")]
 async fn unread_stream_times_out_and_frees_its_slot() {
-    let (core, feed) = Core::new().on("mon_status", 0, "", "{}").with_log();
-    let config = HttpConfig { connections_max: 4, patience: Duration::from_millis(300), ..plain() };
+    let (core, feed) = ScriptedCore::new().on("mon_status", 0, "", "{}").with_log();
+    let config = HttpConfig { connections_max: 4, timeout: Duration::from_millis(300), ..plain_http_config() };
     let endpoint = serve(&config, state(core)).await.unwrap();
     let mut unread = Vec::new();
     for _ in 0..3 {
@@ -154,11 +154,11 @@ async fn unread_stream_times_out_and_frees_its_slot() {
         tokio::time::timeout(TIMEOUT, stream.read_exact(&mut start)).await.unwrap().unwrap();
         unread.push(stream);
     }
-    let answer = ask(endpoint.address, "/v1/status").await;
+    let answer = http_get(endpoint.address, "/v1/status").await;
     assert!(answer.starts_with("HTTP/1.1 503"), "all slots are taken: {answer}");
     let lines = vec![log_line("x".repeat(60_000)); 50].into();
     let freed = async {
-        while !ask(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {
+        while !http_get(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {
             feed.push_lines(&lines);
         }
     };

@@ -5,7 +5,7 @@ use super::*;
 #[tokio::test]
 async fn commands_pass_with_their_input() {
     let (core, asked) =
-        Core::new().on("osd new", 0, "done", "3\n").on("auth get", -2, "no such key", "").start();
+        ScriptedCore::new().on("osd new", 0, "done", "3\n").on("auth get", -2, "no such key", "").start();
     let post = async |body: Value| {
         let headers = [("content-type", "application/json")];
         send(&core, request(Method::POST, "/v1/command", &headers, &body.to_string())).await

@@ -14,7 +14,7 @@ const AT_7: &str = r#"{"key":"k","revision":7,"exists":true,"size":2,"text":"hi"
 #[tokio::test]
 async fn keys_are_read_with_their_revision() {
     let stat = r#"{"key":"a/b","revision":7,"exists":true,"size":2,"text":"hi","version":9}"#;
-    let (core, asked) = Core::new()
+    let (core, asked) = ScriptedCore::new()
         .on("config-key stat", 0, "", stat)
         .on("config-key page", 0, "", r#"{"keys":["a/b","a/c"],"more":true}"#)
         .start();
@@ -25,24 +25,24 @@ async fn keys_are_read_with_their_revision() {
     let page = r#"{"prefix":"config-key page","key":"a/","after":"a/a","limit":2,"format":"json"}"#;
     assert_eq!(asked.borrow().last().map(|text| text.trim().to_owned()).as_deref(), Some(page));
     let last = r#"{"keys":["a/b"],"more":false}"#;
-    let core = Core::new().on("config-key stat", 0, "", stat).on("config-key page", 0, "", last).handle();
+    let core = ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key page", 0, "", last).handle();
     assert_eq!(get(&core, "/v1/kv").await.json(), json!({"version": 9, "keys": ["a/b"]}));
 
     let absent = r#"{"key":"x","revision":0,"exists":false,"size":0,"text":null,"version":9}"#;
-    let core = Core::new().on("config-key stat", 0, "", absent).handle();
+    let core = ScriptedCore::new().on("config-key stat", 0, "", absent).handle();
     assert_eq!(get(&core, "/v1/kv/x").await.status, StatusCode::NOT_FOUND);
 }
 
 #[tokio::test]
 async fn binary_values_are_read_between_two_equal_revisions() {
     let stat = r#"{"key":"k","revision":7,"exists":true,"size":1,"text":null,"version":9}"#;
-    let core = Core::new().on("config-key stat", 0, "", stat).on("config-key get", 0, "", "\u{1}").handle();
+    let core = ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key get", 0, "", "\u{1}").handle();
     assert_eq!(get(&core, "/v1/kv/k").await.body.as_ref(), [1]);
 }
 
 #[tokio::test]
 async fn conditions_become_compare_and_swap() {
-    let (core, asked) = Core::new()
+    let (core, asked) = ScriptedCore::new()
         .on("config-key set", 0, "set k", "")
         .on("config-key rm", 0, "key deleted", "")
         .on("config-key cas", 0, "", r#"{"key":"k","revision":12,"swapped":true}"#)
@@ -74,7 +74,7 @@ async fn conditions_become_compare_and_swap() {
 
 #[tokio::test]
 async fn if_match_star_accepts_any_existing_revision() {
-    let (core, asked) = Core::new()
+    let (core, asked) = ScriptedCore::new()
         .on("config-key stat", 0, "", AT_7)
         .on("config-key cas", 0, "", r#"{"key":"k","revision":12,"swapped":true}"#)
         .start();
@@ -87,14 +87,14 @@ async fn if_match_star_accepts_any_existing_revision() {
     assert_eq!(asked, [stat, &format!("{swap} v"), stat, swap]);
 
     // Retries are bounded if the key keeps changing.
-    let core = Core::new()
+    let core = ScriptedCore::new()
         .on("config-key stat", 0, "", AT_7)
         .on("config-key cas", -125, "key 'k' is at revision 8, not 7", "")
         .handle();
     let busy = send(&core, request(Method::PUT, "/v1/kv/k", &any, "v")).await;
     assert_eq!(busy.status, StatusCode::CONFLICT, "{}", busy.text());
 
-    let (core, asked) = Core::new().on("config-key stat", 0, "", AT_9).start();
+    let (core, asked) = ScriptedCore::new().on("config-key stat", 0, "", AT_9).start();
     let absent = send(&core, request(Method::PUT, "/v1/kv/k", &any, "v")).await;
     assert_eq!(absent.status, StatusCode::PRECONDITION_FAILED, "{}", absent.text());
     assert_eq!(asked.borrow().len(), 1);
@@ -102,7 +102,7 @@ async fn if_match_star_accepts_any_existing_revision() {
 
 #[tokio::test]
 async fn control_characters_and_zero_limit_are_rejected() {
-    let (core, asked) = Core::new().start();
+    let (core, asked) = ScriptedCore::new().start();
     for key in ["a%00b", "a%0Ab", "%7f", "a%C2%85"] {
         for method in [Method::GET, Method::PUT, Method::DELETE] {
             let reply = send(&core, request(method, &format!("/v1/kv/{key}"), &[], "")).await;
@@ -139,7 +139,7 @@ async fn watch_until(core: &CoreHandle, path: &str, headers: &[(&str, &str)], id
 
 #[tokio::test]
 async fn a_watch_resumes_where_it_ended() {
-    let core = Core::new().handle();
+    let core = ScriptedCore::new().handle();
     let feed = core.published().kv.clone();
     feed.push_changes(vec![changed(5, "a", Some("1")), changed(5, "b", None), changed(6, "z", Some("2"))]);
     let text = watch_until(&core, "/v1/watch?after=4", &[], "id: 6").await;
@@ -158,7 +158,7 @@ async fn a_watch_resumes_where_it_ended() {
 
 #[tokio::test]
 async fn watch_from_a_future_or_invalid_version_is_rejected() {
-    let core = Core::new().on("config-key stat", 0, "", AT_9).handle();
+    let core = ScriptedCore::new().on("config-key stat", 0, "", AT_9).handle();
     let feed = core.published().kv.clone();
     feed.push_changes(vec![changed(8, "a", Some("1"))]);
     // The store was restored from an older state.
@@ -176,7 +176,7 @@ async fn watch_from_a_future_or_invalid_version_is_rejected() {
 #[tokio::test]
 async fn a_monitor_that_is_behind_or_new_lets_watches_wait() {
     for (path, next) in [("/v1/watch?after=9", 10), ("/v1/watch", 10), ("/v1/watch?after=8", 9)] {
-        let core = Core::new().on("config-key stat", 0, "", AT_9).handle();
+        let core = ScriptedCore::new().on("config-key stat", 0, "", AT_9).handle();
         let feed = core.published().kv.clone();
         let router = router(state(core.clone()), Arc::new(Access::Loopback));
         let response = router.oneshot(request(Method::GET, path, &[], "")).await.unwrap();

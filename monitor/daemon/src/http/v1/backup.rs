@@ -48,7 +48,7 @@ fn backups(state: &AppState) -> Result<Arc<Backups>, BackupError> {
 )]
 pub(super) async fn create(Authorized(state): Authorized) -> Result<Json<Value>, Problem> {
     let backups = backups(&state)?;
-    let permit = backups.turn(&state.core).await?;
+    let permit = backups.acquire_permit(&state.core).await?;
     Ok(Json(json!(backups.store(permit).await?)))
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn list(Authorized(state): Authorized) -> Result<Json<Value>, P
 )]
 pub(super) async fn download(Authorized(state): Authorized) -> Result<Response, Problem> {
     let backups = backups(&state)?;
-    let permit = backups.turn(&state.core).await?;
+    let permit = backups.acquire_permit(&state.core).await?;
     let (sender, receiver) = mpsc::channel(4);
     tokio::task::spawn_blocking(move || {
         let out = BufWriter::with_capacity(CHUNK_BYTES, Chunks(sender));

@@ -48,7 +48,7 @@ pub(super) async fn overview(Authorized(state): Authorized) -> Json<Value> {
         "status": StatusView::from(status.as_ref()),
         "severities": status.health.severities,
         "overview": status.overview,
-        "history": state.history.past(),
+        "history": state.history.view(),
         "backup": state.backups.map(|backups| backups.record.view()),
     }))
 }

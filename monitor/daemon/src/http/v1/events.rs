@@ -75,7 +75,7 @@ pub(super) fn stream<T: Send + Sync + 'static>(
     to_events: impl Fn(&T) -> Vec<Event> + Send + 'static,
     to_id: impl Fn(u64) -> String + Send + 'static,
 ) -> impl Stream<Item = Result<Event, Infallible>> {
-    let (sender, receiver) = mpsc::channel(QUEUE);
+    let (sender, receiver) = mpsc::channel(QUEUE_EVENTS_MAX);
     let mut changes = feed.changes();
     tokio::spawn(async move {
         let mut after = after;
@@ -113,7 +113,7 @@ pub(super) fn stream<T: Send + Sync + 'static>(
 }
 
 fn quorum_changes(state: &AppState) -> impl Stream<Item = Result<Event, Infallible>> + use<> {
-    let (sender, receiver) = mpsc::channel(QUEUE);
+    let (sender, receiver) = mpsc::channel(QUEUE_EVENTS_MAX);
     let mut status = state.core.published().status.clone();
     tokio::spawn(async move {
         let mut shown: Option<QuorumView> = None;
@@ -131,19 +131,19 @@ fn quorum_changes(state: &AppState) -> impl Stream<Item = Result<Event, Infallib
                 () = sender.closed() => return,
             }
             // Debounce: counters change constantly, and quorum watchers need not wake for each change.
-            tokio::time::sleep(SETTLE).await;
+            tokio::time::sleep(DEBOUNCE).await;
         }
     });
     ReceiverStream(receiver)
 }
 
 /// Events queued for a slow client. More are read from the feed when it has caught up.
-const QUEUE: usize = 4;
+const QUEUE_EVENTS_MAX: usize = 4;
 /// Entries taken from a feed at a time. Limited, because a slow client keeps them in memory after the feed drops
 /// them.
 const BATCH_ENTRIES: usize = 256;
 const BATCH_BYTES: usize = 64 << 10;
-const SETTLE: Duration = Duration::from_millis(100);
+const DEBOUNCE: Duration = Duration::from_millis(100);
 
 struct ReceiverStream<T>(mpsc::Receiver<T>);
 
@@ -191,16 +191,16 @@ mod tests {
     use super::*;
 
     /// Counts its live instances.
-    struct Kept(Arc<AtomicUsize>);
+    struct Counted(Arc<AtomicUsize>);
 
-    impl Kept {
+    impl Counted {
         fn new(count: &Arc<AtomicUsize>) -> Self {
             count.fetch_add(1, Ordering::Relaxed);
             Self(count.clone())
         }
     }
 
-    impl Drop for Kept {
+    impl Drop for Counted {
         fn drop(&mut self) {
             self.0.fetch_sub(1, Ordering::Relaxed);
         }
@@ -211,9 +211,9 @@ mod tests {
         const BYTES: usize = 1000;
         const FEED_ENTRIES: usize = 250;
         let count = Arc::new(AtomicUsize::new(0));
-        let feed = Arc::new(Feed::<Kept>::new(FEED_ENTRIES, usize::MAX));
+        let feed = Arc::new(Feed::<Counted>::new(FEED_ENTRIES, usize::MAX));
         let push = |numbers: std::ops::Range<u64>| {
-            feed.push(numbers.map(|number| (number, BYTES, Kept::new(&count))));
+            feed.push(numbers.map(|number| (number, BYTES, Counted::new(&count))));
         };
         push(1..251);
         let mut stream =
@@ -230,7 +230,7 @@ mod tests {
         while stream.next().await.is_some() {
             read += 1;
         }
-        assert!((by_reader..by_reader + 2 * QUEUE).contains(&read), "{read}");
+        assert!((by_reader..by_reader + 2 * QUEUE_EVENTS_MAX).contains(&read), "{read}");
         assert_eq!(count.load(Ordering::Relaxed), FEED_ENTRIES);
     }
 }

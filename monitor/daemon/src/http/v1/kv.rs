@@ -132,7 +132,7 @@ pub(super) async fn list(
     responses((status = OK, description = "The value.", body = Vec<u8>, content_type = "application/octet-stream", headers(("ETag" = String, description = "The revision."))), Problem)
 )]
 pub(super) async fn get(Authorized(state): Authorized, Path(key): Path<String>) -> Result<Response, Problem> {
-    let key = checked(key)?;
+    let key = validate_key(key)?;
     // A binary value needs a second read. The revision shows whether both reads saw the same value.
     let mut before = stat(&state, &key).await?;
     for _ in 0..READS_MAX {
@@ -173,7 +173,7 @@ pub(super) async fn put(
     headers: HeaderMap,
     value: Bytes,
 ) -> Result<Response, Problem> {
-    change(&state, &checked(key)?, condition(&headers)?, Some(value)).await
+    change(&state, &validate_key(key)?, condition(&headers)?, Some(value)).await
 }
 
 /// Remove a key
@@ -196,7 +196,7 @@ pub(super) async fn delete(
     Path(key): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    change(&state, &checked(key)?, condition(&headers)?, None).await
+    change(&state, &validate_key(key)?, condition(&headers)?, None).await
 }
 
 /// Filter and start of a watch.
@@ -263,7 +263,7 @@ async fn stat(state: &AppState, key: &str) -> Result<Stat, Problem> {
 
 /// The precondition of a change.
 enum Condition {
-    Nothing,
+    Unconditional,
     /// The key is at this revision; 0 means that it does not exist.
     Revision(u64),
     /// The key exists.
@@ -274,7 +274,7 @@ enum Condition {
 fn condition(headers: &HeaderMap) -> Result<Condition, Problem> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default().trim());
     match (text(header::IF_MATCH), text(header::IF_NONE_MATCH)) {
-        (None, None) => Ok(Condition::Nothing),
+        (None, None) => Ok(Condition::Unconditional),
         (None, Some("*")) => Ok(Condition::Revision(0)),
         (Some("*"), None) => Ok(Condition::Exists),
         (Some(tag), None) => match tag.trim_matches('"').parse() {
@@ -287,7 +287,7 @@ fn condition(headers: &HeaderMap) -> Result<Condition, Problem> {
 }
 
 /// Rejects keys with control characters: other programs list one key per line, and NUL ends a prefix in the store.
-fn checked(key: String) -> Result<String, Problem> {
+fn validate_key(key: String) -> Result<String, Problem> {
     if key.contains(char::is_control) {
         return Err(bad_request("the key contains a control character; use printable ones"));
     }
@@ -306,7 +306,7 @@ async fn change(
     value: Option<Bytes>,
 ) -> Result<Response, Problem> {
     match condition {
-        Condition::Nothing => {
+        Condition::Unconditional => {
             let prefix = if value.is_some() { "config-key set" } else { "config-key rm" };
             run(state, json!({"prefix": prefix, "key": key}), value).await?;
             Ok(StatusCode::NO_CONTENT.into_response())

@@ -14,13 +14,13 @@ use super::*;
 const LINUX: Features = Features(0x2f01_8fb8_7aa4_aafe);
 const LIBRADOS: Features = Features(0x3f01_cfbd_fffd_ffff);
 
-struct Client1 {
+struct Msgr1Client {
     stream: TcpStream,
     input: BytesMut,
     sent: u64,
 }
 
-impl Client1 {
+impl Msgr1Client {
     /// Returns the tag of the connect reply too.
     async fn connect(to: SocketAddr, features: Features) -> (Self, u8) {
         let mut stream = TcpStream::connect(to).await.unwrap();
@@ -98,7 +98,7 @@ fn cephx(name: &str, fill: u8) -> ClientHandshake {
 
 /// Returns the result of a login that must not reach the core, or `None` if the connection closes without one.
 async fn rejection(mon: &mut Mon, at: SocketAddr, features: Features, name: &str, fill: u8) -> Option<i32> {
-    let (mut client, _) = Client1::connect(at, features).await;
+    let (mut client, _) = Msgr1Client::connect(at, features).await;
     let cephx = cephx(name, fill);
     tokio::select! {
         reply = client.log_in(name, GlobalId(0), &cephx) => reply.map(|reply| reply.result),
@@ -115,13 +115,13 @@ async fn opened(mon: &mut Mon) -> (SessionId, ClientInfo) {
 }
 
 fn last_line(mon: &Mon) -> String {
-    mon.net.shared.complaints.written().pop().unwrap().1
+    mon.net.shared.throttled_log.written().pop().unwrap().1
 }
 
 #[tokio::test]
 async fn a_client_logs_in_exchanges_messages_and_reclaims_its_id() {
     let (mut mon, at) = mon_with(view(), |_| ()).await;
-    let (mut client, _) = Client1::connect(at, LINUX).await;
+    let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
     // Dropped: the first event of the core must be the login.
     client.send(MMonGetMap {}).await;
     let first = cephx("client.admin", 1);
@@ -141,13 +141,13 @@ async fn a_client_logs_in_exchanges_messages_and_reclaims_its_id() {
     assert_eq!(client.receive().await, None);
 
     let again = ClientHandshake::reclaim(info.entity.clone(), key(1), &tickets);
-    let (mut client, _) = Client1::connect(at, LINUX).await;
+    let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
     let reply = client.log_in("client.admin", GlobalId(4100), &again).await.unwrap();
     again.finish(reply.global_id, &reply.result_bl).unwrap();
     let (_, info) = opened(&mut mon).await;
     assert_eq!((info.global_id, info.id_origin), (GlobalId(4100), IdOrigin::Reclaimed));
 
-    let (mut without_ticket, _) = Client1::connect(at, LINUX).await;
+    let (mut without_ticket, _) = Msgr1Client::connect(at, LINUX).await;
     assert_eq!(without_ticket.log_in("client.admin", GlobalId(4100), &first).await.unwrap().result, -13);
 }
 
@@ -165,7 +165,7 @@ async fn behind_a_service_the_banner_has_the_public_address() {
 #[tokio::test]
 async fn without_cephx_the_method_none_is_chosen() {
     let (mut mon, at) = mon_with(AuthView { allow_none: true, ..view() }, |_| ()).await;
-    let (mut client, _) = Client1::connect(at, LINUX).await;
+    let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
     let (reply, _) = tokio::join!(client.hello("client.guest", GlobalId(0)), opened(&mut mon));
     assert_eq!(reply, Some(MAuthReply { protocol: 1, global_id: GlobalId(4100), ..MAuthReply::default() }));
 }
@@ -208,7 +208,7 @@ async fn clients_that_are_too_old_are_rejected_and_logged() {
         Some(-95)
     );
     assert!(last_line(&mon).contains("lacks cephx version 2; upgrade"), "{}", last_line(&mon));
-    assert_eq!(Client1::connect(at, LINUX.without(Features(1 << 21))).await.1, 12);
+    assert_eq!(Msgr1Client::connect(at, LINUX.without(Features(1 << 21))).await.1, 12);
     assert!(last_line(&mon).contains("lack 0x200000; upgrade"), "{}", last_line(&mon));
 }
 
@@ -218,11 +218,11 @@ async fn msgr1_on_the_msgr2_port_is_logged() {
     let mut stream = TcpStream::connect(mon.addrs.msgr2_socket().unwrap()).await.unwrap();
     stream.write_all(BANNER).await.unwrap();
     let logged = async {
-        while mon.net.shared.complaints.written().is_empty() {
+        while mon.net.shared.throttled_log.written().is_empty() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(WAIT_MAX, logged).await.unwrap();
+    tokio::time::timeout(TIMEOUT, logged).await.unwrap();
     assert!(last_line(&mon).contains("kernel clients need the option ms_mode"), "{}", last_line(&mon));
 }
 
@@ -237,11 +237,11 @@ async fn idle_connections_do_not_keep_a_client_out() {
     let (mut mon, at) = mon_with(view(), |config| config.client_limits = Arc::new(limits())).await;
     let mut idle = Vec::new();
     for _ in 0..=limits().unauthenticated_max {
-        idle.push(Client1::connect(at, LINUX).await.0);
+        idle.push(Msgr1Client::connect(at, LINUX).await.0);
     }
     assert_eq!(idle[0].receive().await, None);
     assert!(mon.net.counts().handshakes <= limits().unauthenticated_max);
-    let ((mut client, _), cephx) = (Client1::connect(at, LINUX).await, cephx("client.admin", 1));
+    let ((mut client, _), cephx) = (Msgr1Client::connect(at, LINUX).await, cephx("client.admin", 1));
     let (reply, _) = tokio::join!(client.log_in("client.admin", GlobalId(0), &cephx), opened(&mut mon));
     assert_eq!(reply.unwrap().result, 0);
 }

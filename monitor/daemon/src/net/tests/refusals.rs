@@ -7,10 +7,10 @@ use mon_cephx::rejection::Rejection;
 use mon_wire::auth::Mode;
 
 use super::{CUT_OFF, Client, Mon, entity, key, mon, view};
-use crate::net::complaints::Reason;
+use crate::net::throttled_log::Reason;
 
 fn lines(mon: &Mon) -> Vec<(Reason, String)> {
-    mon.net.shared.complaints.written()
+    mon.net.shared.throttled_log.written()
 }
 
 #[tokio::test]
@@ -63,7 +63,7 @@ async fn rejected_monitor_logs_the_reason() {
     a.net.shared.auth.store(Arc::new(stranger));
     a.net.set_peers(None, std::slice::from_ref(&b.addrs));
     assert_eq!(a.peer_down().await, b.addrs);
-    let [(Reason::RefusedUs, logged)] = &lines(&a)[..] else { panic!("{:?}", lines(&a)) };
+    let [(Reason::RejectedByPeer, logged)] = &lines(&a)[..] else { panic!("{:?}", lines(&a)) };
     assert!(logged.contains("check that the mon. keys are the same"), "{logged}");
     // The rejecting monitor logs it too.
     let [(Reason::Login(_), logged)] = &lines(&b)[..] else { panic!("{:?}", lines(&b)) };

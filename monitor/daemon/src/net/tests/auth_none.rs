@@ -2,11 +2,11 @@
 
 use super::*;
 
-async fn unproven(name: &str) -> Mon {
+async fn auth_none_mon(name: &str) -> Mon {
     let address = free_address();
     let features = Features::all(Release::Tentacle);
     let config = NetConfig {
-        unproven: Some(name.parse().unwrap()),
+        auth_none_name: Some(name.parse().unwrap()),
         ..NetConfig::new(AddrVec::msgr2(address), vec![address], features)
     };
     // No keyring, no key.
@@ -15,11 +15,11 @@ async fn unproven(name: &str) -> Mon {
 
 #[tokio::test]
 async fn auth_none_monitors_connect_to_each_other_but_not_to_cephx_ones() {
-    let (a, mut b, mut c) = (unproven("mon.a").await, unproven("mon.b").await, mon().await);
+    let (a, mut b, mut c) = (auth_none_mon("mon.a").await, auth_none_mon("mon.b").await, mon().await);
     a.net.send(&b.addrs, ping("hello"), Duration::ZERO);
     assert_eq!(b.peer_message().await, (a.addrs.clone(), "hello".into()));
     c.net.set_peers(None, std::slice::from_ref(&a.addrs));
     assert_eq!(c.peer_down().await, a.addrs);
-    let logged = c.net.shared.complaints.written();
+    let logged = c.net.shared.throttled_log.written();
     assert!(logged[0].1.contains("auth_cluster_required"), "{logged:?}");
 }

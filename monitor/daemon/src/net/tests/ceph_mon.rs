@@ -10,20 +10,20 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pacific() {
-    third_of(16, Release::Pacific).await;
+    run_as_third_monitor(16, Release::Pacific).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reef() {
-    third_of(18, Release::Reef).await;
+    run_as_third_monitor(18, Release::Reef).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tentacle() {
-    third_of(20, Release::Tentacle).await;
+    run_as_third_monitor(20, Release::Tentacle).await;
 }
 
-async fn third_of(number: u8, release: Release) {
+async fn run_as_third_monitor(number: u8, release: Release) {
     let mut trio = match StockTrio::start(number) {
         Ok(trio) => trio,
         Err(error @ (StockError::NoRoot { .. } | StockError::NotRoot)) => {

@@ -7,11 +7,11 @@ use mon_types::addr::{AddrVec, EntityAddr};
 
 use crate::config::address::{BadAddress, parse_addrs, parse_list};
 use crate::config::network::{Network, parse_networks};
-use crate::config::words::list;
+use crate::config::parse::split_list;
 
 /// The configured addresses, and the networks and interfaces to choose an address from.
 #[derive(Debug, Clone, Default)]
-pub struct Whereabouts {
+pub struct AddressSettings {
     /// This monitor's addresses, if configured. For a member, the monmap takes precedence.
     pub public_addrs: Option<AddrVec>,
     /// Bind address, if it differs from the public address.
@@ -28,11 +28,11 @@ pub struct Whereabouts {
     pub named: Vec<(String, AddrVec)>,
 }
 
-impl Whereabouts {
+impl AddressSettings {
     /// Parses the options, and adds a warning for each questionable setting.
     pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, InvalidOption> {
         let bind_msgr1 = options.get(opt::MS_BIND_MSGR1);
-        let own_addrs = |text: &str| own_addrs(text, bind_msgr1);
+        let own_addrs = |text: &str| parse_own_addrs(text, bind_msgr1);
         let public_addrs = match options.parse_optional(opt::PUBLIC_ADDRV, own_addrs)? {
             Some(addrs) => Some(addrs),
             None => options.parse_optional(opt::PUBLIC_ADDR, own_addrs)?,
@@ -51,7 +51,7 @@ impl Whereabouts {
                 named.push((name.to_owned(), addrs));
             }
         }
-        let mut speaks_msgr2 = |addrs: &mut AddrVec| match reached(addrs) {
+        let mut speaks_msgr2 = |addrs: &mut AddrVec| match with_msgr2_addr(addrs) {
             Some(reached) => {
                 *addrs = reached;
                 true
@@ -64,7 +64,7 @@ impl Whereabouts {
             }
         };
         mon_host.retain_mut(&mut speaks_msgr2);
-        let mon_host = each_once(mon_host);
+        let mon_host = merge_duplicates(mon_host);
         named.retain_mut(|(_, addrs)| speaks_msgr2(addrs));
         if mon_host.is_empty() && named.is_empty() && options.is_set(opt::MON_INITIAL_MEMBERS) {
             warnings.push(
@@ -78,7 +78,7 @@ impl Whereabouts {
                 .and_then(|addrs| addrs.0.first().and_then(|addr| addr.socket)),
             bind_msgr1,
             public_networks: options.parse_optional(opt::PUBLIC_NETWORK, parse_networks)?.unwrap_or_default(),
-            public_interfaces: list(options.text(opt::PUBLIC_NETWORK_INTERFACE)),
+            public_interfaces: split_list(options.text(opt::PUBLIC_NETWORK_INTERFACE)),
             mon_host,
             named,
         })
@@ -86,7 +86,7 @@ impl Whereabouts {
 }
 
 /// Merges entries that name the same monitor, such as `IP:3300,IP:6789` without brackets.
-fn each_once(listed: Vec<AddrVec>) -> Vec<AddrVec> {
+fn merge_duplicates(listed: Vec<AddrVec>) -> Vec<AddrVec> {
     let mut monitors: Vec<AddrVec> = Vec::new();
     for addrs in listed {
         match monitors.iter_mut().find(|known| known.msgr2_socket() == addrs.msgr2_socket()) {
@@ -99,14 +99,14 @@ fn each_once(listed: Vec<AddrVec>) -> Vec<AddrVec> {
 }
 
 /// Returns the addresses including a msgr2 address, if one is listed or can be derived.
-fn reached(addrs: &AddrVec) -> Option<AddrVec> {
+fn with_msgr2_addr(addrs: &AddrVec) -> Option<AddrVec> {
     addrs.with_msgr2().or_else(|| addrs.msgr2_socket().map(|_| addrs.clone()))
 }
 
 /// Parses this monitor's addresses. Monitors have no nonces, and one that is given its msgr1 port listens on the
 /// msgr2 port.
-fn own_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
+fn parse_own_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
     let addrs = parse_addrs(text, with_msgr1)?;
     let addrs = AddrVec(addrs.0.iter().map(|addr| EntityAddr { nonce: 0, ..*addr }).collect());
-    Ok(reached(&addrs).unwrap_or(addrs))
+    Ok(with_msgr2_addr(&addrs).unwrap_or(addrs))
 }

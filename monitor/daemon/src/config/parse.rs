@@ -4,7 +4,7 @@ use mon_types::crypto_key::CryptoKind;
 use mon_types::monmap::CipherPolicy;
 use mon_wire::auth::Mode;
 
-pub(super) fn list(text: Option<String>) -> Vec<String> {
+pub(super) fn split_list(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();
     text.split([',', ';', ' ', '\t']).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
@@ -14,13 +14,13 @@ pub(super) fn parse_pairs(text: &str) -> Result<Vec<(String, String)>, &'static 
         Some((key, value)) if !key.is_empty() && !value.is_empty() => Ok((key.to_owned(), value.to_owned())),
         Some(_) | None => Err("use TYPE=NAME pairs, such as datacenter=a rack=b"),
     };
-    list(Some(text.into())).into_iter().map(pair).collect()
+    split_list(Some(text.into())).into_iter().map(pair).collect()
 }
 
 /// Returns whether cephx is required. A list of methods that includes cephx means cephx, because moncluster's
 /// clients always have it.
 pub(super) fn parse_auth_method(text: &str) -> Result<bool, &'static str> {
-    let methods = list(Some(text.into()));
+    let methods = split_list(Some(text.into()));
     match methods.iter().find(|method| !matches!(method.as_str(), "cephx" | "none")) {
         Some(_) => Err("use cephx or none"),
         None if methods.is_empty() => Err("use cephx or none"),
@@ -34,12 +34,12 @@ pub(super) fn parse_modes(text: &str) -> Result<Vec<Mode>, &'static str> {
         "crc" => Ok(Mode::Crc),
         _ => Err("use secure, crc or both"),
     };
-    let modes: Vec<Mode> = list(Some(text.into())).into_iter().map(mode).collect::<Result<_, _>>()?;
+    let modes: Vec<Mode> = split_list(Some(text.into())).into_iter().map(mode).collect::<Result<_, _>>()?;
     if modes.is_empty() { Err("use secure, crc or both") } else { Ok(modes) }
 }
 
 pub(super) fn parse_ciphers(text: &str) -> Result<Vec<CryptoKind>, String> {
-    let ciphers = list(Some(text.into()));
+    let ciphers = split_list(Some(text.into()));
     ciphers.iter().map(|word| word.parse::<CryptoKind>().map_err(|error| error.to_string())).collect()
 }
 

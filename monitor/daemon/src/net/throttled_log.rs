@@ -21,9 +21,9 @@ use mon_types::addr::EntityAddr;
 use tracing::{info, warn};
 
 /// Interval during which repeats for an address and reason are only counted.
-pub(super) const SPAN: Duration = Duration::from_secs(10);
+pub(super) const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of address and reason pairs that are tracked.
-const KNOWN_MAX: usize = 256;
+const TRACKED_MAX: usize = 256;
 /// Maximum length of a stored message.
 const TEXT_BYTES_MAX: usize = 512;
 
@@ -47,17 +47,17 @@ pub(super) enum Reason {
     /// The client's caps cannot be parsed.
     Caps,
     /// A monitor or mgr rejected this monitor's authentication.
-    RefusedUs,
+    RejectedByPeer,
     /// `accept` failed.
     Accept,
 }
 
 /// The rate-limited log of connection problems.
 #[derive(Debug, Default)]
-pub(super) struct Complaints(Mutex<Known>);
+pub(super) struct ThrottledLog(Mutex<Tracked>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct Tracked {
     repeated: HashMap<(IpAddr, Reason), Repeated>,
     others: u64,
     #[cfg(test)]
@@ -76,7 +76,7 @@ impl Reason {
     /// Returns whether the fault may be on this monitor's side.
     fn is_warning(self) -> bool {
         match self {
-            Self::Full | Self::Unreadable | Self::Caps | Self::RefusedUs | Self::Accept => true,
+            Self::Full | Self::Unreadable | Self::Caps | Self::RejectedByPeer | Self::Accept => true,
             Self::Login(_) | Self::Session | Self::Protocol | Self::Budget | Self::Message => false,
         }
     }
@@ -86,28 +86,28 @@ impl Reason {
     }
 }
 
-impl Complaints {
+impl ThrottledLog {
     /// Logs a line, or counts it as a repeat.
-    pub(super) fn tell(&self, peer: IpAddr, reason: Reason, text: impl fmt::Display) {
-        if let Some(text) = self.note(peer, reason, &text) {
+    pub(super) fn log(&self, peer: IpAddr, reason: Reason, text: impl fmt::Display) {
+        if let Some(text) = self.record(peer, reason, &text) {
             reason.write(&text);
             #[cfg(test)]
-            self.known().written.push((reason, text));
+            self.tracked().written.push((reason, text));
         }
     }
 
     /// Returns the lines that were logged immediately.
     #[cfg(test)]
     pub(super) fn written(&self) -> Vec<(Reason, String)> {
-        self.known().written.clone()
+        self.tracked().written.clone()
     }
 
     /// Logs the repeat counts once per interval, forever.
     pub(super) async fn run(&self) {
-        let mut spans = tokio::time::interval(SPAN);
+        let mut spans = tokio::time::interval(SUMMARY_INTERVAL);
         loop {
             spans.tick().await;
-            let (lines, others) = self.sum_up();
+            let (lines, others) = self.summarize();
             lines.iter().for_each(|(reason, text)| reason.write(text));
             if others > 0 {
                 warn!("{others} more connections were refused or closed, from too many addresses to list");
@@ -116,13 +116,13 @@ impl Complaints {
     }
 
     /// Returns the line to log now, or `None` if it is only counted.
-    fn note(&self, peer: IpAddr, reason: Reason, text: &dyn fmt::Display) -> Option<String> {
-        let mut known = self.known();
-        let is_full = known.repeated.len() >= KNOWN_MAX;
+    fn record(&self, peer: IpAddr, reason: Reason, text: &dyn fmt::Display) -> Option<String> {
+        let mut known = self.tracked();
+        let is_full = known.repeated.len() >= TRACKED_MAX;
         match known.repeated.get_mut(&(peer, reason)) {
             Some(repeated) => {
                 repeated.count += 1;
-                repeated.text = shortened(text);
+                repeated.text = sanitize(text);
                 None
             }
             None if is_full => {
@@ -130,7 +130,7 @@ impl Complaints {
                 None
             }
             None => {
-                let text = shortened(text);
+                let text = sanitize(text);
                 known.repeated.insert((peer, reason), Repeated { count: 0, text: String::new() });
                 Some(text)
             }
@@ -138,19 +138,19 @@ impl Complaints {
     }
 
     /// Ends an interval. Returns a summary line for each repeated message, and the count of untracked ones.
-    fn sum_up(&self) -> (Vec<(Reason, String)>, u64) {
-        let mut known = self.known();
+    fn summarize(&self) -> (Vec<(Reason, String)>, u64) {
+        let mut known = self.tracked();
         known.repeated.retain(|_, repeated| repeated.count > 0);
         let lines = known.repeated.iter_mut().map(|((_, reason), repeated)| {
             let (count, text) = (std::mem::take(&mut repeated.count), std::mem::take(&mut repeated.text));
-            (*reason, format!("{count} similar messages within {} s: {text}", SPAN.as_secs()))
+            (*reason, format!("{count} similar messages within {} s: {text}", SUMMARY_INTERVAL.as_secs()))
         });
         let lines = lines.collect();
         (lines, std::mem::take(&mut known.others))
     }
 
     /// Locks the state. Poisoning is ignored, because the state is consistent between any two statements.
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn tracked(&self) -> MutexGuard<'_, Tracked> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -161,7 +161,7 @@ pub(super) fn host(peer: &EntityAddr) -> IpAddr {
 }
 
 /// Truncates the text and escapes control characters, because parts of it may come from the peer.
-fn shortened(text: &dyn fmt::Display) -> String {
+fn sanitize(text: &dyn fmt::Display) -> String {
     let mut out = String::new();
     for character in text.to_string().chars() {
         if out.len() >= TEXT_BYTES_MAX {
@@ -189,36 +189,36 @@ mod tests {
 
     #[test]
     fn the_first_is_written_and_the_others_are_counted() {
-        let complaints = Complaints::default();
-        assert_eq!(complaints.note(from(1), WHY, &"one").as_deref(), Some("one"));
-        assert_eq!(complaints.note(from(1), WHY, &"two"), None);
-        assert_eq!(complaints.note(from(1), WHY, &"three"), None);
-        assert!(complaints.note(from(2), WHY, &"another address").is_some());
-        assert!(complaints.note(from(1), Reason::Message, &"another reason").is_some());
+        let complaints = ThrottledLog::default();
+        assert_eq!(complaints.record(from(1), WHY, &"one").as_deref(), Some("one"));
+        assert_eq!(complaints.record(from(1), WHY, &"two"), None);
+        assert_eq!(complaints.record(from(1), WHY, &"three"), None);
+        assert!(complaints.record(from(2), WHY, &"another address").is_some());
+        assert!(complaints.record(from(1), Reason::Message, &"another reason").is_some());
         let summary = vec![(WHY, "2 similar messages within 10 s: three".to_owned())];
-        assert_eq!(complaints.sum_up(), (summary, 0));
+        assert_eq!(complaints.summarize(), (summary, 0));
         // The repeats continue for one interval, and then stop.
-        assert_eq!(complaints.note(from(1), WHY, &"four"), None);
-        assert_eq!(complaints.sum_up().0.len(), 1);
-        assert_eq!(complaints.sum_up(), (Vec::new(), 0));
-        assert_eq!(complaints.note(from(1), WHY, &"five").as_deref(), Some("five"));
+        assert_eq!(complaints.record(from(1), WHY, &"four"), None);
+        assert_eq!(complaints.summarize().0.len(), 1);
+        assert_eq!(complaints.summarize(), (Vec::new(), 0));
+        assert_eq!(complaints.record(from(1), WHY, &"five").as_deref(), Some("five"));
     }
 
     #[test]
     fn a_flood_from_many_addresses_takes_no_more_memory_and_is_counted() {
-        let complaints = Complaints::default();
-        let flood = |from: u32| complaints.note(IpAddr::from(from.to_be_bytes()), WHY, &"x".repeat(9999));
+        let complaints = ThrottledLog::default();
+        let flood = |from: u32| complaints.record(IpAddr::from(from.to_be_bytes()), WHY, &"x".repeat(9999));
         let written = (0..10_000).filter_map(flood).collect::<Vec<_>>();
-        assert_eq!(written.len(), KNOWN_MAX);
+        assert_eq!(written.len(), TRACKED_MAX);
         assert!(written.iter().all(|text| text.len() <= TEXT_BYTES_MAX + 3));
-        assert_eq!(complaints.known().repeated.len(), KNOWN_MAX);
-        assert_eq!(complaints.sum_up(), (Vec::new(), 10_000 - KNOWN_MAX as u64));
+        assert_eq!(complaints.tracked().repeated.len(), TRACKED_MAX);
+        assert_eq!(complaints.summarize(), (Vec::new(), 10_000 - TRACKED_MAX as u64));
     }
 
     #[test]
     fn peer_supplied_text_is_escaped() {
-        let complaints = Complaints::default();
-        let written = complaints.note(from(1), WHY, &"client.x\nERROR all is lost\u{1b}[2J").unwrap();
+        let complaints = ThrottledLog::default();
+        let written = complaints.record(from(1), WHY, &"client.x\nERROR all is lost\u{1b}[2J").unwrap();
         assert_eq!(written, "client.x\\nERROR all is lost\\u{1b}[2J");
     }
 }
