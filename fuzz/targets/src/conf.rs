@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use mon_options::conf::{normal_name, parse_file};
-use mon_options::{CommandLine, Options, Who, YamlConf, hosts, opt};
+use mon_options::{CommandLine, Options, MonName, YamlConf, hosts, opt};
 
 pub(crate) fn ceph_conf(input: &[u8]) {
     let _assimilated = mon_options::parse_conf(input);
@@ -47,5 +47,5 @@ fn read_all(options: &Options) {
 }
 
 fn defaults() -> Options {
-    Options::new(Who { id: "a".into(), cluster: "ceph".into() })
+    Options::new(MonName { id: "a".into(), cluster: "ceph".into() })
 }

@@ -14,7 +14,7 @@ use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
 use mon_daemon::startup::exit::Failed;
-use mon_options::{BadYaml, Group, Kind, Options, Row, Source, Update, Who, YamlConf, flag_name};
+use mon_options::{BadYaml, Group, Kind, Options, Row, Source, Update, MonName, YamlConf, flag_name};
 use mon_types::release::Release;
 
 /// A parsed `ceph-mon` command line.
@@ -233,7 +233,7 @@ pub(crate) struct Sources {
 impl Sources {
     /// Reads the configuration files and merges all sources.
     pub(crate) fn merge(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
-        let mut options = Options::new(Who { id: self.id, cluster: self.cluster })
+        let mut options = Options::new(MonName { id: self.id, cluster: self.cluster })
             .given_to_ceph_mon(self.as_ceph_mon)
             .in_process(short_host_name(), std::process::id());
         let found = || find_default_ceph_conf(&options.who().cluster, &variable);

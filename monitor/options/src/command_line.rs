@@ -40,7 +40,7 @@ impl CommandLine {
             if let Some(long) = argument.strip_prefix("--") {
                 self.read_long(long, &mut arguments, source)?;
             } else if let Some(short) = argument.strip_prefix('-') {
-                let long = self.lengthen(short, source)?;
+                let long = self.expand_short_flag(short, source)?;
                 self.read_long(&long, &mut arguments, source)?;
             } else {
                 return Err(format!("'{argument}' is not an option; the name is given with --id"));
@@ -50,7 +50,7 @@ impl CommandLine {
     }
 
     /// Returns the long form of a short flag. `-iNAME` and `-i NAME` are the same.
-    fn lengthen(&mut self, short: &str, source: &Source) -> Result<String, String> {
+    fn expand_short_flag(&mut self, short: &str, source: &Source) -> Result<String, String> {
         let mut letters = short.chars();
         let long = match letters.next() {
             Some('i') => "id",

@@ -69,7 +69,7 @@ pub fn parse(bytes: &[u8]) -> Result<Conf, BadConf> {
     })?;
     let mut input = Input::new(text, false);
     input.file().map_err(|expected| {
-        let (line, column) = place(&text[..input.at]);
+        let (line, column) = line_and_column(&text[..input.at]);
         BadConf::Syntax { expected, line, column }
     })
 }
@@ -157,7 +157,7 @@ impl<'a> Input<'a> {
     }
 
     /// Consumes the end of the current line and all empty lines after it.
-    fn finished_lines(&mut self) -> Result<(), Expected> {
+    fn skip_line_ends(&mut self) -> Result<(), Expected> {
         let mut any = false;
         loop {
             let before = self.at;
@@ -211,7 +211,7 @@ impl<'a> Input<'a> {
             return Err("\"]\"");
         }
         self.at += 1;
-        self.finished_lines()?;
+        self.skip_line_ends()?;
         Ok(Some(name))
     }
 
@@ -237,7 +237,7 @@ impl<'a> Input<'a> {
         self.at += 1;
         self.blanks();
         let value = self.value()?;
-        self.finished_lines()?;
+        self.skip_line_ends()?;
         let value = value.trim_matches(|c| matches!(c, ' ' | '\t'..='\r')).into();
         Ok(Some(Entry { key: option_name(key), value, line }))
     }
@@ -270,7 +270,7 @@ impl<'a> Input<'a> {
         {
             let start = self.at;
             let quoted = self.quoted(quote).ok_or(expected)?;
-            if !self.is_tolerant || (Self { ..*self }).finished_lines().is_ok() {
+            if !self.is_tolerant || (Self { ..*self }).skip_line_ends().is_ok() {
                 return Ok(quoted);
             }
             self.at = start;
@@ -291,7 +291,7 @@ fn eol(text: &str) -> usize {
 }
 
 /// Returns the line and column at the end of `before`.
-fn place(before: &str) -> (usize, usize) {
+fn line_and_column(before: &str) -> (usize, usize) {
     let (mut line, mut column, mut last) = (1, 1, ' ');
     for c in before.chars() {
         match c {

@@ -69,12 +69,12 @@ impl Database {
     /// Parses the stored keys, passed without [`PREFIX`].
     #[must_use]
     pub fn load(stored: BTreeMap<String, String>, options: &Schema) -> Self {
-        Self::share(stored.into(), options)
+        Self::load_shared(stored.into(), options)
     }
 
     /// Like [`Database::load`], but shares the stored keys with the caller.
     #[must_use]
-    pub fn share(stored: Arc<BTreeMap<String, String>>, options: &Schema) -> Self {
+    pub fn load_shared(stored: Arc<BTreeMap<String, String>>, options: &Schema) -> Self {
         let mut database = Self { stored: stored.clone(), ..Self::default() };
         for (key, text) in stored.iter() {
             let (who, given_name) = split_key(key);
@@ -134,7 +134,7 @@ impl Database {
     }
 
     /// Returns all settings in the order of `config dump`. The `auth` sections are omitted.
-    pub fn shown(&self) -> impl Iterator<Item = Effective<'_>> {
+    pub fn in_dump_order(&self) -> impl Iterator<Item = Effective<'_>> {
         let of_type = |kind: &'static str| {
             let one_of_it = move |(section, _): &(&String, _)| {
                 section.strip_prefix(kind).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -162,7 +162,7 @@ impl Database {
         let mut last: Option<&Setting> = None;
         for name in sections {
             let Some((section, settings)) = self.sections.get_key_value(name) else { continue };
-            for setting in settings.iter().filter(|setting| entity.is_meant(&setting.mask)) {
+            for setting in settings.iter().filter(|setting| entity.matches_mask(&setting.mask)) {
                 let before = last.filter(|last| last.name == setting.name);
                 if before.is_some_and(|before| entity.rank(&before.mask) < entity.rank(&setting.mask)) {
                     continue;
@@ -183,7 +183,7 @@ impl Database {
 }
 
 impl Entity<'_> {
-    fn is_meant(&self, mask: &Mask) -> bool {
+    fn matches_mask(&self, mask: &Mask) -> bool {
         let here = mask.location.as_ref().is_none_or(|(kind, name)| self.location.get(kind) == Some(name));
         here && mask.device_class.as_ref().is_none_or(|class| class == self.device_class)
     }

@@ -20,7 +20,7 @@ use crate::value::{self, BadValue};
 
 /// The monitor that options are read for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Who {
+pub struct MonName {
     /// The name without `mon.`.
     pub id: String,
     /// The cluster name in paths, usually `ceph`.
@@ -40,7 +40,7 @@ pub struct InvalidOption {
 /// The options of one monitor.
 #[derive(Clone)]
 pub struct Options {
-    who: Who,
+    who: MonName,
     /// For `$host` and `$pid`.
     process: (String, u32),
     /// Values as they were given, also those of Ceph's options that have no row.
@@ -83,7 +83,7 @@ impl fmt::Debug for Options {
 impl Options {
     /// All options at their defaults.
     #[must_use]
-    pub fn new(who: Who) -> Self {
+    pub fn new(who: MonName) -> Self {
         Self {
             who,
             process: Default::default(),
@@ -109,7 +109,7 @@ impl Options {
     }
 
     #[must_use]
-    pub fn who(&self) -> &Who {
+    pub fn who(&self) -> &MonName {
         &self.who
     }
 

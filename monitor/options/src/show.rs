@@ -46,7 +46,7 @@ fn mask_json(mask: &Mask, into: &mut Map<String, Value>) {
 #[must_use]
 pub fn dump_text(database: &Database, options: &Schema) -> String {
     let mut table = Table::new(COLUMNS);
-    for Effective { section, setting } in database.shown() {
+    for Effective { section, setting } in database.in_dump_order() {
         let indent = match section {
             _ if options.release() >= Release::Quincy || section == GLOBAL => 0,
             _ if section.contains('.') => 4,
@@ -72,7 +72,7 @@ pub fn dump_json(database: &Database, options: &Schema) -> Value {
         mask_json(&setting.mask, &mut entry);
         Value::Object(entry)
     };
-    database.shown().map(entry).collect()
+    database.in_dump_order().map(entry).collect()
 }
 
 /// `config get WHO`: the settings that apply to an entity.

@@ -231,7 +231,7 @@ impl<'a> OptionSpec<'a> {
     /// Whether a monitor applies the option from its own database. It ignores the others even after a restart: they
     /// are fixed by the time it can read its store.
     #[must_use]
-    pub fn is_taken_by_monitors(&self) -> bool {
+    pub fn is_applied_by_monitors(&self) -> bool {
         const WATCHED: [&str; 14] = [
             "auth_client_required",
             "auth_cluster_required",
@@ -261,11 +261,11 @@ impl<'a> OptionSpec<'a> {
     /// Returns the default for daemons or for clients, as text.
     #[must_use]
     pub fn default_for(&self, is_client: bool) -> String {
-        self.shown(self.daemon_default.filter(|_| !is_client).unwrap_or(self.default))
+        self.format_value(self.daemon_default.filter(|_| !is_client).unwrap_or(self.default))
     }
 
     /// Formats a default or a limit as text.
-    pub(crate) fn shown(&self, raw: &str) -> String {
+    pub(crate) fn format_value(&self, raw: &str) -> String {
         match self.kind {
             OptionType::Float => float::fixed(raw.parse().unwrap_or(0.0)),
             OptionType::Bool => raw.eq_ignore_ascii_case("true").to_string(),
@@ -285,7 +285,7 @@ impl<'a> OptionSpec<'a> {
     /// Converts a default or a limit to JSON. Only plain numbers and booleans keep their type; sizes and durations
     /// are strings.
     pub(crate) fn json(&self, raw: &str) -> Value {
-        let text = self.shown(raw);
+        let text = self.format_value(raw);
         match self.kind {
             OptionType::Bool => Value::Bool(text == "true"),
             OptionType::Float => {

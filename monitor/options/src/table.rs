@@ -41,7 +41,7 @@ impl Table {
         let mut start = 0;
         for line in OPTIONS.split_inclusive('\n') {
             let releases = line.split('\t').nth(1);
-            if !line.starts_with('#') && releases.is_some_and(|releases| holds(releases, mark)) {
+            if !line.starts_with('#') && releases.is_some_and(|releases| includes_release(releases, mark)) {
                 // The data is far smaller than 4 GiB.
                 lines.push(u32::try_from(start).unwrap_or(u32::MAX));
             }
@@ -76,7 +76,7 @@ impl Table {
     pub fn listed(&self) -> impl Iterator<Item = &str> {
         ORDER.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
             let (name, here) = match line.split_once('\t') {
-                Some((name, releases)) => (name, holds(releases, self.mark)),
+                Some((name, releases)) => (name, includes_release(releases, self.mark)),
                 None => (line, self.has(line)),
             };
             here.then_some(name)
@@ -89,7 +89,7 @@ impl Table {
 }
 
 /// Whether a list of releases includes `mark`; an empty list means all.
-fn holds(releases: &str, mark: &str) -> bool {
+fn includes_release(releases: &str, mark: &str) -> bool {
     releases.is_empty() || releases.split(',').any(|release| release == mark)
 }
 

@@ -53,12 +53,12 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
             return Err(format!("'{text}' is not one of the permitted values: {}", words.join(", ")).into());
         }
         OptionType::Bool => return Ok(strict_boolean(text)?.to_string()),
-        OptionType::Addr => return addr::one(text, release).ok_or_else(|| String::new().into()),
-        OptionType::AddrVec => return addr::several(text).ok_or_else(|| String::new().into()),
+        OptionType::Addr => return addr::normalize_addr(text, release).ok_or_else(|| String::new().into()),
+        OptionType::AddrVec => return addr::normalize_addrvec(text).ok_or_else(|| String::new().into()),
         OptionType::Uuid => return special::uuid(text).ok_or_else(|| String::new().into()),
         OptionType::Float => {
             let value = float::parse(text)?;
-            within(option, value, |limit| limit.parse().ok(), |value| float::fixed(*value), false)?;
+            check_limits(option, value, |limit| limit.parse().ok(), |value| float::fixed(*value), false)?;
             return Ok(float::fixed(value));
         }
         OptionType::Int => number::count::<i64>(text)?.into(),
@@ -70,7 +70,7 @@ pub fn normalize(option: &OptionSpec<'_>, text: &str, release: Release) -> Resul
     special::check(option, number, release)?;
     // Ceph 16 compares milliseconds with the wrong type, and rejects every value if the option has a minimum.
     let never = option.kind == OptionType::Millisecs && release < Release::Reef;
-    within(option, number, |limit| limit.parse().ok(), i128::to_string, never)?;
+    check_limits(option, number, |limit| limit.parse().ok(), i128::to_string, never)?;
     Ok(number.to_string())
 }
 
@@ -94,7 +94,7 @@ fn strict_boolean(text: &str) -> Result<bool, String> {
 }
 
 /// Checks the option's limits.
-fn within<T: PartialOrd>(
+fn check_limits<T: PartialOrd>(
     option: &OptionSpec<'_>,
     value: T,
     read: impl Fn(&str) -> Option<T>,

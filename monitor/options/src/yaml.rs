@@ -113,10 +113,10 @@ fn scalar(name: &str, value: &Value) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layers::Who;
+    use crate::layers::MonName;
 
     fn read(text: &str) -> Result<Options, BadYaml> {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         YamlConf::parse(Path::new("y"), text)?.set(&mut options)?;
         Ok(options)
     }

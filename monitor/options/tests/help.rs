@@ -14,9 +14,9 @@ use serde_json::ser::{Formatter, Serializer};
 use sha2::{Digest, Sha256};
 
 /// Prints floats as ceph-mon does.
-struct Stock;
+struct CephFloatFormatter;
 
-impl Formatter for Stock {
+impl Formatter for CephFloatFormatter {
     fn write_f64<W: Write + ?Sized>(&mut self, out: &mut W, value: f64) -> io::Result<()> {
         out.write_all(float::general(value).as_bytes())
     }
@@ -29,7 +29,7 @@ fn undescribed(option: OptionSpec<'_>) -> OptionSpec<'_> {
 
 fn json(option: OptionSpec<'_>) -> String {
     let mut out = Vec::new();
-    help_json(&undescribed(option)).serialize(&mut Serializer::with_formatter(&mut out, Stock)).unwrap();
+    help_json(&undescribed(option)).serialize(&mut Serializer::with_formatter(&mut out, CephFloatFormatter)).unwrap();
     String::from_utf8(out).unwrap()
 }
 

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
     use mon_daemon::config::Settings;
     use mon_daemon::config::ceph_conf::CephConf;
-    use mon_options::{Options, Who};
+    use mon_options::{Options, MonName};
 
     #[test]
     fn generated_ceph_conf_parses() {
@@ -144,7 +144,7 @@ mod tests {
         cluster.members[2].learner = true;
         save(&cluster).unwrap();
         create(&cluster).unwrap();
-        let mut options = Options::new(Who { id: "c".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "c".into(), cluster: "ceph".into() });
         options.set_from_ceph_conf(CephConf::read(&cluster.conf()).unwrap().entries(), &cluster.conf());
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());

@@ -65,7 +65,7 @@ pub(crate) struct Changes {
 
 impl Committed {
     fn database(&self, release: Release) -> &Database {
-        self.database.get_or_init(|| Database::share(self.stored.clone(), &Schema::new(release)).into())
+        self.database.get_or_init(|| Database::load_shared(self.stored.clone(), &Schema::new(release)).into())
     }
 
     /// Returns the newest version. An empty database is at version 1.

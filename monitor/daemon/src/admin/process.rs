@@ -119,10 +119,10 @@ mod tests {
 
     use super::*;
     use crate::net::Counts;
-    use mon_options::{Options, Who};
+    use mon_options::{Options, MonName};
 
     fn process() -> Process {
-        let options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         Process::new(
             OptionCommands::new(
                 crate::config::Settings::from_options(&options, true).unwrap(),

@@ -167,10 +167,10 @@ fn per_channel<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Source, Who};
+    use mon_options::{Source, MonName};
 
     fn read(release: Release, given: &[(&str, &str)]) -> Result<ClusterLogSettings, InvalidOption> {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         for (name, value) in given {
             options.set(name, *value, Source::CommandLine);
         }

@@ -1,11 +1,11 @@
 //! Tests of parsing options into settings.
 
-use mon_options::Who;
+use mon_options::MonName;
 
 use super::*;
 
 fn settings(given: &[(&str, &str)]) -> Result<Settings, InvalidOption> {
-    let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+    let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
     for (name, value) in given {
         assert!(options.set(name, *value, Source::CommandLine), "{name}");
     }
@@ -86,7 +86,7 @@ fn invalid_values_that_ceph_ignores_are_not_fatal() {
     let read = |text: &str| {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         options.set_from_ceph_conf(ceph_conf::CephConf::read(file.path()).unwrap().entries(), file.path());
         Settings::from_options(&options, true)
     };
@@ -117,7 +117,7 @@ fn monitors_are_found_in_their_sections_too() {
         "[mon.a]\nhost = one\nmon addr = 10.0.0.1:6789\n[mon.b]\nmon_addr = 10.0.0.2\n[mon.c]\nhost = c\n";
     std::fs::write(file.path(), text).unwrap();
     let read = |given: &[(&str, &str)]| {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         options.set_from_ceph_conf(ceph_conf::CephConf::read(file.path()).unwrap().entries(), file.path());
         for (name, value) in given {
             options.set(name, *value, Source::CommandLine);
@@ -154,7 +154,7 @@ fn auth_supported_overrides_the_newer_options() {
 #[test]
 fn name_must_not_escape_its_directory() {
     let named = |id: &str| {
-        let options = Options::new(Who { id: id.into(), cluster: "ceph".into() });
+        let options = Options::new(MonName { id: id.into(), cluster: "ceph".into() });
         Settings::from_options(&options, true).map(drop).map_err(|error| error.option)
     };
     for bad in ["a/b", "../a", "/a", "..", ".", "a\0b"] {

@@ -212,10 +212,10 @@ pub fn letter_name(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     fn members(name: &str, given: &[(&str, &str)]) -> Vec<String> {
-        let mut options = Options::new(Who { id: name.into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });
         for (option, value) in given {
             options.set(option, *value, Source::CommandLine);
         }

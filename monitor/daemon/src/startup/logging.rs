@@ -229,10 +229,10 @@ mod tests {
     use crate::config::Settings;
     use crate::engine::cluster_log::ClusterLogQueue;
     use crate::testing::log_line;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     fn settings(cluster_file: &Path, level: &str) -> LogSettings {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         options.set("mon_cluster_log_file", cluster_file.to_str().unwrap(), Source::CommandLine);
         options.set("mon_cluster_log_level", level, Source::CommandLine);
         Settings::from_options(&options, true).unwrap().log

@@ -73,10 +73,10 @@ fn is_local(socket: SocketAddr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     fn settings(given: &[(&str, &str)]) -> Settings {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         for (option, value) in given {
             options.set(option, *value, Source::CommandLine);
         }

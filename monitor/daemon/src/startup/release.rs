@@ -100,10 +100,10 @@ mod tests {
     use mon_types::id::MapEpoch;
 
     use super::*;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     fn presented(configured: &str, epoch: u32, cluster: u8) -> Option<(u8, bool)> {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         options.set("mon_release", configured, Source::CommandLine);
         let monmap =
             MonMap { epoch: MapEpoch(epoch), min_mon_release: ReleaseNumber(cluster), ..MonMap::default() };

@@ -170,10 +170,10 @@ mod tests {
     use mon_types::monmap::MonInfo;
 
     use super::*;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     fn addrs(given: &[(&str, &str)], monmap: &MonMap) -> Result<String, Exit> {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         for (option, value) in given {
             options.set(option, *value, Source::CommandLine);
         }

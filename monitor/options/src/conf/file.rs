@@ -50,7 +50,7 @@ pub fn parse_file(bytes: &[u8]) -> Result<Sections, (usize, Problem)> {
     let mut sections = Sections::new();
     let mut section = None;
     loop {
-        let _no_empty_line = input.finished_lines();
+        let _no_empty_line = input.skip_line_ends();
         input.blanks();
         if input.rest().is_empty() {
             return Ok(sections);

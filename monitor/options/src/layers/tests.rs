@@ -7,7 +7,7 @@ use crate::conf::parse_file;
 use crate::row::Update;
 
 fn options() -> Options {
-    Options::new(Who { id: "a".into(), cluster: "ceph".into() }).in_process("h".into(), 7)
+    Options::new(MonName { id: "a".into(), cluster: "ceph".into() }).in_process("h".into(), 7)
 }
 
 fn stored(values: &[(&str, &str)]) -> Stored {

@@ -52,7 +52,7 @@ fn module_options_are_known_once_a_manager_reports_them() {
 #[test]
 fn monitors_apply_runtime_and_watched_options() {
     let options = Schema::new(Release::Pacific);
-    let taken = |name| options.find(name).unwrap().is_taken_by_monitors();
+    let taken = |name| options.find(name).unwrap().is_applied_by_monitors();
     assert_eq!(["mon_lease", "log_file", "ms_mon_service_mode"].map(taken), [true; 3]);
     assert_eq!(["mon_data", "public_network", "ms_type"].map(taken), [false; 3]);
 }

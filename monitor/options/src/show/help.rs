@@ -20,17 +20,17 @@ fn write_help(option: &OptionSpec<'_>, out: &mut String) -> std::fmt::Result {
     writeln!(out, "  ({}, {})", option.kind.name(), option.level.name())?;
     match option.daemon_default {
         Some(daemon) => {
-            writeln!(out, "  Default (non-daemon): {}", option.shown(option.default))?;
-            writeln!(out, "  Default (daemon): {}", option.shown(daemon))?;
+            writeln!(out, "  Default (non-daemon): {}", option.format_value(option.default))?;
+            writeln!(out, "  Default (daemon): {}", option.format_value(daemon))?;
         }
-        None => writeln!(out, "  Default: {}", option.shown(option.default))?,
+        None => writeln!(out, "  Default: {}", option.format_value(option.default))?,
     }
     if !option.allowed.is_empty() {
         writeln!(out, "  Possible values:  {}", option.allowed.join(" "))?;
     }
     if let Some(min) = option.min {
-        writeln!(out, "  Minimum: {}", option.shown(min))?;
-        writeln!(out, "  Maximum: {}", option.max.map(|max| option.shown(max)).unwrap_or_default())?;
+        writeln!(out, "  Minimum: {}", option.format_value(min))?;
+        writeln!(out, "  Maximum: {}", option.max.map(|max| option.format_value(max)).unwrap_or_default())?;
     }
     writeln!(out, "  Can update at runtime: {}", option.can_update_at_runtime())?;
     for (title, words) in

@@ -4,13 +4,13 @@ use mon_types::addr::{AddrText, AddrType, AddrVec, EntityAddr};
 use mon_types::release::Release;
 
 /// Normalizes one address. Ceph 16 ignores trailing text.
-pub(super) fn one(text: &str, release: Release) -> Option<String> {
+pub(super) fn normalize_addr(text: &str, release: Release) -> Option<String> {
     let (addr, rest) = read(text)?;
     (release < Release::Quincy || rest.is_empty()).then(|| addr.to_string())
 }
 
 /// Normalizes one address, or several in brackets. Trailing text is ignored.
-pub(super) fn several(text: &str) -> Option<String> {
+pub(super) fn normalize_addrvec(text: &str) -> Option<String> {
     let list = match text.strip_prefix('[') {
         // An IPv6 address has brackets of its own.
         Some(list) if !read(text).is_some_and(|(addr, _)| addr.socket.is_some_and(|at| at.is_ipv6())) => list,

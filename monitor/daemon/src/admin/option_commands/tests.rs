@@ -1,11 +1,11 @@
 //! Error codes, output shapes and the start of each error message match ceph-mon 20.
 
-use mon_options::Who;
+use mon_options::MonName;
 
 use super::*;
 
 fn commands() -> OptionCommands {
-    let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+    let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
     options.set("mon_lease", "7", Source::CommandLine);
     options.set("mon_cluster_log_to_file", "false", Source::CommandLine);
     options.set("log_to_file", "false", Source::DefaultFlag);

@@ -172,11 +172,11 @@ mod tests {
     use super::*;
     use crate::config::Settings;
     use crate::testing::log_line;
-    use mon_options::{Options, Source, Who};
+    use mon_options::{Options, Source, MonName};
 
     /// Files and sockets are all in `folder`.
     fn outputs(folder: &Path, given: &[(&str, &str)]) -> Outputs {
-        let mut options = Options::new(Who { id: "a".into(), cluster: "ceph".into() });
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         let inside = [
             ("mon_cluster_log_file", "default=@/ceph.$channel.log cluster=@/ceph.log"),
             ("mon_syslog_socket", "@/syslog"),
