@@ -50,6 +50,6 @@ pub(crate) fn crush(input: &[u8]) {
     let again = CrushMap::from_bytes(&bytes).expect("an encoded map must decode");
     assert_eq!(again.to_bytes(Features::all(Release::Tentacle)), bytes, "encoding is not stable");
     for rule in 0..map.rules.len() as i32 {
-        let _ = map.spread(rule, 3);
+        let _ = map.rule_constraints(rule, 3);
     }
 }

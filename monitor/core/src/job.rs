@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use mon_osdmap::placement::GroupsByOsd;
+use mon_osdmap::placement::PgsByOsd;
 use mon_types::kv::Transaction;
 
 use crate::command::reply::CommandReply;
@@ -26,7 +26,7 @@ pub enum Computed {
     /// The reply to a command that prints a whole map.
     Reply(CommandReply),
     /// The mapping of all PGs to OSDs.
-    PgIndex(Arc<GroupsByOsd>),
+    PgIndex(Arc<PgsByOsd>),
     /// The remainder of the next Paxos value: the epoch of a large OSD map.
     ValueRemainder(Result<Transaction, Halt>),
 }

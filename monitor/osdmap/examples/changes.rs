@@ -4,7 +4,7 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use mon_osdmap::osd::{OsdState, Share};
+use mon_osdmap::osd::{OsdState, FixedWeight};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
@@ -64,7 +64,7 @@ fn cluster() -> OsdMap {
     for id in 0..OSDS {
         let addrs = |port: u16| AddrVec::msgr2(([10, 0, (id >> 8) as u8, id as u8], port).into());
         let osd = OsdId(id as i32);
-        inc.new_weight.insert(osd, Share::WHOLE);
+        inc.new_weight.insert(osd, FixedWeight::ONE);
         inc.new_up_client.insert(osd, addrs(6800));
         inc.new_up_cluster.insert(osd, addrs(6801));
         inc.new_hb_back_up.insert(osd, addrs(6802));

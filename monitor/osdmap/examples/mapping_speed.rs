@@ -22,10 +22,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     for (title, odd) in [("equal OSDs", false), ("OSDs of three sizes", true)] {
         let map = cluster(odd)?;
-        println!("{title}: {:.2} us", micros(ours(&map)));
+        println!("{title}: {:.2} us", micros(time_mapper(&map)));
         if let Some((file, command)) = arguments.split_first() {
             std::fs::write(file, map.to_bytes(Features::all(Release::Pacific)))?;
-            println!("{title}: {:.2} us ({})", micros(theirs(command)?), command.join(" "));
+            println!("{title}: {:.2} us ({})", micros(time_command(command)?), command.join(" "));
         }
     }
     Ok(())
@@ -45,7 +45,7 @@ fn cluster(odd: bool) -> Result<CrushMap, Box<dyn Error>> {
     Ok(map)
 }
 
-fn ours(map: &CrushMap) -> Duration {
+fn time_mapper(map: &CrushMap) -> Duration {
     let begun = Instant::now();
     let mapper = Mapper::new(map);
     let weights = vec![0x1_0000; OSDS as usize];
@@ -59,7 +59,7 @@ fn ours(map: &CrushMap) -> Duration {
 }
 
 /// Returns the command's time for all mappings, excluding its startup.
-fn theirs(command: &[String]) -> Result<Duration, Box<dyn Error>> {
+fn time_command(command: &[String]) -> Result<Duration, Box<dyn Error>> {
     let (program, arguments) = command.split_first().ok_or("name a command after the file")?;
     let run = |last: u32| -> Result<Duration, Box<dyn Error>> {
         let begun = Instant::now();

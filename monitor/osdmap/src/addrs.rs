@@ -5,7 +5,7 @@ use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::time::UTime;
 
-use crate::blocklist::Blocked;
+use crate::blocklist::BlocklistKey;
 
 /// Appends an OSD's addresses. Parts of a map with a version from before Nautilus have no vectors, only the msgr1 address.
 pub(crate) fn encode_addrs(addrs: &AddrVec, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
@@ -15,7 +15,7 @@ pub(crate) fn encode_addrs(addrs: &AddrVec, has_vectors: bool, features: Feature
 /// Encodes a blocklist, in the order of `entries`.
 pub(crate) fn encode_blocklist<'a>(
     len: usize,
-    entries: impl Iterator<Item = (&'a Blocked, &'a UTime)>,
+    entries: impl Iterator<Item = (&'a BlocklistKey, &'a UTime)>,
     features: Features,
     out: &mut Vec<u8>,
 ) {

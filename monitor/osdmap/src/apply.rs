@@ -13,7 +13,7 @@ use mon_types::id::{Fsid, MapEpoch};
 use mon_types::release::ReleaseNumber;
 use mon_types::time::UTime;
 
-use crate::blocklist::{Blocked, Blocklist};
+use crate::blocklist::{BlocklistKey, Blocklist};
 use crate::crush::CrushMap;
 use crate::incremental::Incremental;
 use crate::map::{MAX_OSD_LIMIT, MapFlags, OsdMap};
@@ -26,7 +26,7 @@ use mon_types::osd::{OsdId, PgId};
 pub enum ApplyError {
     /// The incremental is from another cluster.
     #[error("the incremental is from cluster {found}, but the map is from cluster {expected}")]
-    OtherCluster {
+    WrongCluster {
         /// The fsid of the map.
         expected: Fsid,
         /// The fsid of the incremental.
@@ -34,7 +34,7 @@ pub enum ApplyError {
     },
     /// The incremental is not for the map's next epoch.
     #[error("incremental {found} does not follow map {map}: apply those between them first")]
-    OtherEpoch {
+    WrongEpoch {
         /// The epoch of the map.
         map: MapEpoch,
         /// The epoch of the incremental.
@@ -68,10 +68,10 @@ impl OsdMap {
     /// [`ApplyError`] if the incremental does not follow this map, or is invalid.
     pub fn apply(&self, inc: &Incremental) -> Result<Self, ApplyError> {
         if inc.epoch != self.epoch.next() {
-            return Err(ApplyError::OtherEpoch { map: self.epoch, found: inc.epoch });
+            return Err(ApplyError::WrongEpoch { map: self.epoch, found: inc.epoch });
         }
         if inc.epoch.0 > 1 && inc.fsid != self.fsid {
-            return Err(ApplyError::OtherCluster { expected: self.fsid, found: inc.fsid });
+            return Err(ApplyError::WrongCluster { expected: self.fsid, found: inc.fsid });
         }
         if !inc.fullmap.is_empty() {
             let map = Self::from_bytes(&inc.fullmap).map_err(ApplyError::FullMap)?;
@@ -128,8 +128,8 @@ impl OsdMap {
             pool.last_change = inc.epoch;
             self.pools.insert(*id, Arc::new(pool));
         }
-        replace_if_other(&mut self.new_removed_snaps, &inc.new_removed_snaps);
-        replace_if_other(&mut self.new_purged_snaps, &inc.new_purged_snaps);
+        replace_if_changed(&mut self.new_removed_snaps, &inc.new_removed_snaps);
+        replace_if_changed(&mut self.new_purged_snaps, &inc.new_purged_snaps);
         for (id, snaps) in &inc.new_removed_snaps {
             let mut queue = self.removed_snaps_queue.get(id).cloned().unwrap_or_default();
             queue.insert_all(snaps);
@@ -224,7 +224,7 @@ impl OsdMap {
 }
 
 /// Replaces a value only if it differs, to keep sharing memory: nearly all maps have the same value.
-fn replace_if_other<T: Clone + PartialEq>(shared: &mut Arc<T>, value: &T) {
+fn replace_if_changed<T: Clone + PartialEq>(shared: &mut Arc<T>, value: &T) {
     if **shared != *value {
         *shared = Arc::new(value.clone());
     }
@@ -254,13 +254,13 @@ fn set_flags(flags: &mut Arc<BTreeMap<i32, OsdState>>, new: &BTreeMap<i32, OsdSt
 }
 
 /// Applies blocklist changes. An address that is already blocklisted keeps its first expiry time.
-pub(crate) fn change_blocklist(list: &mut Blocklist, new: &BTreeMap<Blocked, UTime>, old: &[EntityAddr]) {
+pub(crate) fn change_blocklist(list: &mut Blocklist, new: &BTreeMap<BlocklistKey, UTime>, old: &[EntityAddr]) {
     for (addr, until) in new {
         if !list.contains_key(addr) {
             list.insert(*addr, *until);
         }
     }
     for addr in old {
-        list.remove(&Blocked(*addr));
+        list.remove(&BlocklistKey(*addr));
     }
 }

@@ -38,9 +38,9 @@ pub struct ReadBalance {
 /// The number of a pool's PGs for which an OSD is in the up set, the up primary and the acting primary.
 #[derive(Default)]
 struct Load {
-    members: u32,
-    leads: u32,
-    leads_now: u32,
+    up_pgs: u32,
+    up_primaries: u32,
+    acting_primaries: u32,
 }
 
 impl OsdMap {
@@ -60,7 +60,7 @@ impl OsdMap {
             // Reef sums over a rule's `take` steps, whereas Tentacle (20) averages.
             for (id, balance) in &mut all {
                 let rule = self.pool(*id).and_then(|pool| self.crush.rule(pool.crush_rule.into()));
-                balance.primary_affinity_weighted *= rule.map_or(1, |rule| rule.taken().count()) as f32;
+                balance.primary_affinity_weighted *= rule.map_or(1, |rule| rule.take_roots().count()) as f32;
             }
         }
         all
@@ -68,28 +68,28 @@ impl OsdMap {
 
     fn read_balance(&self, placement: &Placement<'_>, id: PoolId, pool: &Pool) -> Option<ReadBalance> {
         let mut loads: BTreeMap<i32, Load> = BTreeMap::new();
-        for placed in placement.each(id, pool.pg_num, |mapper, seed| mapper.place(seed)) {
+        for placed in placement.map_pgs(id, pool.pg_num, |mapper, seed| mapper.place(seed)) {
             for osd in placed.up.iter().filter(|osd| **osd != NONE) {
-                loads.entry(*osd).or_default().members += 1;
+                loads.entry(*osd).or_default().up_pgs += 1;
             }
             if let Some(osd) = placed.up_primary {
-                loads.entry(osd).or_default().leads += 1;
+                loads.entry(osd).or_default().up_primaries += 1;
             }
             if let Some(osd) = placed.acting_primary {
-                loads.entry(osd).or_default().leads_now += 1;
+                loads.entry(osd).or_default().acting_primaries += 1;
             }
         }
         // An OSD that is only a temporary replacement does not count.
-        loads.retain(|_, load| load.members > 0);
+        loads.retain(|_, load| load.up_pgs > 0);
         let (count, affinities) = (loads.len() as f32, self.affinities(pool)?);
         if affinities.weighted < 1.0 / f32::from(pool.size.max(1)) {
             // Too few OSDs may be primary for a meaningful score.
             return None;
         }
         let average = pool.pg_num as f32 / count;
-        let raw_score_stable = rounded(loads.values().map(|load| load.leads).max()? as f32 / average);
-        let raw_score_acting = rounded(loads.values().map(|load| load.leads_now).max()? as f32 / average);
-        let optimal_score = rounded(count / affinities.leaders as f32);
+        let raw_score_stable = rounded(loads.values().map(|load| load.up_primaries).max()? as f32 / average);
+        let raw_score_acting = rounded(loads.values().map(|load| load.acting_primaries).max()? as f32 / average);
+        let optimal_score = rounded(count / affinities.eligible_primaries as f32);
         Some(ReadBalance {
             score_acting: rounded(raw_score_acting / optimal_score),
             score_stable: rounded(raw_score_stable / optimal_score),
@@ -106,7 +106,7 @@ impl OsdMap {
     fn affinities(&self, pool: &Pool) -> Option<Affinities> {
         // Ceph computes in single precision, which is visible in the result.
         let (mut by_osd, mut weighted, mut takes) = (BTreeMap::new(), 0.0_f32, 0_u8);
-        for root in self.crush.rule(pool.crush_rule.into())?.taken() {
+        for root in self.crush.rule(pool.crush_rule.into())?.take_roots() {
             let weights = self.crush.device_weights(root);
             let total: f64 = weights.values().sum();
             if total <= 0.0 {
@@ -121,7 +121,7 @@ impl OsdMap {
         }
         let leaders = by_osd.values().filter(|affinity| **affinity > 0.0).count();
         (leaders > 0).then(|| Affinities {
-            leaders,
+            eligible_primaries: leaders,
             average: by_osd.values().sum::<f32>() / by_osd.len() as f32,
             weighted: weighted / f32::from(takes),
         })
@@ -130,7 +130,7 @@ impl OsdMap {
 
 struct Affinities {
     /// The number of OSDs that may be primary.
-    leaders: usize,
+    eligible_primaries: usize,
     average: f32,
     weighted: f32,
 }

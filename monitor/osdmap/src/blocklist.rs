@@ -12,14 +12,14 @@ use crate::shared::SharedMap;
 /// An address as a blocklist key. Ceph sorts these by their memory layout: type, nonce, family, port, IP, where the
 /// first two compare least significant byte first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct Blocked(pub EntityAddr);
+pub struct BlocklistKey(pub EntityAddr);
 
 /// Addresses with their expiry times.
-pub type Blocklist = SharedMap<Blocked, UTime>;
+pub type Blocklist = SharedMap<BlocklistKey, UTime>;
 
-type Memory = (u32, u32, Option<(IpAddr, u16, u32, u32)>);
+type SortKey = (u32, u32, Option<(IpAddr, u16, u32, u32)>);
 
-impl Blocked {
+impl BlocklistKey {
     /// Builds the key of a client address. Blocklists store addresses regardless of the messenger protocol.
     #[must_use]
     pub fn client(addr: EntityAddr) -> Self {
@@ -43,7 +43,7 @@ impl Blocked {
         }
     }
 
-    fn memory(&self) -> Memory {
+    fn sort_key(&self) -> SortKey {
         let Self(addr) = self;
         let socket = addr.socket.map(|socket| match socket {
             SocketAddr::V4(v4) => (socket.ip(), v4.port(), 0, 0),
@@ -53,10 +53,10 @@ impl Blocked {
     }
 }
 
-impl Ord for Blocked {
+impl Ord for BlocklistKey {
     fn cmp(&self, other: &Self) -> Ordering {
         let ((kind, nonce, socket), (other_kind, other_nonce, other_socket)) =
-            (self.memory(), other.memory());
+            (self.sort_key(), other.sort_key());
         let family = |socket: &Option<(IpAddr, u16, u32, u32)>| socket.map(|(ip, ..)| ip.is_ipv6());
         let place = |socket: Option<(IpAddr, u16, u32, u32)>| {
             socket.map(|(ip, port, flow, scope)| (port, flow, ip, scope))
@@ -67,7 +67,7 @@ impl Ord for Blocked {
     }
 }
 
-impl PartialOrd for Blocked {
+impl PartialOrd for BlocklistKey {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
@@ -77,10 +77,10 @@ impl PartialOrd for Blocked {
 /// those of ranges that contain it.
 #[must_use]
 pub fn blocked_until(addresses: &Blocklist, ranges: &Blocklist, addr: &EntityAddr) -> Option<UTime> {
-    let client = Blocked::client(*addr);
+    let client = BlocklistKey::client(*addr);
     let host = addr.socket.map(|mut socket| {
         socket.set_port(0);
-        Blocked(EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some(socket) })
+        BlocklistKey(EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some(socket) })
     });
     let single = [Some(client), host].into_iter().flatten().filter_map(|key| addresses.get(&key));
     let ip = addr.socket.map(|socket| socket.ip());
@@ -98,9 +98,9 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn range(network: &str, length: u32) -> Blocked {
+    fn range(network: &str, length: u32) -> BlocklistKey {
         let socket = Some(SocketAddr::new(network.parse().unwrap(), 0));
-        Blocked(EntityAddr { kind: AddrType::Cidr, nonce: length, socket })
+        BlocklistKey(EntityAddr { kind: AddrType::Cidr, nonce: length, socket })
     }
 
     fn at(sec: u32) -> UTime {
@@ -117,11 +117,11 @@ mod tests {
             };
             let key = |(kind, nonce, port, bits): (usize, u32, u16, Option<(bool, u128)>)| {
                 let kind = [AddrType::None, AddrType::Legacy, AddrType::Any, AddrType::Cidr][kind];
-                Blocked(EntityAddr { kind, nonce, socket: bits.map(|bits| SocketAddr::new(ip(bits), port)) })
+                BlocklistKey(EntityAddr { kind, nonce, socket: bits.map(|bits| SocketAddr::new(ip(bits), port)) })
             };
             let keys: Vec<_> = keys.into_iter().map(key).collect();
             // The marker and the envelope header are followed by type, nonce, and the length of the rest.
-            let memory = |key: &Blocked| { let bytes = key.to_bytes(); [&bytes[7..15], &bytes[19..]].concat() };
+            let memory = |key: &BlocklistKey| { let bytes = key.to_bytes(); [&bytes[7..15], &bytes[19..]].concat() };
             prop_assert_eq!(keys[0].cmp(&keys[1]), memory(&keys[0]).cmp(&memory(&keys[1])));
         }
     }
@@ -129,15 +129,15 @@ mod tests {
     #[test]
     fn clients_are_blocklisted_by_instance_host_and_range() {
         let client = addr("v2:10.1.2.3:5000/77");
-        let blocked = |entries: &[(Blocked, u32)], ranges: &[(Blocked, u32)]| {
+        let blocked = |entries: &[(BlocklistKey, u32)], ranges: &[(BlocklistKey, u32)]| {
             let list =
-                |entries: &[(Blocked, u32)]| entries.iter().map(|(key, sec)| (*key, at(*sec))).collect();
+                |entries: &[(BlocklistKey, u32)]| entries.iter().map(|(key, sec)| (*key, at(*sec))).collect();
             blocked_until(&list(entries), &list(ranges), &client)
         };
         assert_eq!(blocked(&[], &[]), None);
-        assert_eq!(blocked(&[(Blocked(addr("any:10.1.2.3:5000/77")), 9)], &[]), Some(at(9)));
-        assert_eq!(blocked(&[(Blocked(addr("any:10.1.2.3:5000/78")), 9)], &[]), None);
-        assert_eq!(blocked(&[(Blocked(addr("any:10.1.2.3:0/0")), 9)], &[]), Some(at(9)));
+        assert_eq!(blocked(&[(BlocklistKey(addr("any:10.1.2.3:5000/77")), 9)], &[]), Some(at(9)));
+        assert_eq!(blocked(&[(BlocklistKey(addr("any:10.1.2.3:5000/78")), 9)], &[]), None);
+        assert_eq!(blocked(&[(BlocklistKey(addr("any:10.1.2.3:0/0")), 9)], &[]), Some(at(9)));
         assert_eq!(blocked(&[], &[(range("10.1.0.0", 16), 8), (range("10.1.2.0", 24), 9)]), Some(at(9)));
         assert_eq!(blocked(&[], &[(range("10.2.0.0", 16), 8), (range("::", 0), 9)]), None);
         assert_eq!(blocked(&[], &[(range("99.0.0.0", 0), 8)]), Some(at(8)));

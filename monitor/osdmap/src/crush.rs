@@ -44,7 +44,7 @@ pub use edit::{
 pub(crate) use mapper::hash2;
 pub use mapper::{Mapper, NONE, RuleMapper};
 pub use rule::{Op, Rule, RuleType, Step};
-pub use spread::Spread;
+pub use spread::RuleConstraints;
 pub use tunables::Tunables;
 
 /// The CRUSH hierarchy of a cluster, with its placement rules.

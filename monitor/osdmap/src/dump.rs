@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use mon_types::time::UTime;
 use serde_json::{Map, Value, json};
 
-use crate::blocklist::{Blocked, Blocklist};
+use crate::blocklist::{BlocklistKey, Blocklist};
 use crate::map::OsdMap;
 use crate::osd::OsdState;
 use crate::shared::SharedMap;
@@ -26,10 +26,10 @@ impl OsdMap {
         flags_set.sort_unstable();
         put("epoch", self.epoch.0.into());
         put("fsid", self.fsid.to_string().into());
-        put("created", stamp(self.created).into());
-        put("modified", stamp(self.modified).into());
-        put("last_up_change", stamp(self.last_up_change).into());
-        put("last_in_change", stamp(self.last_in_change).into());
+        put("created", format_stamp(self.created).into());
+        put("modified", format_stamp(self.modified).into());
+        put("last_up_change", format_stamp(self.last_up_change).into());
+        put("last_in_change", format_stamp(self.last_in_change).into());
         put("flags", self.flags.to_string().into());
         put("flags_num", self.flags.0.into());
         put("flags_set", flags_set.into());
@@ -49,7 +49,7 @@ impl OsdMap {
         put("pools", self.dump_pools("pool", release));
         put("osds", self.existing().map(|(id, osd)| osd.dump(id)).collect());
         put("osd_xinfo", self.existing().map(|(id, osd)| osd.dump_xinfo(id)).collect());
-        put("pg_upmap", by_pg(&self.pg_upmap, "osds", |osds| numbers(osds)));
+        put("pg_upmap", by_pg(&self.pg_upmap, "osds", |osds| osd_ids(osds)));
         put(
             "pg_upmap_items",
             by_pg(&self.pg_upmap_items, "mappings", |items| {
@@ -59,7 +59,7 @@ impl OsdMap {
         if release >= Release::Reef {
             put("pg_upmap_primaries", by_pg(&self.pg_upmap_primaries, "primary_osd", |osd| osd.0.into()));
         }
-        put("pg_temp", by_pg(&self.pg_temp, "osds", |osds| numbers(osds)));
+        put("pg_temp", by_pg(&self.pg_temp, "osds", |osds| osd_ids(osds)));
         // Ceph prints these as a flat list, not as objects.
         let flat = |(pg, osd): (&PgId, &OsdId)| [Value::from(pg.to_string()), osd.0.into()];
         put("primary_temp", self.primary_temp.iter().flat_map(flat).collect());
@@ -98,7 +98,7 @@ impl OsdMap {
 
 /// Formats a time as `2026-11-22T20:41:57.978655+0000`. Values below ten years are durations or unset, and print as
 /// seconds.
-pub(crate) fn stamp(time: UTime) -> String {
+pub(crate) fn format_stamp(time: UTime) -> String {
     const TEN_YEARS: u32 = 60 * 60 * 24 * 365 * 10;
     if time.sec < TEN_YEARS {
         return format!("{}.{:06}", time.sec, time.nsec / 1000);
@@ -113,7 +113,7 @@ fn number(fraction: f64) -> Value {
     if fraction.fract() == 0.0 && fraction.abs() < EXACT { (fraction as i64).into() } else { fraction.into() }
 }
 
-fn numbers(osds: &[OsdId]) -> Value {
+fn osd_ids(osds: &[OsdId]) -> Value {
     osds.iter().map(|osd| osd.0).collect()
 }
 
@@ -122,7 +122,7 @@ fn by_pg<V: Clone>(entries: &SharedMap<PgId, V>, key: &str, value: impl Fn(&V) -
 }
 
 fn blocklist(entries: &Blocklist) -> Value {
-    let entry = |(addr, until): (&Blocked, &UTime)| (addr.0.to_string(), stamp(*until).into());
+    let entry = |(addr, until): (&BlocklistKey, &UTime)| (addr.0.to_string(), format_stamp(*until).into());
     entries.iter().map(entry).collect::<Map<_, _>>().into()
 }
 

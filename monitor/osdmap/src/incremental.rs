@@ -11,9 +11,9 @@ use mon_types::id::{Fsid, MapEpoch};
 use mon_types::release::ReleaseNumber;
 use mon_types::time::UTime;
 
-use crate::blocklist::Blocked;
+use crate::blocklist::BlocklistKey;
 use crate::map::{ErasureCodeProfile, MapFlags, OsdMap, StretchMode};
-use crate::osd::{OsdState, OsdXinfo, Share};
+use crate::osd::{OsdState, OsdXinfo, FixedWeight};
 use crate::pool::Pool;
 use crate::snaps::SnapSet;
 use crate::text::Text;
@@ -49,13 +49,13 @@ pub struct Incremental {
     /// State bits to toggle. An empty set means [`OsdState::UP`]. Clearing [`OsdState::EXISTS`] removes the OSD.
     pub new_state: BTreeMap<OsdId, OsdState>,
     /// Override weights. A nonzero weight sets `EXISTS`, and clears `NEW` and `AUTOOUT`.
-    pub new_weight: BTreeMap<OsdId, Share>,
+    pub new_weight: BTreeMap<OsdId, FixedWeight>,
     /// Temporary acting sets of PGs. An empty list removes the entry.
     pub new_pg_temp: BTreeMap<PgId, Vec<OsdId>>,
     /// Temporary primaries of PGs. -1 removes the entry.
     pub new_primary_temp: BTreeMap<PgId, OsdId>,
     /// New primary affinities.
-    pub new_primary_affinity: BTreeMap<OsdId, Share>,
+    pub new_primary_affinity: BTreeMap<OsdId, FixedWeight>,
     /// Erasure-code profiles that are new or have changed.
     pub new_erasure_code_profiles: BTreeMap<Text, ErasureCodeProfile>,
     /// Removed erasure-code profiles.
@@ -89,7 +89,7 @@ pub struct Incremental {
     /// OSDs whose data is lost, with the epoch of the loss.
     pub new_lost: BTreeMap<OsdId, MapEpoch>,
     /// Clients to blocklist, with expiry times. An existing entry keeps its time.
-    pub new_blocklist: BTreeMap<Blocked, UTime>,
+    pub new_blocklist: BTreeMap<BlocklistKey, UTime>,
     /// Clients to remove from the blocklist.
     pub old_blocklist: Vec<EntityAddr>,
     /// Cluster network addresses, for the OSDs in `new_up_client`.
@@ -121,7 +121,7 @@ pub struct Incremental {
     /// The new stretch mode state.
     pub new_stretch: Option<StretchMode>,
     /// Networks to blocklist, with expiry times. An existing entry keeps its time.
-    pub new_range_blocklist: BTreeMap<Blocked, UTime>,
+    pub new_range_blocklist: BTreeMap<BlocklistKey, UTime>,
     /// Networks to remove from the blocklist.
     pub old_range_blocklist: Vec<EntityAddr>,
     /// Whether Crimson OSDs may join.
@@ -133,7 +133,7 @@ pub struct Incremental {
 impl Incremental {
     /// Whether this change may remap a PG or change its primary. This check is far cheaper than mapping the PG.
     #[must_use]
-    pub fn may_move(&self, pg: PgId) -> bool {
+    pub fn may_remap(&self, pg: PgId) -> bool {
         let spares_osds = self.new_max_osd.is_none()
             && self.new_up_client.is_empty()
             && self.new_state.is_empty()

@@ -2,7 +2,7 @@
 
 mod codec;
 mod flags;
-mod questions;
+mod queries;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

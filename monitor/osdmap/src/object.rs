@@ -10,7 +10,7 @@ const SEPARATOR: u8 = 0o37;
 
 /// Returns the raw PG of an object, before it is folded to the pool's `pg_num`.
 #[must_use]
-pub fn raw_group(id: PoolId, namespace: &str, name: &str) -> PgId {
+pub fn raw_pg(id: PoolId, namespace: &str, name: &str) -> PgId {
     let mut text = Vec::new();
     if !namespace.is_empty() {
         text.extend_from_slice(namespace.as_bytes());
@@ -22,7 +22,7 @@ pub fn raw_group(id: PoolId, namespace: &str, name: &str) -> PgId {
 
 /// Returns the actual PG that a raw PG belongs to.
 #[must_use]
-pub fn group(raw: PgId, pool: &Pool) -> PgId {
+pub fn raw_pg_to_pg(raw: PgId, pool: &Pool) -> PgId {
     PgId::new(raw.pool, PoolShape::fold(raw.seed, pool.pg_num))
 }
 
@@ -73,7 +73,7 @@ mod tests {
     /// The expected values are from `ceph osd map` on ceph-mon.
     #[test]
     fn object_names_hash_as_in_ceph() {
-        let seed = |namespace: &str, name: &str| raw_group(PoolId(1), namespace, name).seed;
+        let seed = |namespace: &str, name: &str| raw_pg(PoolId(1), namespace, name).seed;
         assert_eq!(seed("", "obj1"), 0x6cf8_deff);
         assert_eq!(seed("ns", "obj1"), 0x8369_d108);
         assert_eq!(seed("", ""), 0xbd49_d10d);

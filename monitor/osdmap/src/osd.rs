@@ -47,18 +47,18 @@ bits! {
 
 /// A fraction in 16.16 fixed point: an OSD's override weight or its primary affinity.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
-pub struct Share(pub u32);
+pub struct FixedWeight(pub u32);
 
-impl Share {
+impl FixedWeight {
     /// Zero. As a weight, it means out.
-    pub const NONE: Self = Self(0);
+    pub const ZERO: Self = Self(0);
     /// One. As a weight, it means fully in.
-    pub const WHOLE: Self = Self(0x10000);
+    pub const ONE: Self = Self(0x10000);
 
     /// Converts to a float.
     #[must_use]
     pub fn to_f64(self) -> f64 {
-        f64::from(self.0) / f64::from(Self::WHOLE.0)
+        f64::from(self.0) / f64::from(Self::ONE.0)
     }
 }
 
@@ -96,7 +96,7 @@ pub struct OsdXinfo {
     /// The OSD's features at its last boot.
     pub features: Features,
     /// The OSD's weight before it was marked out.
-    pub old_weight: Share,
+    pub old_weight: FixedWeight,
     /// The time of the OSD's last scrub for remains of purged snapshots.
     pub last_purged_snaps_scrub: UTime,
     /// The last epoch in which the OSD is known to have been dead.
@@ -145,9 +145,9 @@ pub struct Osd {
     /// The state flags: up, full, new and so on.
     pub state: OsdState,
     /// The override weight, which scales the CRUSH weight. Zero means out.
-    pub weight: Share,
+    pub weight: FixedWeight,
     /// The primary affinity.
-    pub primary_affinity: Share,
+    pub primary_affinity: FixedWeight,
     /// The OSD's UUID, or zero if there is no OSD. An ID can be reused by another OSD.
     pub fsid: Fsid,
     /// Epochs for peering.
@@ -163,8 +163,8 @@ impl Default for Osd {
     fn default() -> Self {
         Self {
             state: OsdState::default(),
-            weight: Share::NONE,
-            primary_affinity: Share::WHOLE,
+            weight: FixedWeight::ZERO,
+            primary_affinity: FixedWeight::ONE,
             fsid: Fsid::default(),
             info: OsdInfo::default(),
             xinfo: OsdXinfo::default(),
@@ -189,7 +189,7 @@ impl Osd {
     /// Whether the OSD is in, so that data is placed on it.
     #[must_use]
     pub fn is_in(&self) -> bool {
-        self.exists() && self.weight != Share::NONE
+        self.exists() && self.weight != FixedWeight::ZERO
     }
 }
 

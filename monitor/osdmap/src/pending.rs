@@ -10,11 +10,11 @@ use mon_types::release::ReleaseNumber;
 use mon_types::time::UTime;
 
 use crate::apply::ApplyError;
-use crate::blocklist::{Blocked, Blocklist, blocked_until};
+use crate::blocklist::{BlocklistKey, Blocklist, blocked_until};
 use crate::crush::CrushMap;
 use crate::incremental::Incremental;
 use crate::map::{ErasureCodeProfile, MapFlags, OsdMap};
-use crate::osd::{Osd, OsdState, Share};
+use crate::osd::{Osd, OsdState, FixedWeight};
 use crate::pool::Pool;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
@@ -39,7 +39,7 @@ impl<'a> Pending<'a> {
     ///
     /// # Errors
     /// As [`OsdMap::apply`].
-    pub fn outcome(&self) -> Result<OsdMap, ApplyError> {
+    pub fn resulting_map(&self) -> Result<OsdMap, ApplyError> {
         self.base.apply(self.next)
     }
 
@@ -78,19 +78,19 @@ impl<'a> Pending<'a> {
 
     /// Returns the OSD's pending override weight.
     #[must_use]
-    pub fn weight(&self, id: OsdId) -> Share {
-        self.osd(id).map_or(Share::NONE, |osd| osd.weight)
+    pub fn weight(&self, id: OsdId) -> FixedWeight {
+        self.osd(id).map_or(FixedWeight::ZERO, |osd| osd.weight)
     }
 
     /// Sets an OSD's override weight. An OSD that is new in this epoch exists through its weight, and must still
     /// exist if that becomes zero.
-    pub fn set_weight(&mut self, id: OsdId, weight: Share) {
-        if weight == Share::NONE && self.exists(id) && !self.base.exists(id) {
-            let change = self.next.turned_bits(id).unwrap_or_default();
+    pub fn set_weight(&mut self, id: OsdId, weight: FixedWeight) {
+        if weight == FixedWeight::ZERO && self.exists(id) && !self.base.exists(id) {
+            let change = self.next.toggled_bits(id).unwrap_or_default();
             self.next.new_state.insert(id, change.with(OsdState::EXISTS));
-        } else if weight != Share::NONE && !self.base.exists(id) {
+        } else if weight != FixedWeight::ZERO && !self.base.exists(id) {
             // The weight sets `EXISTS` again. Toggling it as well would remove the OSD.
-            let change = self.next.turned_bits(id).map(|change| change.without(OsdState::EXISTS));
+            let change = self.next.toggled_bits(id).map(|change| change.without(OsdState::EXISTS));
             match change {
                 Some(change) if change.is_empty() => _ = self.next.new_state.remove(&id),
                 Some(change) => _ = self.next.new_state.insert(id, change),
@@ -108,7 +108,7 @@ impl<'a> Pending<'a> {
     pub fn change_state(&mut self, id: OsdId, set: OsdState, clear: OsdState) -> bool {
         let Some(osd) = self.osd(id) else { return false };
         let change = osd.state.0 ^ osd.state.with(set).without(clear).0;
-        let before = self.next.turned_bits(id).unwrap_or_default();
+        let before = self.next.toggled_bits(id).unwrap_or_default();
         if change == 0 || before.contains(OsdState::EXISTS) && self.base.exists(id) {
             return false;
         }
@@ -150,7 +150,7 @@ impl<'a> Pending<'a> {
 
     /// Returns a pool's pending name for output, or an empty string if the pool does not exist.
     #[must_use]
-    pub fn name_of_pool(&self, id: PoolId) -> String {
+    pub fn pool_name_or_empty(&self, id: PoolId) -> String {
         self.pool_name(id).map(Text::to_string).unwrap_or_default()
     }
 
@@ -218,7 +218,7 @@ impl<'a> Pending<'a> {
     /// Returns when the blocklisting of a client will expire.
     #[must_use]
     pub fn blocklisted_until(&self, addr: &EntityAddr) -> Option<UTime> {
-        let with = |list: &Blocklist, new: &BTreeMap<Blocked, UTime>, old: &[EntityAddr]| {
+        let with = |list: &Blocklist, new: &BTreeMap<BlocklistKey, UTime>, old: &[EntityAddr]| {
             let mut list = list.clone();
             crate::apply::change_blocklist(&mut list, new, old);
             list

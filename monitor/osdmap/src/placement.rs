@@ -8,13 +8,13 @@
 //! In replicated pools a missing OSD leaves no hole. In erasure-coded pools every shard has a fixed position, and
 //! [`NONE`] marks a missing one.
 
-mod of_map;
-mod whole;
+mod by_map;
+mod all_pgs;
 
 use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 
-pub use self::of_map::{Compiled, Placement, PoolGroups};
-pub use self::whole::GroupsByOsd;
+pub use self::by_map::{Compiled, Placement, PoolPgs};
+pub use self::all_pgs::PgsByOsd;
 
 /// The state bit of an OSD that exists.
 pub(crate) const EXISTS: u32 = 1;
@@ -46,7 +46,7 @@ pub struct PoolShape {
     /// The number of PGs that are placed independently.
     pub pgp_num: u32,
     /// Whether the pool ID is hashed with the seed, so that pools place equal seeds differently (`hashpspool`).
-    pub hashes_pool: bool,
+    pub hashpspool: bool,
     /// Whether the pool is erasure-coded, so that every OSD has a fixed position.
     pub is_erasure: bool,
     /// A bit for each shard that is never primary, in a pool with erasure-code optimisations.
@@ -55,7 +55,7 @@ pub struct PoolShape {
 
 /// The OSDMap's explicit overrides for one PG.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Exceptions<'a> {
+pub struct PgOverrides<'a> {
     /// `pg_temp`.
     pub temp: &'a [i32],
     /// `primary_temp`.
@@ -70,7 +70,7 @@ pub struct Exceptions<'a> {
 
 /// The mapping of a PG.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Placed {
+pub struct PgMapping {
     /// The up set: the OSDs that the PG belongs on.
     pub up: Vec<i32>,
     /// The primary of the up set.
@@ -98,10 +98,10 @@ impl PoolShape {
     }
 
     /// Returns the CRUSH input for a seed.
-    fn input(&self, seed: u32) -> u32 {
+    fn crush_input(&self, seed: u32) -> u32 {
         let seed = Self::fold(seed, self.pgp_num);
         let pool = self.id as u32;
-        if self.hashes_pool { hash2(seed, pool) } else { seed.wrapping_add(pool) }
+        if self.hashpspool { hash2(seed, pool) } else { seed.wrapping_add(pool) }
     }
 }
 
@@ -141,19 +141,19 @@ impl<'a> PoolPlacement<'a> {
     }
 
     /// Maps one PG.
-    pub fn place(&mut self, seed: u32, exceptions: &Exceptions<'_>) -> Placed {
+    pub fn place(&mut self, seed: u32, exceptions: &PgOverrides<'_>) -> PgMapping {
         let osds = self.osds;
-        let input = self.pool.input(seed);
-        let mut up = self.by_rule(seed);
+        let input = self.pool.crush_input(seed);
+        let mut up = self.raw_osds(seed);
         self.apply_upmaps(&mut up, exceptions);
-        self.keep(&mut up, |osd| osds.is_up(osd));
+        self.retain_osds(&mut up, |osd| osds.is_up(osd));
         let up_primary = self.choose_primary(input, &mut up);
 
         let mut temp = exceptions.temp.to_vec();
-        self.keep(&mut temp, |osd| osds.is_up(osd));
-        let acting_primary = exceptions.primary_temp.or_else(|| first(&temp));
+        self.retain_osds(&mut temp, |osd| osds.is_up(osd));
+        let acting_primary = exceptions.primary_temp.or_else(|| first_osd(&temp));
         if temp.is_empty() {
-            return Placed {
+            return PgMapping {
                 acting: up.clone(),
                 acting_primary: acting_primary.or(up_primary),
                 up,
@@ -161,21 +161,21 @@ impl<'a> PoolPlacement<'a> {
             };
         }
         if self.pool.nonprimary_shards != 0 {
-            temp = self.in_order_of_shards(&temp);
+            temp = self.to_shard_order(&temp);
         }
-        Placed { up, up_primary, acting: temp, acting_primary }
+        PgMapping { up, up_primary, acting: temp, acting_primary }
     }
 
     /// Returns the OSDs that the rule selects for a PG, whether they are up or not.
-    pub(crate) fn by_rule(&mut self, seed: u32) -> Vec<i32> {
-        let (osds, input) = (self.osds, self.pool.input(seed));
+    pub(crate) fn raw_osds(&mut self, seed: u32) -> Vec<i32> {
+        let (osds, input) = (self.osds, self.pool.crush_input(seed));
         let mut members = self.rule.as_mut().map_or(Vec::new(), |rule| rule.map(input).to_vec());
-        self.keep(&mut members, |osd| osds.exists(osd));
+        self.retain_osds(&mut members, |osd| osds.exists(osd));
         members
     }
 
     /// Keeps the OSDs that pass, leaving holes for the others in an erasure-coded pool.
-    fn keep(&self, members: &mut Vec<i32>, passes: impl Fn(i32) -> bool) {
+    fn retain_osds(&self, members: &mut Vec<i32>, passes: impl Fn(i32) -> bool) {
         if self.pool.is_erasure {
             members.iter_mut().filter(|osd| !passes(**osd)).for_each(|osd| *osd = NONE);
         } else {
@@ -184,7 +184,7 @@ impl<'a> PoolPlacement<'a> {
     }
 
     /// Applies the upmap entries.
-    pub(crate) fn apply_upmaps(&self, members: &mut Vec<i32>, exceptions: &Exceptions<'_>) {
+    pub(crate) fn apply_upmaps(&self, members: &mut Vec<i32>, exceptions: &PgOverrides<'_>) {
         if let Some(upmap) = exceptions.upmap {
             // A target that is out disables the entry, and the upmap items too.
             if upmap.iter().any(|osd| self.osds.is_out(*osd)) {
@@ -210,7 +210,7 @@ impl<'a> PoolPlacement<'a> {
     fn choose_primary(&self, input: u32, up: &mut [i32]) -> Option<i32> {
         let affinity = |osd: i32| self.osds.primary_affinity(osd);
         if up.iter().all(|osd| *osd == NONE || affinity(*osd) == PRIMARY_AFFINITY_MAX) {
-            return first(up);
+            return first_osd(up);
         }
         let takes = |osd: i32| {
             let affinity = affinity(osd);
@@ -227,7 +227,7 @@ impl<'a> PoolPlacement<'a> {
 
     /// Restores shard order. Pools with erasure-code optimisations store `pg_temp` with the primary-capable shards
     /// first.
-    fn in_order_of_shards(&self, temp: &[i32]) -> Vec<i32> {
+    fn to_shard_order(&self, temp: &[i32]) -> Vec<i32> {
         let is_nonprimary = |shard: &usize| self.pool.nonprimary_shards >> (shard % 128) & 1 == 1;
         let (last, first): (Vec<usize>, Vec<usize>) = (0..self.pool.size).partition(is_nonprimary);
         let mut ordered = vec![NONE; self.pool.size];
@@ -238,6 +238,6 @@ impl<'a> PoolPlacement<'a> {
     }
 }
 
-fn first(members: &[i32]) -> Option<i32> {
+fn first_osd(members: &[i32]) -> Option<i32> {
     members.iter().copied().find(|osd| *osd != NONE)
 }

@@ -69,12 +69,12 @@ impl SnapSet {
         if let Some((before, until)) = self.runs.floor(&first).map(|(before, until)| (*before, *until))
             && until > first
         {
-            self.put(before, first);
-            self.put(first, until);
+            self.insert_run(before, first);
+            self.insert_run(first, until);
         }
         while let Some((next, until)) = self.next_from(first).filter(|(next, _)| *next < end) {
             self.runs.remove(&next);
-            self.put(end, until);
+            self.insert_run(end, until);
         }
     }
 
@@ -92,7 +92,7 @@ impl SnapSet {
         self.runs.range_from(&id).next().map(|(start, end)| (*start, *end))
     }
 
-    fn put(&mut self, start: u64, end: u64) {
+    fn insert_run(&mut self, start: u64, end: u64) {
         if start < end {
             self.runs.insert(start, end);
         }

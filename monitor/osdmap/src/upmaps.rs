@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use mon_types::osd::{OsdId, PgId, PoolId};
 
-use crate::crush::Spread;
+use crate::crush::RuleConstraints;
 use crate::incremental::Incremental;
 use crate::map::OsdMap;
-use crate::osd::{OsdState, Share};
+use crate::osd::{OsdState, FixedWeight};
 use crate::placement::{Placement, PoolShape};
 use crate::pool::Pool;
 
@@ -19,7 +19,7 @@ use crate::pool::Pool;
 #[derive(Default)]
 struct Verdict {
     /// Whether to remove both the `pg_upmap` and the `pg_upmap_items` entry.
-    is_over: bool,
+    removes_all: bool,
     /// The remaining pairs, if only some are removed.
     items: Option<Vec<(OsdId, OsdId)>>,
 }
@@ -31,20 +31,20 @@ impl OsdMap {
         if self.pg_upmap.is_empty() && self.pg_upmap_items.is_empty() && self.pg_upmap_primaries.is_empty() {
             return;
         }
-        let touched = Touched::by(inc);
+        let touched = AffectedPgs::from_incremental(inc);
         let pgs = self.pg_upmap.keys().chain(self.pg_upmap_items.keys());
-        let mut pgs: Vec<PgId> = pgs.filter(|pg| touched.is(**pg, inc)).copied().collect();
+        let mut pgs: Vec<PgId> = pgs.filter(|pg| touched.contains(**pg, inc)).copied().collect();
         pgs.sort_unstable();
         pgs.dedup();
         let primaries: Vec<PgId> =
-            self.pg_upmap_primaries.keys().filter(|pg| touched.is(**pg, inc)).copied().collect();
+            self.pg_upmap_primaries.keys().filter(|pg| touched.contains(**pg, inc)).copied().collect();
         if pgs.is_empty() && primaries.is_empty() {
             return;
         }
         let (placement, mut constraints_by_pool) = (self.placement(), BTreeMap::new());
         for pg in pgs {
-            let verdict = self.judge(&placement, &mut constraints_by_pool, before, pg);
-            if verdict.is_over {
+            let verdict = self.check_upmap(&placement, &mut constraints_by_pool, before, pg);
+            if verdict.removes_all {
                 if self.pg_upmap.get(&pg).is_some() {
                     inc.new_pg_upmap.remove(&pg);
                     inc.old_pg_upmap.insert(pg);
@@ -58,32 +58,32 @@ impl OsdMap {
             }
         }
         for pg in primaries {
-            if !self.is_led_by_choice(&placement, before, pg) {
+            if !self.is_upmap_primary_effective(&placement, before, pg) {
                 inc.new_pg_upmap_primary.remove(&pg);
                 inc.old_pg_upmap_primary.insert(pg);
             }
         }
     }
 
-    fn judge(
+    fn check_upmap(
         &self,
         placement: &Placement<'_>,
-        constraints_by_pool: &mut BTreeMap<PoolId, Option<Spread>>,
+        constraints_by_pool: &mut BTreeMap<PoolId, Option<RuleConstraints>>,
         before: &Self,
         pg: PgId,
     ) -> Verdict {
-        let remove = Verdict { is_over: true, items: None };
+        let remove = Verdict { removes_all: true, items: None };
         let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
             return remove;
         };
-        if !self.has_pg(pg) || merges(pool, pg.seed) {
+        if !self.has_pg(pg) || is_merging(pool, pg.seed) {
             return remove;
         }
-        let (raw, upmapped) = pgs.by_rule_and_hand(pg.seed);
+        let (raw, upmapped) = pgs.raw_and_upmapped(pg.seed);
         let constraints = constraints_by_pool
             .entry(pg.pool)
-            .or_insert_with(|| self.crush.spread(pool.crush_rule.into(), pool.size.into()));
-        let is_out = |osd: i32| self.weight(OsdId(osd)) == Share::NONE;
+            .or_insert_with(|| self.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()));
+        let is_out = |osd: i32| self.weight(OsdId(osd)) == FixedWeight::ZERO;
         let present = upmapped.iter().filter(|osd| **osd != OsdId::NONE.0);
         if !constraints.as_ref().is_some_and(|constraints| constraints.allows(&upmapped))
             || present.into_iter().any(|osd| is_out(*osd))
@@ -104,37 +104,37 @@ impl OsdMap {
         match left.len() {
             0 => remove,
             count if count == items.len() => Verdict::default(),
-            _ => Verdict { is_over: false, items: Some(left) },
+            _ => Verdict { removes_all: false, items: Some(left) },
         }
     }
 
     /// Whether a PG's `pg_upmap_primary` entry is still valid and has an effect.
-    fn is_led_by_choice(&self, placement: &Placement<'_>, before: &Self, pg: PgId) -> bool {
+    fn is_upmap_primary_effective(&self, placement: &Placement<'_>, before: &Self, pg: PgId) -> bool {
         let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
             return false;
         };
         let is_as_before = |before: &Pool| before.size == pool.size && before.pg_num == pool.pg_num;
         let has_changed = before.pool(pg.pool).is_some_and(|before| !is_as_before(before));
         let chosen = self.pg_upmap_primaries.get(&pg).map(|osd| osd.0);
-        let (_, members) = pgs.by_rule_and_hand(pg.seed);
+        let (_, members) = pgs.raw_and_upmapped(pg.seed);
         let position = members.iter().position(|osd| Some(*osd) == chosen);
-        self.has_pg(pg) && !merges(pool, pg.seed) && !has_changed && position.is_some_and(|position| position > 0)
+        self.has_pg(pg) && !is_merging(pool, pg.seed) && !has_changed && position.is_some_and(|position| position > 0)
     }
 }
 
 /// Whether a PG is the source or the target of a pending merge.
-fn merges(pool: &Pool, seed: u32) -> bool {
+fn is_merging(pool: &Pool, seed: u32) -> bool {
     (pool.pg_num_pending..pool.pg_num)
         .any(|source| source == seed || PoolShape::fold(source, pool.pg_num_pending) == seed)
 }
 
 /// A filter for the PGs that a change may remap. Checking a PG costs microseconds, and there may be very many.
-struct Touched {
+struct AffectedPgs {
     all: bool,
 }
 
-impl Touched {
-    fn by(inc: &Incremental) -> Self {
+impl AffectedPgs {
+    fn from_incremental(inc: &Incremental) -> Self {
         let is_other = |state: &OsdState| state.contains(OsdState::EXISTS);
         Self {
             all: !inc.crush.is_empty()
@@ -144,7 +144,7 @@ impl Touched {
         }
     }
 
-    fn is(&self, pg: PgId, inc: &Incremental) -> bool {
+    fn contains(&self, pg: PgId, inc: &Incremental) -> bool {
         self.all
             || inc.new_pools.contains_key(&pg.pool)
             || inc.old_pools.contains(&pg.pool)

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use mon_osdmap::blocklist::Blocked;
-use mon_osdmap::osd::{Osd, OsdState, OsdXinfo, Share};
+use mon_osdmap::blocklist::BlocklistKey;
+use mon_osdmap::osd::{Osd, OsdState, OsdXinfo, FixedWeight};
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{ApplyError, Incremental, OsdId, OsdMap, Pending, PgId, PoolId, SnapSet};
 use mon_types::addr::AddrVec;
@@ -28,7 +28,7 @@ fn cluster() -> OsdMap {
         inc.new_max_osd = Some(3);
         for id in (0..3).map(OsdId) {
             let addrs = |port| AddrVec::msgr2(([10, 0, 0, id.0 as u8], port).into());
-            inc.new_weight.insert(id, Share::WHOLE);
+            inc.new_weight.insert(id, FixedWeight::ONE);
             inc.new_up_client.insert(id, addrs(1));
             inc.new_up_cluster.insert(id, addrs(2));
             inc.new_hb_back_up.insert(id, addrs(3));
@@ -42,7 +42,7 @@ fn weight_is_applied_before_state_bits_toggle() {
     let empty = next(&OsdMap::default(), |inc| inc.new_max_osd = Some(1));
     // As `osd new` writes it: the weight creates the OSD and clears NEW, which is then toggled on.
     let new = next(&empty, |inc| {
-        inc.new_weight.insert(OsdId(0), Share::WHOLE);
+        inc.new_weight.insert(OsdId(0), FixedWeight::ONE);
         inc.new_state.insert(OsdId(0), OsdState::NEW);
     });
     assert_eq!(new.state(OsdId(0)), EXISTS.with(OsdState::NEW));
@@ -65,14 +65,14 @@ fn a_removed_osd_leaves_its_weight_and_a_list_of_affinities() {
     let removed = next(&map, |inc| {
         inc.new_state.insert(OsdId(1), EXISTS.with(UP));
     });
-    let left = Osd { weight: Share::WHOLE, ..Osd::default() };
+    let left = Osd { weight: FixedWeight::ONE, ..Osd::default() };
     assert_eq!(removed.osd(OsdId(1)), Some(&left));
     assert!(removed.has_primary_affinity && !removed.exists(OsdId(1)) && !removed.is_in(OsdId(1)));
 }
 
 #[test]
 fn existing_blocklist_entry_keeps_its_expiry() {
-    let addr = Blocked("any:10.0.0.9:0/7".parse().unwrap());
+    let addr = BlocklistKey("any:10.0.0.9:0/7".parse().unwrap());
     let at = |sec| UTime { sec, nsec: 0 };
     let block = |map: &OsdMap, sec| {
         next(map, |inc| {
@@ -113,7 +113,7 @@ fn invalid_incrementals_are_rejected() {
     );
     assert_eq!(
         rejected(|inc| {
-            inc.new_weight.insert(OsdId(-1), Share::NONE);
+            inc.new_weight.insert(OsdId(-1), FixedWeight::ZERO);
         }),
         ApplyError::NoSuchOsd(OsdId(-1))
     );
@@ -159,7 +159,7 @@ fn pools_are_found_by_their_pending_names() {
     assert_eq!(names, [None, None, Some(PoolId(1))]);
     assert_eq!((pending.pool(PoolId(1)).unwrap().size, pending.pool(PoolId(2))), (3, None));
     assert_eq!(pending.pools().map(|(id, _)| id).collect::<Vec<_>>(), [PoolId(1)]);
-    let outcome = pending.outcome().unwrap();
+    let outcome = pending.resulting_map().unwrap();
     assert_eq!(names, ["a", "b", "c"].map(|name| outcome.pool_named(name)));
 }
 
@@ -169,15 +169,15 @@ fn new_osd_exists_whatever_weight_it_is_given() {
     let map = next(&cluster(), |inc| inc.new_max_osd = Some(8));
     let id = OsdId(7);
     for weights in
-        [&[Share::NONE][..], &[Share::NONE, Share::WHOLE], &[Share::NONE, Share::WHOLE, Share::NONE]]
+        [&[FixedWeight::ZERO][..], &[FixedWeight::ZERO, FixedWeight::ONE], &[FixedWeight::ZERO, FixedWeight::ONE, FixedWeight::ZERO]]
     {
         let mut inc = Incremental::after(&map);
         let mut pending = Pending::new(&map, &mut inc);
         assert!(!pending.exists(id));
-        pending.next.new_weight.insert(id, Share::WHOLE);
+        pending.next.new_weight.insert(id, FixedWeight::ONE);
         pending.change_state(id, OsdState::NEW, OsdState::default());
         weights.iter().for_each(|weight| pending.set_weight(id, *weight));
-        let outcome = pending.outcome().unwrap();
+        let outcome = pending.resulting_map().unwrap();
         let osd = outcome.osd(id).unwrap();
         assert!(osd.exists() && osd.state.contains(OsdState::NEW), "{weights:?}: {:?}", osd.state);
         assert_eq!(Some(&osd.weight), weights.last());
@@ -205,13 +205,13 @@ fn write(inc: &mut Incremental, id: OsdId, kind: u8, value: u32) {
             inc.new_state.insert(id, OsdState(value & 0x1fff));
         }
         1 => {
-            inc.new_weight.insert(id, Share(value & 0x10000));
+            inc.new_weight.insert(id, FixedWeight(value & 0x10000));
         }
         2 => {
             inc.new_up_client.insert(id, AddrVec::msgr2(([10, 0, 0, 1], value as u16).into()));
         }
         3 => {
-            inc.new_primary_affinity.insert(id, Share(value & 0x1ffff));
+            inc.new_primary_affinity.insert(id, FixedWeight(value & 0x1ffff));
         }
         4 => {
             inc.new_up_thru.insert(id, MapEpoch(value));
@@ -246,7 +246,7 @@ proptest! {
             if pending.change_state(id, set, clear) && !has_other_change {
                 prop_assert_eq!(pending.osd(id).unwrap().state, wanted);
             }
-            let outcome = pending.outcome().unwrap();
+            let outcome = pending.resulting_map().unwrap();
             for id in (0..4).map(OsdId) {
                 prop_assert_eq!(pending.osd(id), outcome.osd(id).cloned());
                 prop_assert_eq!(pending.is_up(id), outcome.is_up(id));

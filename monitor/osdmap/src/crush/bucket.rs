@@ -198,19 +198,19 @@ impl Decode for Bucket {
         let content = match alg {
             Alg::Uniform => Content::Uniform { item_weight: u32::decode(input)? },
             Alg::List => {
-                let (weights, sums) = pairs(input, items.len())?;
+                let (weights, sums) = decode_pairs(input, items.len())?;
                 Content::List { weights, sums }
             }
             Alg::Tree => {
                 let count = u8::decode(input)?;
                 check_tree(count, items.len())?;
-                Content::Tree { nodes: numbers(input, count.into())? }
+                Content::Tree { nodes: decode_u32s(input, count.into())? }
             }
             Alg::Straw => {
-                let (weights, straws) = pairs(input, items.len())?;
+                let (weights, straws) = decode_pairs(input, items.len())?;
                 Content::Straw { weights, straws }
             }
-            Alg::Straw2 => Content::Straw2 { weights: numbers(input, items.len())? },
+            Alg::Straw2 => Content::Straw2 { weights: decode_u32s(input, items.len())? },
         };
         Ok(Self { id, type_id, hash, weight, items, content })
     }
@@ -225,12 +225,12 @@ fn check_tree(nodes: u8, items: usize) -> Result<(), DecodeError> {
     Err(DecodeError::Invalid { what: "number of nodes of a CRUSH tree bucket", value: nodes.into() })
 }
 
-fn numbers(input: &mut Reader<'_>, count: usize) -> Result<Vec<u32>, DecodeError> {
+fn decode_u32s(input: &mut Reader<'_>, count: usize) -> Result<Vec<u32>, DecodeError> {
     let bytes = input.take(count * 4)?;
     Ok(bytes.as_chunks::<4>().0.iter().map(|four| u32::from_le_bytes(*four)).collect())
 }
 
-fn pairs(input: &mut Reader<'_>, count: usize) -> Result<(Vec<u32>, Vec<u32>), DecodeError> {
-    let flat = numbers(input, count * 2)?;
+fn decode_pairs(input: &mut Reader<'_>, count: usize) -> Result<(Vec<u32>, Vec<u32>), DecodeError> {
+    let flat = decode_u32s(input, count * 2)?;
     Ok(flat.as_chunks::<2>().0.iter().map(|[first, second]| (*first, *second)).unzip())
 }

@@ -30,7 +30,7 @@ pub struct ChooseArg {
 impl CrushMap {
     /// Drops the entries of buckets that are gone or not straw2, and resizes the others to match their buckets:
     /// some Ceph releases left them inconsistent.
-    pub(super) fn fit_choose_args(&mut self) -> Result<(), DecodeError> {
+    pub(super) fn normalize_choose_args(&mut self) -> Result<(), DecodeError> {
         let buckets = &self.buckets;
         let bucket_in = |slot: u32| buckets.get(slot as usize).and_then(Option::as_ref);
         for args in self.choose_args.values_mut() {

@@ -98,7 +98,7 @@ impl Decode for CrushMap {
             ..Self::default()
         };
         decode_later_parts(&mut map, input)?;
-        map.settle()?;
+        map.validate_and_normalize()?;
         Ok(map)
     }
 }

@@ -80,7 +80,7 @@ fn dump_args(args: &ChooseArgs) -> Value {
 fn dump_arg(slot: u32, arg: &ChooseArg) -> Value {
     let mut out = Map::new();
     out.insert("bucket_id".into(), (-1 - i64::from(slot)).into());
-    let weights = |weights: &Vec<u32>| weights.iter().map(|weight| number(*weight)).collect::<Value>();
+    let weights = |weights: &Vec<u32>| weights.iter().map(|weight| weight_to_json(*weight)).collect::<Value>();
     if !arg.weight_set.is_empty() {
         out.insert("weight_set".into(), arg.weight_set.iter().map(weights).collect());
     }
@@ -91,7 +91,7 @@ fn dump_arg(slot: u32, arg: &ChooseArg) -> Value {
 }
 
 /// Converts a 16.16 weight as Ceph prints it: in single precision, and integers without a decimal point.
-pub(crate) fn number(weight: u32) -> Value {
+pub(crate) fn weight_to_json(weight: u32) -> Value {
     let number = weight as f32 / 65536.0;
     if number.fract() == 0.0 { (number as u32).into() } else { f64::from(number).into() }
 }

@@ -16,7 +16,7 @@ const DEVICES_MAX: i32 = 1 << 20;
 
 /// The reason why a hierarchy cannot be traversed, with the offending bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unwalkable {
+pub(super) enum HierarchyError {
     /// A bucket contains itself.
     Loop(i32),
     /// The hierarchy is nested too deeply, or has too many links.
@@ -25,10 +25,10 @@ pub(super) enum Unwalkable {
 
 /// The state of a bucket during the traversal.
 #[derive(Clone, Copy)]
-enum Measure {
+enum VisitState {
     Unknown,
     /// The bucket's items are being measured. Reaching it again means a loop.
-    Begun,
+    InProgress,
     Done {
         depth: u32,
         nodes: u64,
@@ -38,12 +38,12 @@ enum Measure {
 impl CrushMap {
     /// Rejects a hierarchy that cannot be traversed, and recomputes derived fields, as Ceph does for every map that
     /// it decodes.
-    pub(super) fn settle(&mut self) -> Result<(), DecodeError> {
+    pub(super) fn validate_and_normalize(&mut self) -> Result<(), DecodeError> {
         self.check_hierarchy().map_err(|error| match error {
-            Unwalkable::Loop(id) => {
+            HierarchyError::Loop(id) => {
                 DecodeError::Invalid { what: "CRUSH bucket inside itself", value: id as u64 }
             }
-            Unwalkable::TooLarge(id) => DecodeError::Invalid {
+            HierarchyError::TooLarge(id) => DecodeError::Invalid {
                 what: "CRUSH bucket nested too deeply or linked too often",
                 value: id as u64,
             },
@@ -54,7 +54,7 @@ impl CrushMap {
             let value = self.max_devices.max(classified) as u64;
             return Err(DecodeError::Invalid { what: "number of devices in a CRUSH map", value });
         }
-        self.fit_choose_args()
+        self.normalize_choose_args()
     }
 
     /// Returns the devices under an item at any depth, or the item itself if it is a device.
@@ -92,8 +92,8 @@ impl CrushMap {
     }
 
     /// Checks all buckets for loops, depth and node count.
-    pub(super) fn check_hierarchy(&self) -> Result<(), Unwalkable> {
-        let mut measures = vec![Measure::Unknown; self.buckets.len()];
+    pub(super) fn check_hierarchy(&self) -> Result<(), HierarchyError> {
+        let mut measures = vec![VisitState::Unknown; self.buckets.len()];
         for bucket in self.all_buckets() {
             self.measure(bucket.id, 0, &mut measures)?;
         }
@@ -101,15 +101,15 @@ impl CrushMap {
     }
 
     /// Returns the depth and node count of an item's subtree. `level` bounds the recursion.
-    fn measure(&self, item: i32, level: u32, measures: &mut [Measure]) -> Result<(u32, u64), Unwalkable> {
+    fn measure(&self, item: i32, level: u32, measures: &mut [VisitState]) -> Result<(u32, u64), HierarchyError> {
         let (Some(slot), Some(bucket)) = (slot(item), self.bucket(item)) else {
             return Ok((0, 1));
         };
         match measures[slot] {
-            Measure::Done { depth, nodes } => return Ok((depth, nodes)),
-            Measure::Begun => return Err(Unwalkable::Loop(item)),
-            Measure::Unknown if level > DEPTH_MAX => return Err(Unwalkable::TooLarge(item)),
-            Measure::Unknown => measures[slot] = Measure::Begun,
+            VisitState::Done { depth, nodes } => return Ok((depth, nodes)),
+            VisitState::InProgress => return Err(HierarchyError::Loop(item)),
+            VisitState::Unknown if level > DEPTH_MAX => return Err(HierarchyError::TooLarge(item)),
+            VisitState::Unknown => measures[slot] = VisitState::InProgress,
         }
         let (mut depth, mut nodes) = (0, 1);
         for item in &bucket.items {
@@ -117,10 +117,10 @@ impl CrushMap {
             depth = depth.max(below + 1);
             nodes += more;
             if depth > DEPTH_MAX || nodes > NODES_MAX {
-                return Err(Unwalkable::TooLarge(bucket.id));
+                return Err(HierarchyError::TooLarge(bucket.id));
             }
         }
-        measures[slot] = Measure::Done { depth, nodes };
+        measures[slot] = VisitState::Done { depth, nodes };
         Ok((depth, nodes))
     }
 }

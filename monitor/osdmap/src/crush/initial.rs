@@ -27,7 +27,7 @@ impl CrushMap {
             failure_domain: &domain.ok_or_else(|| EditError::NoType(failure_domain.to_string()))?,
             class: "",
             rule_type: RuleType::REPLICATED,
-            in_places: false,
+            is_indep: false,
             failure_domains: 0,
             devices_per_failure_domain: 0,
             sizes,

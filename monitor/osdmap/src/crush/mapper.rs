@@ -66,7 +66,7 @@ impl Mapper {
     /// Compiles a map.
     #[must_use]
     pub fn new(map: &CrushMap) -> Self {
-        let straws = map.choose_args.iter().map(|(pool, args)| (*pool, straws_of(map, args))).collect();
+        let straws = map.choose_args.iter().map(|(pool, args)| (*pool, build_straws(map, args))).collect();
         Self {
             nodes: map.buckets.iter().map(|bucket| bucket.as_ref().map(Node::new)).collect(),
             rules: map.rules.clone(),
@@ -104,7 +104,7 @@ impl Mapper {
 }
 
 /// Builds the straw2 tables for each bucket that has `choose_args`.
-fn straws_of(map: &CrushMap, args: &ChooseArgs) -> Vec<Vec<Straws>> {
+fn build_straws(map: &CrushMap, args: &ChooseArgs) -> Vec<Vec<Straws>> {
     let straws_in = |slot: usize| {
         let (Some(bucket), Some(arg)) = (map.buckets[slot].as_ref(), args.get(&(slot as u32))) else {
             return Vec::new();
@@ -174,7 +174,7 @@ impl RuleMapper<'_> {
     }
 
     /// Returns the number of items that a step selects. Arguments of zero or less are relative to the result size.
-    fn wanted(&self, argument: i32) -> usize {
+    fn step_count(&self, argument: i32) -> usize {
         let wanted = if argument > 0 { i64::from(argument) } else { i64::from(argument) + self.size as i64 };
         usize::try_from(wanted).unwrap_or(0)
     }

@@ -95,7 +95,7 @@ impl Step {
 
 impl Rule {
     /// Returns the items of the rule's `take` steps.
-    pub fn taken(&self) -> impl Iterator<Item = i32> {
+    pub fn take_roots(&self) -> impl Iterator<Item = i32> {
         self.steps.iter().filter(|step| step.op == Op::TAKE).map(|step| step.arg1)
     }
 

@@ -6,7 +6,7 @@ use super::{CrushMap, NONE, Op};
 
 /// The constraints that a rule puts on the devices of one PG.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Spread {
+pub struct RuleConstraints {
     /// The devices that the rule may choose from.
     devices: BTreeSet<i32>,
     limits: Vec<Limit>,
@@ -16,7 +16,7 @@ pub struct Spread {
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Limit {
     /// Each device's ancestor bucket of the step's type.
-    around: BTreeMap<i32, i32>,
+    bucket_of: BTreeMap<i32, i32>,
     /// The maximum number of distinct buckets.
     buckets_max: usize,
     /// Whether each bucket may have at most one device.
@@ -26,10 +26,10 @@ struct Limit {
 impl CrushMap {
     /// Returns a rule's constraints for `size` devices, or `None` if there is no such rule.
     #[must_use]
-    pub fn spread(&self, rule: i32, size: usize) -> Option<Spread> {
+    pub fn rule_constraints(&self, rule: i32, size: usize) -> Option<RuleConstraints> {
         let rule = self.rule(rule)?;
-        let mut spread = Spread::default();
-        for root in rule.taken() {
+        let mut spread = RuleConstraints::default();
+        for root in rule.take_roots() {
             let weights = self.device_weights(root).into_iter();
             spread.devices.extend(weights.filter(|(_, weight)| *weight > 0.0).map(|(id, _)| id));
         }
@@ -40,35 +40,35 @@ impl CrushMap {
                 continue;
             }
             let mut around = BTreeMap::new();
-            rule.taken().for_each(|root| self.add_around(root, step.arg2, None, &mut around));
+            rule.take_roots().for_each(|root| self.collect_ancestors(root, step.arg2, None, &mut around));
             // Counts of zero or less are relative to the size.
             let count = i64::from(step.arg1) + if step.arg1 <= 0 { size as i64 } else { 0 };
             let buckets_max =
                 if is_one_each { usize::MAX } else { usize::try_from(count).unwrap_or_default() };
-            spread.limits.push(Limit { around, buckets_max, is_one_each });
+            spread.limits.push(Limit { bucket_of: around, buckets_max, is_one_each });
         }
         Some(spread)
     }
 
     /// Records, for each device under an item, its ancestor bucket of a type.
-    fn add_around(&self, item: i32, kind: i32, inside: Option<i32>, around: &mut BTreeMap<i32, i32>) {
+    fn collect_ancestors(&self, item: i32, kind: i32, inside: Option<i32>, around: &mut BTreeMap<i32, i32>) {
         let Some(bucket) = self.bucket(item) else {
             around.extend(inside.map(|bucket| (item, bucket)));
             return;
         };
         let inside = if i32::from(bucket.type_id) == kind { Some(item) } else { inside };
-        bucket.items.iter().for_each(|item| self.add_around(*item, kind, inside, around));
+        bucket.items.iter().for_each(|item| self.collect_ancestors(*item, kind, inside, around));
     }
 }
 
-impl Spread {
+impl RuleConstraints {
     /// Whether these devices, ignoring holes, satisfy the failure domains and are all eligible under the rule.
     #[must_use]
     pub fn allows(&self, devices: &[i32]) -> bool {
         let present = || devices.iter().filter(|id| **id != NONE);
         present().all(|id| self.devices.contains(id))
             && self.limits.iter().all(|limit| {
-                let buckets: Vec<i32> = present().filter_map(|id| limit.around.get(id).copied()).collect();
+                let buckets: Vec<i32> = present().filter_map(|id| limit.bucket_of.get(id).copied()).collect();
                 let different: BTreeSet<i32> = buckets.iter().copied().collect();
                 different.len() <= limit.buckets_max
                     && (!limit.is_one_each || different.len() == buckets.len())
@@ -88,7 +88,7 @@ mod tests {
             let place = [format!("host=h{}", osd / 2), format!("rack=r{}", osd / 4), "root=default".into()];
             map.set_item(osd, 0x1_0000, &format!("osd.{osd}"), &Location::parse(&place).unwrap()).unwrap();
         }
-        let by_host = map.spread(0, 3).unwrap();
+        let by_host = map.rule_constraints(0, 3).unwrap();
         assert!(by_host.allows(&[0, 2, 4]) && by_host.allows(&[0, NONE, 7]));
         assert!(!by_host.allows(&[0, 1, 4]), "two on one host");
         assert!(!by_host.allows(&[0, 2, 9]), "not under the root");
@@ -101,7 +101,7 @@ mod tests {
             Step::new(Op::EMIT, 0, 0),
         ];
         map.rules.push(Some(Rule { rule_type: RuleType::REPLICATED, min_size: 1, max_size: 10, steps }));
-        let in_one_rack = map.spread(1, 2).unwrap();
+        let in_one_rack = map.rule_constraints(1, 2).unwrap();
         assert!(in_one_rack.allows(&[0, 2]) && !in_one_rack.allows(&[0, 4]));
     }
 }

@@ -3,7 +3,7 @@
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use serde_json::{Value, json};
 
-use super::{number, stamp};
+use super::{number, format_stamp};
 use crate::osd::Osd;
 use mon_types::osd::OsdId;
 
@@ -49,12 +49,12 @@ impl Osd {
     pub fn dump_xinfo(&self, id: OsdId) -> Value {
         json!({
             "osd": id.0,
-            "down_stamp": stamp(self.xinfo.down_stamp),
+            "down_stamp": format_stamp(self.xinfo.down_stamp),
             "laggy_probability": number(self.xinfo.laggy_probability.to_f32().into()),
             "laggy_interval": self.xinfo.laggy_interval,
             "features": self.xinfo.features.0,
             "old_weight": self.xinfo.old_weight.0,
-            "last_purged_snaps_scrub": stamp(self.xinfo.last_purged_snaps_scrub),
+            "last_purged_snaps_scrub": format_stamp(self.xinfo.last_purged_snaps_scrub),
             "dead_epoch": self.xinfo.dead_epoch.0,
         })
     }

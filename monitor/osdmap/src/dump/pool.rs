@@ -6,7 +6,7 @@ use mon_types::id::MapEpoch;
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::{number, stamp};
+use super::{number, format_stamp};
 use crate::balance::ReadBalance;
 use crate::map::OsdMap;
 use crate::pool::{
@@ -26,7 +26,7 @@ impl OsdMap {
         let dumped = self.pools.iter().map(|(id, pool)| {
             let mut out = Map::new();
             out.insert(id_key.into(), id.0.into());
-            out.insert("pool_name".into(), self.name_of_pool(*id).into());
+            out.insert("pool_name".into(), self.pool_name_or_empty(*id).into());
             out.extend(pool.dump(release));
             if let Some(balance) = balances.get(id) {
                 out.insert("read_balance".into(), balance.dump(release));
@@ -72,7 +72,7 @@ impl Pool {
             mandatory_member: OsdId::NONE.0,
         };
         let peering = self.peering_crush.unwrap_or(none);
-        put("create_time", stamp(self.create_time).into());
+        put("create_time", format_stamp(self.create_time).into());
         put("flags", self.flags.0.into());
         put("flags_names", self.flags.to_string().into());
         put("type", (self.kind as u8).into());
@@ -117,7 +117,7 @@ impl Pool {
         put("snap_epoch", self.snap_epoch.0.into());
         let snaps = self.snaps.values();
         put("pool_snaps", snaps
-            .map(|snap| json!({ "snapid": snap.id, "stamp": stamp(snap.stamp), "name": snap.name.to_string() }))
+            .map(|snap| json!({ "snapid": snap.id, "stamp": format_stamp(snap.stamp), "name": snap.name.to_string() }))
             .collect());
         put("removed_snaps", self.removed_snaps.to_string().into());
         put("quota_max_bytes", self.quota_max_bytes.into());

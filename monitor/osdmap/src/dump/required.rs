@@ -5,7 +5,7 @@ use mon_types::release::ReleaseNumber;
 
 use crate::crush::{Alg, ChooseArgs, CrushMap, DEFAULT_CHOOSE_ARGS, Op, Rule, RuleType};
 use crate::map::OsdMap;
-use crate::osd::Share;
+use crate::osd::FixedWeight;
 use crate::pool::PoolFlags;
 
 const ARGONAUT: ReleaseNumber = ReleaseNumber(1);
@@ -25,8 +25,8 @@ impl OsdMap {
         let pools = || self.pools.values();
         let rules = || pools().filter_map(|pool| self.crush.rule(pool.crush_rule.into()));
         let sets = |rule: &Rule, op| rule.steps.iter().any(|step| step.op == op && step.arg1 > 0);
-        let has_affinity = self.osds.iter().any(|osd| osd.primary_affinity != Share::WHOLE);
-        newest([
+        let has_affinity = self.osds.iter().any(|osd| osd.primary_affinity != FixedWeight::ONE);
+        newest_required([
             (!self.pg_upmap_primaries.is_empty(), REEF),
             (!self.pg_upmap.is_empty() || !self.pg_upmap_items.is_empty(), LUMINOUS),
             (rules().any(|rule| sets(rule, Op::SET_CHOOSELEAF_STABLE)), JEWEL),
@@ -34,7 +34,7 @@ impl OsdMap {
             (has_affinity || pools().any(|pool| pool.is_tier() || !pool.tiers.is_empty()), FIREFLY),
             (pools().any(|pool| pool.flags.contains(PoolFlags::HASHPSPOOL)), DUMPLING),
         ])
-        .max(of_crush(&self.crush))
+        .max(crush_min_compat_client(&self.crush))
     }
 
     /// Returns the features that a client needs for this map, beyond those of Jewel. A client without them would
@@ -58,9 +58,9 @@ impl OsdMap {
     }
 }
 
-fn of_crush(crush: &CrushMap) -> ReleaseNumber {
+fn crush_min_compat_client(crush: &CrushMap) -> ReleaseNumber {
     let tunables = &crush.tunables;
-    newest([
+    newest_required([
         (crush.rules.iter().flatten().any(is_msr), SQUID),
         (crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args)), LUMINOUS),
         (tunables.chooseleaf_stable != 0, JEWEL),
@@ -79,6 +79,6 @@ fn is_compat(pool: i64, args: &ChooseArgs) -> bool {
     pool == DEFAULT_CHOOSE_ARGS && args.values().all(|arg| arg.weight_set.len() <= 1 && arg.ids.is_empty())
 }
 
-fn newest(needs: impl IntoIterator<Item = (bool, ReleaseNumber)>) -> ReleaseNumber {
+fn newest_required(needs: impl IntoIterator<Item = (bool, ReleaseNumber)>) -> ReleaseNumber {
     needs.into_iter().filter(|(is_used, _)| *is_used).map(|(_, release)| release).fold(ARGONAUT, Ord::max)
 }

@@ -6,10 +6,10 @@ use mon_types::addr::AddrVec;
 use mon_types::id::Fsid;
 use mon_types::release::Release;
 
-use super::stamp;
+use super::format_stamp;
 use crate::blocklist::Blocklist;
 use crate::map::OsdMap;
-use crate::osd::{Osd, Share};
+use crate::osd::{Osd, FixedWeight};
 use crate::pool::{CacheMode, HitSet, OptionValue, Pool, PoolFlags, PoolType};
 use crate::shared::SharedMap;
 use mon_types::osd::{OsdId, PoolId};
@@ -42,8 +42,8 @@ impl OsdMap {
         let mut lines = vec![
             format!("epoch {}", self.epoch),
             format!("fsid {}", self.fsid),
-            format!("created {}", stamp(self.created)),
-            format!("modified {}", stamp(self.modified)),
+            format!("created {}", format_stamp(self.created)),
+            format!("modified {}", format_stamp(self.modified)),
             format!("flags {}", self.flags),
             format!("crush_version {}", self.crush_version),
             format!("full_ratio {}", six_digits(self.full_ratio.into())),
@@ -71,9 +71,9 @@ impl OsdMap {
             let flat: Vec<_> = items.iter().flat_map(|(from, to)| [*from, *to]).collect();
             lines.push(format!("pg_upmap_items {pg} {}", list(&flat)));
         }
-        of_pgs("pg_upmap_primary", &self.pg_upmap_primaries, &mut lines);
+        primary_lines("pg_upmap_primary", &self.pg_upmap_primaries, &mut lines);
         lines.extend(self.pg_temp.iter().map(|(pg, osds)| format!("pg_temp {pg} {}", list(osds))));
-        of_pgs("primary_temp", &self.primary_temp, &mut lines);
+        primary_lines("primary_temp", &self.primary_temp, &mut lines);
         blocklist_lines("blocklist", &self.blocklist, &mut lines);
         blocklist_lines("range blocklist", &self.range_blocklist, &mut lines);
         lines.join("\n") + "\n"
@@ -92,10 +92,10 @@ impl OsdMap {
         for (id, pool) in self.pools.iter() {
             let score =
                 balances.get(id).map(|balance| format!(" read_balance_score {:.2}", balance.score_acting));
-            let (name, score) = (self.name_of_pool(*id), score.unwrap_or_default());
+            let (name, score) = (self.pool_name_or_empty(*id), score.unwrap_or_default());
             lines.push(format!("pool {id} '{name}' {}{score}", pool.to_text()));
             for snap in pool.snaps.values() {
-                lines.push(format!("\tsnap {} '{}' {}", snap.id, snap.name, stamp(snap.stamp)));
+                lines.push(format!("\tsnap {} '{}' {}", snap.id, snap.name, format_stamp(snap.stamp)));
             }
             if !pool.removed_snaps.is_empty() {
                 lines.push(format!("\tremoved_snaps {}", pool.removed_snaps));
@@ -117,12 +117,12 @@ fn list(osds: &[OsdId]) -> String {
     format!("[{}]", osds.join(","))
 }
 
-fn of_pgs(what: &str, entries: &SharedMap<mon_types::osd::PgId, OsdId>, lines: &mut Vec<String>) {
+fn primary_lines(what: &str, entries: &SharedMap<mon_types::osd::PgId, OsdId>, lines: &mut Vec<String>) {
     lines.extend(entries.iter().map(|(pg, osd)| format!("{what} {pg} {osd}")));
 }
 
 fn blocklist_lines(what: &str, entries: &Blocklist, lines: &mut Vec<String>) {
-    lines.extend(entries.iter().map(|(addr, until)| format!("{what} {} expires {}", addr.0, stamp(*until))));
+    lines.extend(entries.iter().map(|(addr, until)| format!("{what} {} expires {}", addr.0, format_stamp(*until))));
 }
 
 impl Osd {
@@ -138,7 +138,7 @@ impl Osd {
         ));
         out.put("weight").put(six_digits(self.weight.to_f64()));
         out.if_set(
-            self.primary_affinity != Share::WHOLE,
+            self.primary_affinity != FixedWeight::ONE,
             "primary_affinity",
             six_digits(self.primary_affinity.to_f64()),
         );

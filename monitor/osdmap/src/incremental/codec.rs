@@ -81,7 +81,7 @@ impl Incremental {
             });
             self.new_pool_names.encode(out);
             self.old_pools.encode(out);
-            addrs(&self.new_up_client, version >= 7, features, out);
+            encode_addr_map(&self.new_up_client, version >= 7, features, out);
             self.new_state.encode(out);
             self.new_weight.encode(out);
             self.new_pg_temp.encode(out);
@@ -118,20 +118,20 @@ impl Incremental {
             () => 6,
         };
         envelope(out, version, 1, |out| {
-            addrs(&self.new_hb_back_up, version >= 7, features, out);
+            encode_addr_map(&self.new_hb_back_up, version >= 7, features, out);
             self.new_up_thru.encode(out);
             self.new_last_clean_interval.encode(out);
             self.new_lost.encode(out);
             encode_blocklist(self.new_blocklist.len(), self.new_blocklist.iter(), features, out);
             (self.old_blocklist.len() as u32).encode(out);
             self.old_blocklist.iter().for_each(|addr| addr.encode_for(features, out));
-            addrs(&self.new_up_cluster, version >= 7, features, out);
+            encode_addr_map(&self.new_up_cluster, version >= 7, features, out);
             self.cluster_snapshot.encode(out);
             self.new_uuid.encode(out);
             encode_map(out, self.new_xinfo.len(), self.new_xinfo.iter(), |info, out| {
                 info.encode(features, out);
             });
-            addrs(&self.new_hb_front_up, version >= 7, features, out);
+            encode_addr_map(&self.new_hb_front_up, version >= 7, features, out);
             self.encode_features.encode(out);
             self.new_nearfull_ratio.unwrap_or(-1.0).encode(out);
             self.new_full_ratio.unwrap_or(-1.0).encode(out);
@@ -172,7 +172,7 @@ impl Incremental {
     }
 }
 
-fn addrs(by_osd: &BTreeMap<OsdId, AddrVec>, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
+fn encode_addr_map(by_osd: &BTreeMap<OsdId, AddrVec>, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
     encode_map(out, by_osd.len(), by_osd.iter(), |addrs, out| {
         encode_addrs(addrs, has_vectors, features, out)
     });
@@ -225,10 +225,10 @@ impl Incremental {
         self.epoch = Decode::decode(input)?;
         self.modified = Decode::decode(input)?;
         self.new_pool_max = Some(i64::decode(input)?).filter(|pool| *pool != -1).map(mon_types::osd::PoolId);
-        self.new_flags = positive(input)?.map(MapFlags);
+        self.new_flags = decode_optional_u32(input)?.map(MapFlags);
         self.fullmap = Decode::decode(input)?;
         self.crush = Decode::decode(input)?;
-        self.new_max_osd = positive(input)?;
+        self.new_max_osd = decode_optional_u32(input)?;
         self.new_pools = Decode::decode(input)?;
         self.new_pool_names = Decode::decode(input)?;
         self.old_pools = Decode::decode(input)?;
@@ -275,11 +275,11 @@ impl Incremental {
         self.new_xinfo = Decode::decode(input)?;
         self.new_hb_front_up = Decode::decode(input)?;
         self.encode_features = Decode::decode(input)?;
-        self.new_nearfull_ratio = ratio(input)?;
-        self.new_full_ratio = ratio(input)?;
-        self.new_backfillfull_ratio = ratio(input)?;
-        self.new_require_min_compat_client = release(input)?;
-        self.new_require_osd_release = release(input)?;
+        self.new_nearfull_ratio = decode_optional_ratio(input)?;
+        self.new_full_ratio = decode_optional_ratio(input)?;
+        self.new_backfillfull_ratio = decode_optional_ratio(input)?;
+        self.new_require_min_compat_client = decode_optional_release(input)?;
+        self.new_require_osd_release = decode_optional_release(input)?;
         if version >= 8 {
             self.new_crush_node_flags = Decode::decode(input)?;
         }
@@ -319,14 +319,14 @@ impl Incremental {
 }
 
 /// Decodes a number for which a negative value means "unchanged".
-fn positive(input: &mut Reader<'_>) -> Result<Option<u32>, DecodeError> {
+fn decode_optional_u32(input: &mut Reader<'_>) -> Result<Option<u32>, DecodeError> {
     Ok(u32::try_from(i32::decode(input)?).ok())
 }
 
-fn ratio(input: &mut Reader<'_>) -> Result<Option<f32>, DecodeError> {
+fn decode_optional_ratio(input: &mut Reader<'_>) -> Result<Option<f32>, DecodeError> {
     Ok(Some(f32::decode(input)?).filter(|ratio| *ratio >= 0.0))
 }
 
-fn release(input: &mut Reader<'_>) -> Result<Option<ReleaseNumber>, DecodeError> {
+fn decode_optional_release(input: &mut Reader<'_>) -> Result<Option<ReleaseNumber>, DecodeError> {
     Ok(Some(u8::decode(input)?).filter(|release| *release != SAME_RELEASE).map(ReleaseNumber))
 }

@@ -16,14 +16,14 @@ use super::{MAX_OSD_LIMIT, OsdMap};
 use crate::addrs::{encode_addrs, encode_blocklist};
 use crate::crush::CrushMap;
 use crate::features::{self, SERVER_MIMIC, SERVER_NAUTILUS, SERVER_REEF, encode_map};
-use crate::osd::{Osd, OsdAddrs, OsdXinfo, Share};
+use crate::osd::{Osd, OsdAddrs, OsdXinfo, FixedWeight};
 use crate::shared::{SharedList, SharedMap};
 use mon_types::osd::PoolId;
 
 /// The minimum bytes per OSD in the client part: state, weight and no addresses.
 const OSD_SIZE_MIN: u64 = 13;
 /// The typical bytes per OSD, with four pairs of IPv4 addresses and its part of the CRUSH map.
-const OSD_SIZE_USUAL: usize = 448;
+const OSD_SIZE_TYPICAL: usize = 448;
 
 impl OsdMap {
     /// Returns the features of the canonical encoding, which daemons use and every checksum refers to.
@@ -37,7 +37,7 @@ impl OsdMap {
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Vec<u8> {
         let features = self.encode_features() & reader;
-        let mut out = Vec::with_capacity(self.osds.len() * OSD_SIZE_USUAL);
+        let mut out = Vec::with_capacity(self.osds.len() * OSD_SIZE_TYPICAL);
         envelope(&mut out, 8, 7, |out| {
             self.encode_client_part(features, out);
             self.encode_osd_part(features, out);
@@ -69,24 +69,24 @@ impl OsdMap {
             self.created.encode(out);
             self.modified.encode(out);
             encode_map(out, self.pools.len(), self.pools.iter(), |pool, out| pool.encode(features, out));
-            shared(&self.pool_names, out);
+            encode_shared(&self.pool_names, out);
             (self.pool_max.0 as i32).encode(out);
             self.flags.encode(out);
             (self.osds.len() as u32).encode(out);
-            each(&self.osds, out, |osd, out| osd.state.encode(out));
-            each(&self.osds, out, |osd, out| osd.weight.encode(out));
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.client, version >= 8, features, out));
-            shared(&self.pg_temp, out);
-            shared(&self.primary_temp, out);
+            encode_per_osd(&self.osds, out, |osd, out| osd.state.encode(out));
+            encode_per_osd(&self.osds, out, |osd, out| osd.weight.encode(out));
+            encode_per_osd(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.client, version >= 8, features, out));
+            encode_shared(&self.pg_temp, out);
+            encode_shared(&self.primary_temp, out);
             if self.has_primary_affinity {
-                each(&self.osds, out, |osd, out| osd.primary_affinity.encode(out));
+                encode_per_osd(&self.osds, out, |osd, out| osd.primary_affinity.encode(out));
             } else {
                 0u32.encode(out);
             }
             prefixed(out, |out| self.crush.encode(features, out));
             self.erasure_code_profiles.encode(out);
-            shared(&self.pg_upmap, out);
-            shared(&self.pg_upmap_items, out);
+            encode_shared(&self.pg_upmap, out);
+            encode_shared(&self.pg_upmap_items, out);
             self.crush_version.encode(out);
             if version >= 7 {
                 self.new_removed_snaps.encode(out);
@@ -97,7 +97,7 @@ impl OsdMap {
                 self.last_in_change.encode(out);
             }
             if version >= 10 {
-                shared(&self.pg_upmap_primaries, out);
+                encode_shared(&self.pg_upmap_primaries, out);
             }
         });
     }
@@ -112,17 +112,17 @@ impl OsdMap {
             () => 5,
         };
         envelope(out, version, 1, |out| {
-            each(&self.osds, out, |osd, out| {
+            encode_per_osd(&self.osds, out, |osd, out| {
                 encode_addrs(&osd.addrs.heartbeat_back, version >= 7, features, out)
             });
-            each(&self.osds, out, |osd, out| osd.info.encode(out));
+            encode_per_osd(&self.osds, out, |osd, out| osd.info.encode(out));
             encode_blocklist(self.blocklist.len(), self.blocklist.iter(), features, out);
-            each(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.cluster, version >= 7, features, out));
+            encode_per_osd(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.cluster, version >= 7, features, out));
             self.cluster_snapshot_epoch.encode(out);
             self.cluster_snapshot.encode(out);
-            each(&self.osds, out, |osd, out| osd.fsid.encode(out));
-            each(&self.osds, out, |osd, out| osd.xinfo.encode(features, out));
-            each(&self.osds, out, |osd, out| {
+            encode_per_osd(&self.osds, out, |osd, out| osd.fsid.encode(out));
+            encode_per_osd(&self.osds, out, |osd, out| osd.xinfo.encode(features, out));
+            encode_per_osd(&self.osds, out, |osd, out| {
                 encode_addrs(&osd.addrs.heartbeat_front, version >= 7, features, out)
             });
             self.nearfull_ratio.encode(out);
@@ -131,7 +131,7 @@ impl OsdMap {
             self.require_min_compat_client.encode(out);
             self.require_osd_release.encode(out);
             if version >= 6 {
-                shared(&self.removed_snaps_queue, out);
+                encode_shared(&self.removed_snaps_queue, out);
             }
             if version >= 9 {
                 self.crush_node_flags.encode(out);
@@ -155,11 +155,11 @@ pub(crate) fn checksum_of(parts: &[&[u8]]) -> u32 {
     !parts.iter().fold(0, |crc, part| crc32c::crc32c_append(crc, part))
 }
 
-fn shared<K: Encode + Ord + Clone, V: Encode + Clone>(map: &SharedMap<K, V>, out: &mut Vec<u8>) {
+fn encode_shared<K: Encode + Ord + Clone, V: Encode + Clone>(map: &SharedMap<K, V>, out: &mut Vec<u8>) {
     encode_map(out, map.len(), map.iter(), |value, out| value.encode(out));
 }
 
-fn each(osds: &SharedList<Osd>, out: &mut Vec<u8>, mut part: impl FnMut(&Osd, &mut Vec<u8>)) {
+fn encode_per_osd(osds: &SharedList<Osd>, out: &mut Vec<u8>, mut part: impl FnMut(&Osd, &mut Vec<u8>)) {
     (osds.len() as u32).encode(out);
     osds.iter().for_each(|osd| part(osd, out));
 }
@@ -217,9 +217,9 @@ impl OsdMap {
         }
         let mut osds = vec![Osd::default(); max_osd as usize];
         let mut client = Vec::new();
-        fill(&mut osds, input, |osd, value| osd.state = value)?;
-        fill(&mut osds, input, |osd, value| osd.weight = value)?;
-        fill(&mut osds, input, |_, value: AddrVec| client.push(value))?;
+        decode_per_osd(&mut osds, input, |osd, value| osd.state = value)?;
+        decode_per_osd(&mut osds, input, |osd, value| osd.weight = value)?;
+        decode_per_osd(&mut osds, input, |_, value: AddrVec| client.push(value))?;
         for (osd, client) in osds.iter_mut().zip(client) {
             if !client.0.is_empty() {
                 osd.addrs = Arc::new(OsdAddrs { client, ..OsdAddrs::default() });
@@ -229,7 +229,7 @@ impl OsdMap {
         self.primary_temp = decode_shared(input, Decode::decode)?;
         self.has_primary_affinity = input.clone().count(4)? > 0;
         if self.has_primary_affinity {
-            fill(&mut osds, input, |osd, value: Share| osd.primary_affinity = value)?;
+            decode_per_osd(&mut osds, input, |osd, value: FixedWeight| osd.primary_affinity = value)?;
         } else {
             u32::decode(input)?;
         }
@@ -261,15 +261,15 @@ impl OsdMap {
         if version < 5 {
             return Err(DecodeError::Invalid { what: "OSDMap version for OSDs", value: version.into() });
         }
-        fill(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_back))?;
-        fill(&mut osds, input, |osd, value| osd.info = value)?;
+        decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_back))?;
+        decode_per_osd(&mut osds, input, |osd, value| osd.info = value)?;
         self.blocklist = decode_shared(input, Decode::decode)?;
-        fill(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.cluster))?;
+        decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.cluster))?;
         self.cluster_snapshot_epoch = Decode::decode(input)?;
         self.cluster_snapshot = Decode::decode(input)?;
-        fill(&mut osds, input, |osd, value| osd.fsid = value)?;
-        fill(&mut osds, input, |osd, value: OsdXinfo| osd.xinfo = value)?;
-        fill(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_front))?;
+        decode_per_osd(&mut osds, input, |osd, value| osd.fsid = value)?;
+        decode_per_osd(&mut osds, input, |osd, value: OsdXinfo| osd.xinfo = value)?;
+        decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_front))?;
         self.osds = osds.into_iter().collect();
         self.nearfull_ratio = Decode::decode(input)?;
         self.full_ratio = Decode::decode(input)?;
@@ -314,7 +314,7 @@ fn decode_list<T: Decode>(input: &mut Reader<'_>) -> Result<Arc<[T]>, DecodeErro
 }
 
 /// Decodes a list that has one value per OSD.
-fn fill<T: Decode>(
+fn decode_per_osd<T: Decode>(
     osds: &mut [Osd],
     input: &mut Reader<'_>,
     mut set: impl FnMut(&mut Osd, T),

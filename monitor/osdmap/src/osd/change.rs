@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Osd, OsdAddrs, OsdState, Share};
+use super::{Osd, OsdAddrs, OsdState, FixedWeight};
 use crate::incremental::Incremental;
 use mon_types::osd::OsdId;
 
 impl Incremental {
     /// Returns the state bits of an OSD that are toggled. An empty entry is Ceph's legacy encoding of `UP`.
-    pub(crate) fn turned_bits(&self, id: OsdId) -> Option<OsdState> {
+    pub(crate) fn toggled_bits(&self, id: OsdId) -> Option<OsdState> {
         self.new_state.get(&id).map(|change| if change.is_empty() { OsdState::UP } else { *change })
     }
 
@@ -40,7 +40,7 @@ impl Osd {
         }
         let affinity = inc.new_primary_affinity.get(&id);
         self.primary_affinity = affinity.copied().unwrap_or(self.primary_affinity);
-        let is_removed = inc.turned_bits(id).is_some_and(|change| self.turn_over(change, inc));
+        let is_removed = inc.toggled_bits(id).is_some_and(|change| self.toggle_state(change, inc));
 
         if let Some(client) = inc.new_up_client.get(&id) {
             let of = |addrs: &BTreeMap<OsdId, _>| addrs.get(&id).cloned().unwrap_or_default();
@@ -75,16 +75,16 @@ impl Osd {
     }
 
     /// Sets the weight. A nonzero weight makes the OSD exist and marks it in explicitly.
-    fn set_weight(&mut self, weight: Share) {
+    fn set_weight(&mut self, weight: FixedWeight) {
         self.weight = weight;
-        if weight != Share::NONE {
+        if weight != FixedWeight::ZERO {
             self.state = self.state.with(OsdState::EXISTS).without(OsdState::AUTOOUT.with(OsdState::NEW));
-            self.xinfo.old_weight = Share::NONE;
+            self.xinfo.old_weight = FixedWeight::ZERO;
         }
     }
 
     /// Toggles state bits. Returns whether that removed the OSD, which resets everything but its weight.
-    fn turn_over(&mut self, change: OsdState, inc: &Incremental) -> bool {
+    fn toggle_state(&mut self, change: OsdState, inc: &Incremental) -> bool {
         let clears = |bit| self.state.contains(bit) && change.contains(bit);
         if clears(OsdState::EXISTS) {
             *self = Self { weight: self.weight, ..Self::default() };

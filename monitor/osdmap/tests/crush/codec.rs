@@ -22,7 +22,7 @@ fn maps() -> Vec<(Release, String, Vec<u8>)> {
     maps
 }
 
-fn stock_map(name: &str) -> Vec<u8> {
+fn ceph_map(name: &str) -> Vec<u8> {
     maps().into_iter().find(|(_, have, _)| have == name).unwrap().2
 }
 
@@ -36,7 +36,7 @@ fn ceph_maps_round_trip() {
 
 #[test]
 fn readers_before_squid_get_no_msr_tunables() {
-    let bytes = stock_map("20.387");
+    let bytes = ceph_map("20.387");
     let map = CrushMap::from_bytes(&bytes).unwrap();
     assert_eq!(map.to_bytes(Features::all(Release::Reef)), bytes[..bytes.len() - 8]);
 }
@@ -55,14 +55,14 @@ fn truncation_at_every_byte() {
 
 #[test]
 fn bytes_after_the_map_are_rejected() {
-    let mut bytes = stock_map("20.6");
+    let mut bytes = ceph_map("20.6");
     bytes.extend([1, 2, 3]);
     assert_eq!(CrushMap::from_bytes(&bytes), Err(DecodeError::Trailing { count: 3 }));
 }
 
 #[test]
 fn a_bucket_inside_itself_is_rejected() {
-    let mut map = CrushMap::from_bytes(&stock_map("18.10")).unwrap();
+    let mut map = CrushMap::from_bytes(&ceph_map("18.10")).unwrap();
     let holds_bucket = |bucket: &Bucket| Some((bucket.id, *bucket.items.iter().find(|item| **item < 0)?));
     let (parent, child) = map.all_buckets().find_map(holds_bucket).unwrap();
     let child = map.buckets.iter_mut().flatten().find(|bucket| bucket.id == child).unwrap();

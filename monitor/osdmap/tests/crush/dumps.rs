@@ -12,7 +12,7 @@ fn file(release: Release, name: &str) -> Vec<u8> {
     std::fs::read(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap()
 }
 
-fn stock(release: Release, name: &str) -> (CrushMap, Value) {
+fn load_golden(release: Release, name: &str) -> (CrushMap, Value) {
     let map = CrushMap::from_bytes(&file(release, "bin")).unwrap();
     (map, serde_json::from_slice(&file(release, name)).unwrap())
 }
@@ -20,7 +20,7 @@ fn stock(release: Release, name: &str) -> (CrushMap, Value) {
 #[test]
 fn dumps_match_ceph_mon() {
     for release in [Release::Pacific, Release::Tentacle] {
-        let (map, expected) = stock(release, "dump.json");
+        let (map, expected) = load_golden(release, "dump.json");
         let dump = map.dump(release);
         // Compare as text, because the key order matters too.
         assert_eq!(dump.to_string(), expected.to_string(), "{release}");
@@ -30,7 +30,7 @@ fn dumps_match_ceph_mon() {
 #[test]
 fn trees_match_ceph_mon() {
     for release in [Release::Pacific, Release::Tentacle] {
-        let (map, expected) = stock(release, "tree.json");
+        let (map, expected) = load_golden(release, "tree.json");
         let pool_name = |pool| if pool == 1 { "rep".to_owned() } else { "rep1".to_owned() };
         let nodes = map.tree(None, false);
         let shown: Vec<_> = nodes.iter().map(|node| map.dump_tree_node(node, pool_name)).collect();

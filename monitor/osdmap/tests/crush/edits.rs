@@ -129,7 +129,7 @@ impl Command {
                     failure_domain: self.text("type"),
                     class: self.text("class"),
                     rule_type: if erasure { RuleType::ERASURE } else { RuleType::REPLICATED },
-                    in_places,
+                    is_indep: in_places,
                     failure_domains: 0,
                     devices_per_failure_domain: 0,
                     sizes: sizes(release, in_places, shards),

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use mon_osdmap::crush::{CrushMap, Mapper};
-use mon_osdmap::placement::{Exceptions, Osds, PoolPlacement, PoolShape};
+use mon_osdmap::placement::{PgOverrides, Osds, PoolPlacement, PoolShape};
 use mon_types::encode::Decode;
 
 fn list<T: FromStr>(text: &str) -> Vec<T> {
@@ -35,7 +35,7 @@ fn pool(columns: &[&str]) -> PoolShape {
         size: number(2) as usize,
         crush_rule: number(3) as i32,
         pgp_num: number(5),
-        hashes_pool: number(6) == 1,
+        hashpspool: number(6) == 1,
         is_erasure: number(7) == 1,
         nonprimary_shards: columns[8].parse().unwrap(),
     }
@@ -57,7 +57,7 @@ fn pg_mappings_match_osdmaptool() {
                 let items: Vec<_> = columns[5].split(',').filter_map(|item| item.split_once('>')).collect();
                 let items: Vec<_> =
                     items.iter().map(|(from, to)| (from.parse().unwrap(), to.parse().unwrap())).collect();
-                let exceptions = Exceptions {
+                let exceptions = PgOverrides {
                     temp: &list(columns[2]),
                     primary_temp: columns[3].parse().ok(),
                     upmap: (!upmap.is_empty()).then_some(&upmap),

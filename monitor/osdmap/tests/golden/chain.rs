@@ -32,9 +32,9 @@ fn incremental_applies_only_to_its_base_map() {
         chain("20").iter().take(4).map(|r| Incremental::from_bytes(&r.bytes).unwrap()).collect();
     let first = OsdMap::default().apply(&incs[0]).unwrap();
     let skipped = first.apply(&incs[2]);
-    assert_eq!(skipped, Err(ApplyError::OtherEpoch { map: first.epoch, found: incs[2].epoch }));
+    assert_eq!(skipped, Err(ApplyError::WrongEpoch { map: first.epoch, found: incs[2].epoch }));
     let other = Incremental { fsid: Default::default(), ..incs[1].clone() };
-    assert!(matches!(first.apply(&other), Err(ApplyError::OtherCluster { .. })));
+    assert!(matches!(first.apply(&other), Err(ApplyError::WrongCluster { .. })));
 }
 
 #[test]

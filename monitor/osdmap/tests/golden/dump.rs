@@ -17,7 +17,7 @@ const CHAINS: [(&str, Release); 6] = [
 ];
 
 /// Calls `check` for each map that has a recorded dump.
-fn dumped(mut check: impl FnMut(&str, Release, &OsdMap, Value, String)) {
+fn for_each_dump(mut check: impl FnMut(&str, Release, &OsdMap, Value, String)) {
     for (name, release) in CHAINS {
         let mut dumps = records(&format!("{name}.dump.z")).into_iter().peekable();
         let mut map = OsdMap::default();
@@ -57,7 +57,7 @@ fn comparable(mut dump: Value) -> Value {
 
 #[test]
 fn json_matches_ceph() {
-    dumped(|label, release, map, expected, _| {
+    for_each_dump(|label, release, map, expected, _| {
         let (actual, expected) = (comparable(map.dump(release)), comparable(expected));
         for (key, value) in expected.as_object().unwrap() {
             assert_eq!(actual[key].to_string(), value.to_string(), "{label}: {key}");
@@ -74,7 +74,7 @@ fn text_matches_ceph() {
         lines.sort_by_key(|line| if line.contains("blocklist") { line.clone() } else { String::new() });
         lines
     };
-    dumped(|label, release, map, _, expected| {
+    for_each_dump(|label, release, map, _, expected| {
         let (actual, expected) = (comparable(&map.to_text(release)), comparable(&expected));
         for (actual, expected) in actual.iter().zip(&expected) {
             assert_eq!(actual, expected, "{label}");

@@ -33,7 +33,7 @@ impl Invariant for Pools {
     fn chosen(&mut self, _: &CommittedLog, chosen: &CommittedValue) -> Finding {
         let Some(map) = chosen.daemon_maps.osdmap() else { return Ok(()) };
         for (id, pool) in map.pools.iter() {
-            let name = map.name_of_pool(*id);
+            let name = map.pool_name_or_empty(*id);
             if let Some(first) = self.by_name.insert(name.clone(), *id).filter(|first| first != id) {
                 return Err(format!("pool {name} was created as {first}, and again as {id}"));
             }

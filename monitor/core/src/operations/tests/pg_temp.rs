@@ -1,6 +1,6 @@
 //! `pg_temp`: which OSD may change a PG's acting set, and how it is stored.
 
-use mon_osdmap::placement::Placed;
+use mon_osdmap::placement::PgMapping;
 use mon_osdmap::{OsdId, PgId, PoolId};
 use mon_types::message::MOSDPGTemp;
 use serde_json::json;
@@ -9,7 +9,7 @@ use super::harness::World;
 use super::moving_groups::with_data;
 use super::stretch::do_all;
 
-fn place(world: &World, pg: PgId) -> Placed {
+fn place(world: &World, pg: PgId) -> PgMapping {
     world.services.osdmap().placement().place(pg).unwrap()
 }
 

@@ -27,7 +27,7 @@ pub(super) fn pools(view: &View<'_>) -> Vec<Pool> {
     let map = &view.maps.osd.map;
     let pools = map.pools.iter().map(|(id, pool)| Pool {
         id: id.0,
-        name: map.name_of_pool(*id),
+        name: map.pool_name_or_empty(*id),
         pg_num: pool.pg_num,
         crush_rule: pool.crush_rule.into(),
         raw_used_rate: raw_used_rate(map, pool),

@@ -77,7 +77,7 @@ pub(crate) fn check(
                 return invalid(format!(
                     "EC pool '{name}' has a write tier ({}) that is configured to forward writes.  Use a cache mode such \
                      as 'writeback' for CephFS",
-                    map.name_of_pool(pool.write_tier)
+                    map.pool_name_or_empty(pool.write_tier)
                 ));
             }
         }

@@ -71,7 +71,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let users: Vec<_> = map
         .pools()
         .filter(|(_, pool)| pool.kind == PoolType::Erasure && pool.erasure_code_profile == *name)
-        .map(|(id, _)| map.name_of_pool(id))
+        .map(|(id, _)| map.pool_name_or_empty(id))
         .collect();
     if !users.is_empty() {
         let text = format!("{} pool(s) are using the erasure code profile '{name}'", users.join(" "));

@@ -56,7 +56,7 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
         {
             continue;
         }
-        let taken = next.crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.taken());
+        let taken = next.crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.take_roots());
         let devices = devices_by_rule
             .entry(pool.crush_rule)
             .or_insert_with(|| taken.flat_map(|item| next.crush.devices_under(item)).collect());
@@ -85,7 +85,7 @@ pub(super) fn quotas(round: &mut Round<'_>) {
         })
         .collect();
     for (id, marks_full, over) in changed {
-        let name = map.name_of_pool(id);
+        let name = map.pool_name_or_empty(id);
         let quota = PoolFlags::FULL_QUOTA.with(PoolFlags::FULL);
         if let Some(pool) = round.next_osdmap().pool_mut(id) {
             let rest = pool.flags.without(OF_DEVICES).without(quota);

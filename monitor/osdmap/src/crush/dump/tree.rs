@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::number;
+use super::weight_to_json;
 use crate::crush::{CrushMap, DEFAULT_CHOOSE_ARGS, slot};
 
 /// One occurrence of an item in the hierarchy.
@@ -84,7 +84,7 @@ impl CrushMap {
         put("type", self.types.get(&type_id).cloned().into());
         put("type_id", type_id.into());
         if node.id >= 0 {
-            put("crush_weight", number(node.weight));
+            put("crush_weight", weight_to_json(node.weight));
             put("depth", node.depth.into());
         }
         if let Some(parent) = node.parent {
@@ -106,7 +106,7 @@ impl CrushMap {
             let arg = args.get(&(slot as u32)).filter(|arg| !arg.weight_set.is_empty())?;
             let weights = arg.weight_set.iter().filter_map(|weights| weights.get(index));
             let name = if *pool == DEFAULT_CHOOSE_ARGS { "(compat)".into() } else { pool_name(*pool) };
-            Some((name, weights.map(|weight| number(*weight)).collect::<Value>()))
+            Some((name, weights.map(|weight| weight_to_json(*weight)).collect::<Value>()))
         });
         weights.collect::<Map<_, _>>().into()
     }

@@ -30,7 +30,7 @@ impl CrushMap {
         let mut put = |key: &str, is: bool| drop(out.insert(key.into(), u8::from(is).into()));
         put("optimal_tunables", tunables.profile() == "jewel");
         put("legacy_tunables", tunables.profile() == "argonaut");
-        out.insert("minimum_required_version".into(), self.least_release().into());
+        out.insert("minimum_required_version".into(), self.min_required_release().into());
         let mut put = |key: &str, is: bool| drop(out.insert(key.into(), u8::from(is).into()));
         put("require_feature_tunables", tunables.have_bobtail_tries());
         put("require_feature_tunables2", tunables.chooseleaf_descend_once != 0);
@@ -56,7 +56,7 @@ impl CrushMap {
 
     /// Returns the oldest release whose clients can use this map.
     #[must_use]
-    pub fn least_release(&self) -> &'static str {
+    pub fn min_required_release(&self) -> &'static str {
         let tunables = &self.tunables;
         if self.has_msr_rules() || tunables.have_msr() {
             "squid"

@@ -109,6 +109,6 @@ impl CrushMap {
             shadows.any(|shadow| *shadow == item)
         };
         let rules = self.rules.iter().enumerate().filter_map(|(id, rule)| Some((id as i32, rule.as_ref()?)));
-        rules.filter(|(_, rule)| rule.taken().any(is_of_class)).map(|(id, _)| id).collect()
+        rules.filter(|(_, rule)| rule.take_roots().any(is_of_class)).map(|(id, _)| id).collect()
     }
 }

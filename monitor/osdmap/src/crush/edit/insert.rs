@@ -1,7 +1,7 @@
 //! Inserting items into the hierarchy, and creating the missing buckets of their location.
 
-use super::remove::Unheld;
-use super::weights::{WeightSets, as_single};
+use super::remove::OrphanPolicy;
+use super::weights::{WeightSets, round_to_f32};
 use super::{EditError, Location, is_valid_name};
 use crate::crush::choose_args::ChooseArg;
 use crate::crush::{Alg, Bucket, CrushMap, slot};
@@ -42,7 +42,7 @@ impl CrushMap {
         check_names(name, location)?;
         let Some(has) = self.weight_at(item, location) else {
             if self.names.contains_key(&item) {
-                self.take_out_everywhere(item, Unheld::Kept)?;
+                self.detach_everywhere(item, OrphanPolicy::Kept)?;
             }
             self.insert(item, weight, name, location, WeightSets::Follow)?;
             return Ok(true);
@@ -73,9 +73,9 @@ impl CrushMap {
             return Ok(false);
         }
         let mut weight = weight;
-        if self.holders(item).next().is_some() {
-            weight = as_single(self.weight_of(item).unwrap_or(weight))?;
-            self.take_out_everywhere(item, Unheld::Kept)?;
+        if self.all_parents(item).next().is_some() {
+            weight = round_to_f32(self.weight_of(item).unwrap_or(weight))?;
+            self.detach_everywhere(item, OrphanPolicy::Kept)?;
         }
         self.insert(item, weight, name, location, sets)?;
         Ok(true)
@@ -116,16 +116,16 @@ impl CrushMap {
                 continue;
             };
             let bucket = self.bucket(id).ok_or_else(|| EditError::BadLocation(location.clone()))?;
-            if self.contains(id, below) {
+            if self.subtree_contains(id, below) {
                 return Err(EditError::AlreadyThere(below));
             }
             if i32::from(bucket.type_id) != *type_id {
                 return Err(EditError::BadLocation(location.clone()));
             }
-            if self.contains(below, id) {
+            if self.subtree_contains(below, id) {
                 return Err(EditError::Loop(below));
             }
-            self.put(id, below, 0)?;
+            self.append_item(id, below, 0)?;
             break;
         }
         let sets = if item >= 0 { sets } else { WeightSets::Keep };
@@ -154,7 +154,7 @@ impl CrushMap {
         let type_id = u16::try_from(type_id).map_err(|_| EditError::WrongKind(type_id))?;
         let free = self.buckets.iter().position(Option::is_none).unwrap_or(self.buckets.len());
         let id = -1 - free as i32;
-        self.place_bucket(Bucket::new(id, type_id, alg));
+        self.store_bucket(Bucket::new(id, type_id, alg));
         self.names.insert(id, name.into());
         if let Some(item) = item {
             for pool in self.choose_args.keys().copied().collect::<Vec<_>>() {
@@ -162,13 +162,13 @@ impl CrushMap {
                 let args = self.choose_args.entry(pool).or_default();
                 args.insert(free as u32, ChooseArg { weight_set, ids: Vec::new() });
             }
-            self.put(id, item, 0)?;
+            self.append_item(id, item, 0)?;
         }
         Ok(id)
     }
 
     /// Stores a bucket in the slot of its ID.
-    pub(super) fn place_bucket(&mut self, bucket: Bucket) {
+    pub(super) fn store_bucket(&mut self, bucket: Bucket) {
         let Some(slot) = slot(bucket.id) else {
             return;
         };
@@ -180,17 +180,17 @@ impl CrushMap {
     }
 
     /// Appends an item to a bucket and to its weight-sets.
-    pub(super) fn put(&mut self, bucket: i32, item: i32, weight: u32) -> Result<(), EditError> {
+    pub(super) fn append_item(&mut self, bucket: i32, item: i32, weight: u32) -> Result<(), EditError> {
         let straw_calc = self.tunables.straw_calc_version;
         let changed = self.bucket_mut(bucket).ok_or(EditError::NoItem(bucket))?;
         changed.push(item, weight, straw_calc)?;
-        self.for_weight_sets_of(bucket, |weights| weights.push(weight));
-        self.for_ids_of(bucket, |ids| ids.push(item));
+        self.update_weight_sets(bucket, |weights| weights.push(weight));
+        self.update_choose_arg_ids(bucket, |ids| ids.push(item));
         Ok(())
     }
 
     /// Applies a change to a bucket's replacement IDs in `choose_args`.
-    pub(super) fn for_ids_of(&mut self, bucket: i32, change: impl FnMut(&mut Vec<i32>)) {
+    pub(super) fn update_choose_arg_ids(&mut self, bucket: i32, change: impl FnMut(&mut Vec<i32>)) {
         let Some(slot) = slot(bucket) else {
             return;
         };
@@ -199,8 +199,8 @@ impl CrushMap {
     }
 
     /// Whether `item` is `root` or one of its descendants.
-    pub(super) fn contains(&self, root: i32, item: i32) -> bool {
-        let below = |bucket: &Bucket| bucket.items.iter().any(|below| self.contains(*below, item));
+    pub(super) fn subtree_contains(&self, root: i32, item: i32) -> bool {
+        let below = |bucket: &Bucket| bucket.items.iter().any(|below| self.subtree_contains(*below, item));
         root == item || self.bucket(root).is_some_and(below)
     }
 }

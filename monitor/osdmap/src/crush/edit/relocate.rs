@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::weights::{WeightSets, as_single};
+use super::weights::{WeightSets, round_to_f32};
 use super::{EditError, Location, is_valid_name};
 use crate::crush::CrushMap;
 
@@ -32,9 +32,9 @@ impl CrushMap {
     /// # Errors
     /// [`EditError`] for an invalid location.
     pub fn move_bucket(&mut self, id: i32, location: &Location) -> Result<(), EditError> {
-        let (name, weight) = self.bucket_to_place(id)?;
+        let (name, weight) = self.bucket_name_and_weight(id)?;
         if let Some(parent) = self.parent(id) {
-            self.take_out(parent, id);
+            self.detach(parent, id);
         }
         self.insert(id, weight, &name, location, WeightSets::Keep)
     }
@@ -44,14 +44,14 @@ impl CrushMap {
     /// # Errors
     /// [`EditError`] for an invalid location.
     pub fn link_bucket(&mut self, id: i32, location: &Location) -> Result<(), EditError> {
-        let (name, weight) = self.bucket_to_place(id)?;
+        let (name, weight) = self.bucket_name_and_weight(id)?;
         self.insert(id, weight, &name, location, WeightSets::Keep)
     }
 
-    fn bucket_to_place(&self, id: i32) -> Result<(String, u32), EditError> {
+    fn bucket_name_and_weight(&self, id: i32) -> Result<(String, u32), EditError> {
         let name = self.names.get(&id).ok_or(EditError::NoItem(id))?;
         let bucket = self.bucket(id).ok_or(EditError::WrongKind(id))?;
-        Ok((name.clone(), as_single(bucket.weight)?))
+        Ok((name.clone(), round_to_f32(bucket.weight)?))
     }
 
     /// Swaps the items, weights and names of two buckets (`osd crush swap-bucket`).
@@ -62,7 +62,7 @@ impl CrushMap {
         for id in [first, second] {
             self.bucket(id).filter(|_| self.names.contains_key(&id)).ok_or(EditError::WrongKind(id))?;
         }
-        if self.is_above(first, second) || self.is_above(second, first) {
+        if self.is_ancestor(first, second) || self.is_ancestor(second, first) {
             return Err(EditError::WrongKind(first));
         }
         let weight = |map: &Self, id| map.bucket(id).map_or(0, |bucket| bucket.weight);
@@ -71,12 +71,12 @@ impl CrushMap {
         self.set_weight(second, first_weight, WeightSets::Follow);
 
         // The first bucket's items are added in ID order.
-        let from_first: BTreeMap<i32, u32> = self.empty_out(first).into_iter().collect();
-        for (item, weight) in self.empty_out(second) {
-            self.put(first, item, weight)?;
+        let from_first: BTreeMap<i32, u32> = self.drain_items(first).into_iter().collect();
+        for (item, weight) in self.drain_items(second) {
+            self.append_item(first, item, weight)?;
         }
         for (item, weight) in from_first {
-            self.put(second, item, weight)?;
+            self.append_item(second, item, weight)?;
         }
         let names = (self.names.remove(&first), self.names.remove(&second));
         self.names.extend(names.1.map(|name| (first, name)));
@@ -85,7 +85,7 @@ impl CrushMap {
     }
 
     /// Removes all items from a bucket, and returns them with their weights.
-    fn empty_out(&mut self, id: i32) -> Vec<(i32, u32)> {
+    fn drain_items(&mut self, id: i32) -> Vec<(i32, u32)> {
         let items = self.bucket(id).map_or(Vec::new(), |bucket| bucket.weighted_items().collect());
         for _ in &items {
             self.remove_at(id, 0);
@@ -123,10 +123,10 @@ impl CrushMap {
     /// Returns an item's parent bucket, ignoring shadows. If there are several, returns the first.
     #[must_use]
     pub fn parent(&self, item: i32) -> Option<i32> {
-        self.holders(item).find(|holder| !self.is_shadow(*holder))
+        self.all_parents(item).find(|holder| !self.is_shadow(*holder))
     }
 
-    fn is_above(&self, upper: i32, item: i32) -> bool {
+    fn is_ancestor(&self, upper: i32, item: i32) -> bool {
         std::iter::successors(self.parent(item), |at| self.parent(*at)).any(|parent| parent == upper)
     }
 }

@@ -7,7 +7,7 @@ use crate::crush::{CrushMap, slot};
 
 /// The policy for an item that is no longer in any bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unheld {
+pub(super) enum OrphanPolicy {
     /// The item is deleted, with its name and class.
     Dropped,
     /// The item is kept, but a device loses its name.
@@ -29,7 +29,7 @@ impl CrushMap {
                 return Err(EditError::InUse(item));
             }
         }
-        self.take_out_everywhere(item, Unheld::Dropped)
+        self.detach_everywhere(item, OrphanPolicy::Dropped)
     }
 
     /// Removes an item only from under an ancestor (`osd crush rm` with an ancestor).
@@ -38,7 +38,7 @@ impl CrushMap {
     /// [`EditError`] as for [`Self::remove_item`]. As in Ceph, it also fails for a bucket that was not a direct
     /// child of the ancestor.
     pub fn remove_item_under(&mut self, item: i32, ancestor: i32) -> Result<(), EditError> {
-        self.take_out_under(item, ancestor, Unheld::Dropped)
+        self.detach_under(item, ancestor, OrphanPolicy::Dropped)
     }
 
     /// Unlinks a bucket from its parents, everywhere or under an ancestor (`osd crush unlink`). The bucket keeps
@@ -48,21 +48,21 @@ impl CrushMap {
     /// [`EditError::NoItem`] if no bucket there contains it.
     pub fn unlink_item(&mut self, item: i32, ancestor: Option<i32>) -> Result<(), EditError> {
         match ancestor {
-            Some(ancestor) => self.take_out_under(item, ancestor, Unheld::Kept),
-            None => self.take_out_everywhere(item, Unheld::Kept),
+            Some(ancestor) => self.detach_under(item, ancestor, OrphanPolicy::Kept),
+            None => self.detach_everywhere(item, OrphanPolicy::Kept),
         }
     }
 
     /// Detaches an item from all buckets, including shadows.
-    pub(super) fn take_out_everywhere(&mut self, item: i32, policy: Unheld) -> Result<(), EditError> {
-        let parents: Vec<i32> = self.holders(item).collect();
-        parents.iter().for_each(|parent| self.take_out(*parent, item));
-        let was_last = self.settle_unheld(item, policy)?;
+    pub(super) fn detach_everywhere(&mut self, item: i32, policy: OrphanPolicy) -> Result<(), EditError> {
+        let parents: Vec<i32> = self.all_parents(item).collect();
+        parents.iter().for_each(|parent| self.detach(*parent, item));
+        let was_last = self.handle_orphan(item, policy)?;
         if parents.is_empty() && !was_last { Err(EditError::NoItem(item)) } else { Ok(()) }
     }
 
     /// Detaches an item from one bucket, and subtracts its weight from the ancestors.
-    pub(super) fn take_out(&mut self, bucket: i32, item: i32) {
+    pub(super) fn detach(&mut self, bucket: i32, item: i32) {
         self.set_weight_in(bucket, item, 0, WeightSets::Follow);
         if let Some(index) = self.bucket(bucket).and_then(|bucket| bucket.index_of(item)) {
             self.remove_at(bucket, index);
@@ -74,46 +74,46 @@ impl CrushMap {
         let straw_calc = self.tunables.straw_calc_version;
         if let Some(changed) = self.bucket_mut(bucket) {
             changed.remove(index, straw_calc);
-            self.for_weight_sets_of(bucket, |weights| {
+            self.update_weight_sets(bucket, |weights| {
                 weights.remove(index);
             });
-            self.for_ids_of(bucket, |ids| {
+            self.update_choose_arg_ids(bucket, |ids| {
                 ids.remove(index);
             });
         }
     }
 
-    fn take_out_under(&mut self, item: i32, ancestor: i32, policy: Unheld) -> Result<(), EditError> {
-        if policy == Unheld::Dropped && self.is_in_use(item) {
+    fn detach_under(&mut self, item: i32, ancestor: i32, policy: OrphanPolicy) -> Result<(), EditError> {
+        if policy == OrphanPolicy::Dropped && self.is_in_use(item) {
             return Err(EditError::InUse(item));
         }
         let mut found = false;
         for below in self.bucket(ancestor).ok_or(EditError::WrongKind(ancestor))?.items.clone() {
             if below == item {
-                self.take_out(ancestor, item);
+                self.detach(ancestor, item);
                 found = true;
             } else if below < 0 {
-                found |= self.take_out_under(item, below, policy).is_ok();
+                found |= self.detach_under(item, below, policy).is_ok();
             }
         }
         if !found {
             return Err(EditError::NoItem(item));
         }
-        if item < 0 && policy == Unheld::Dropped {
+        if item < 0 && policy == OrphanPolicy::Dropped {
             let bucket = self.bucket(item).ok_or(EditError::NoItem(item))?;
             if !bucket.items.is_empty() {
                 return Err(EditError::NotEmpty(item));
             }
         }
-        self.settle_unheld(item, policy).map(drop)
+        self.handle_orphan(item, policy).map(drop)
     }
 
     /// Applies the policy to an item that no bucket contains and no rule uses. Returns whether it was such an item.
-    fn settle_unheld(&mut self, item: i32, policy: Unheld) -> Result<bool, EditError> {
-        if self.holders(item).next().is_some() || item < 0 && self.is_in_use(item) {
+    fn handle_orphan(&mut self, item: i32, policy: OrphanPolicy) -> Result<bool, EditError> {
+        if self.all_parents(item).next().is_some() || item < 0 && self.is_in_use(item) {
             return Ok(false);
         }
-        let dropped = policy == Unheld::Dropped;
+        let dropped = policy == OrphanPolicy::Dropped;
         if dropped {
             self.drop_bucket(item);
             // As in Ceph, a device that was unlinked before, and so has no name, keeps its class.
@@ -142,16 +142,16 @@ impl CrushMap {
     fn is_in_use(&self, id: i32) -> bool {
         let is_shadow =
             self.shadows.values().flat_map(|shadows| shadows.values()).any(|shadow| *shadow == id);
-        is_shadow || self.taken().any(|taken| taken == id || self.shadowed_by(taken) == Some(id))
+        is_shadow || self.rule_roots().any(|taken| taken == id || self.shadow_origin(taken) == Some(id))
     }
 
     /// Returns the items that rules start from.
-    pub(super) fn taken(&self) -> impl Iterator<Item = i32> {
-        self.rules.iter().flatten().flat_map(Rule::taken)
+    pub(super) fn rule_roots(&self) -> impl Iterator<Item = i32> {
+        self.rules.iter().flatten().flat_map(Rule::take_roots)
     }
 
     /// Returns the original bucket of a shadow.
-    pub(super) fn shadowed_by(&self, shadow: i32) -> Option<i32> {
+    pub(super) fn shadow_origin(&self, shadow: i32) -> Option<i32> {
         let (name, _) = self.names.get(&shadow)?.split_once('~')?;
         self.item_named(name)
     }

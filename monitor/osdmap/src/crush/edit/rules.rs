@@ -27,7 +27,7 @@ pub struct NewRule<'a> {
     /// The type of pool that the rule is for.
     pub rule_type: RuleType,
     /// Whether the result is positional (`indep`), as the shards of erasure-coded pools require.
-    pub in_places: bool,
+    pub is_indep: bool,
     /// The number of failure domains. 0 means the pool's number of replicas or shards.
     pub failure_domains: i32,
     /// The number of devices per failure domain. Only MSR rules use it.
@@ -54,7 +54,7 @@ impl CrushMap {
     /// [`EditError`] if the name is taken, or the root, the class or the bucket type does not exist.
     pub fn add_rule(&mut self, new: &NewRule<'_>) -> Result<i32, EditError> {
         let root = self.rule_root(new)?;
-        self.insert_rule(new, self.steps(new, root))
+        self.insert_rule(new, self.build_steps(new, root))
     }
 
     /// Adds an `indep` rule whose steps replace the failure domain of `new`, as LRC profiles describe it. Returns
@@ -115,7 +115,7 @@ impl CrushMap {
             .ok_or_else(|| EditError::ClassNotUnderRoot { root: new.root.into(), class: new.class.into() })
     }
 
-    fn steps(&self, new: &NewRule<'_>, root: i32) -> Vec<Step> {
+    fn build_steps(&self, new: &NewRule<'_>, root: i32) -> Vec<Step> {
         let domain = self.type_named(new.failure_domain).unwrap_or_default();
         let take = Step::new(Op::TAKE, root, 0);
         let emit = Step::new(Op::EMIT, 0, 0);
@@ -124,14 +124,14 @@ impl CrushMap {
             let devices = Step::new(Op::CHOOSE_MSR, new.devices_per_failure_domain, 0);
             return vec![take, domains, devices, emit];
         }
-        let op = match (new.in_places, domain) {
+        let op = match (new.is_indep, domain) {
             (false, 0) => Op::CHOOSE_FIRSTN,
             (false, _) => Op::CHOOSELEAF_FIRSTN,
             (true, 0) => Op::CHOOSE_INDEP,
             (true, _) => Op::CHOOSELEAF_INDEP,
         };
         let choose = Step::new(op, new.failure_domains.max(0), domain);
-        let tries = INDEP_TRIES.into_iter().filter(|_| new.in_places);
+        let tries = INDEP_TRIES.into_iter().filter(|_| new.is_indep);
         tries.chain([take, choose, emit]).collect()
     }
 

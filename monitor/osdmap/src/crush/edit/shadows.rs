@@ -61,7 +61,7 @@ impl CrushMap {
 
     fn drop_dead_classes(&mut self) {
         let mut alive: BTreeSet<i32> = self.item_classes.range(0..).map(|(_, class)| *class).collect();
-        let taken: BTreeSet<i32> = self.taken().collect();
+        let taken: BTreeSet<i32> = self.rule_roots().collect();
         for (class, shadow) in self.shadows.values().flatten() {
             if taken.contains(shadow) {
                 alive.insert(*class);
@@ -116,7 +116,7 @@ impl CrushMap {
         let name =
             name.map(|(bucket, class)| format!("{bucket}~{class}")).ok_or(EditError::NoItem(original))?;
         self.add_shadow_weight_sets(&bucket, &shadow, &origins);
-        self.place_bucket(shadow);
+        self.store_bucket(shadow);
         self.names.insert(id, name);
         self.item_classes.insert(id, class);
         self.shadows.entry(original).or_default().insert(class, id);

@@ -99,11 +99,11 @@ impl CrushMap {
 
     /// Sets the item at `index` of a bucket to the same weight in all weight-sets.
     pub(super) fn set_in_weight_sets(&mut self, bucket: i32, index: usize, weight: u32) {
-        self.for_weight_sets_of(bucket, |weights| weights[index] = weight);
+        self.update_weight_sets(bucket, |weights| weights[index] = weight);
     }
 
     /// Applies a change to a bucket's weights in every position of every set.
-    pub(super) fn for_weight_sets_of(&mut self, bucket: i32, mut change: impl FnMut(&mut Vec<u32>)) {
+    pub(super) fn update_weight_sets(&mut self, bucket: i32, mut change: impl FnMut(&mut Vec<u32>)) {
         let Some(slot) = slot(bucket) else {
             return;
         };
@@ -112,17 +112,17 @@ impl CrushMap {
     }
 
     /// Sets every bucket's weight in every weight-set to the sum of its items' weights there.
-    pub(super) fn carry_up_all_weight_sets(&mut self) {
+    pub(super) fn propagate_all_weight_sets(&mut self) {
         if self.choose_args.is_empty() {
             return;
         }
         for bucket in self.all_buckets().map(|bucket| bucket.id).collect::<Vec<_>>() {
-            self.carry_up_weight_sets(bucket);
+            self.propagate_weight_sets(bucket);
         }
     }
 
     /// Propagates a bucket's sums to its ancestors, in all weight-sets.
-    pub(super) fn carry_up_weight_sets(&mut self, bucket: i32) {
+    pub(super) fn propagate_weight_sets(&mut self, bucket: i32) {
         let Some(slot) = slot(bucket) else {
             return;
         };
@@ -136,7 +136,7 @@ impl CrushMap {
 
     /// Recomputes a weight-set bottom-up, and returns the bucket's sums. Ceph writes the sums of every position
     /// into the first one, so the last wins.
-    pub(super) fn sum_up_weight_set(&mut self, pool: i64, id: i32) -> Vec<u32> {
+    pub(super) fn recompute_weight_set(&mut self, pool: i64, id: i32) -> Vec<u32> {
         let arg = |map: &Self| {
             let args = map.choose_args.get(&pool)?;
             args.get(&(slot(id)? as u32)).cloned()
@@ -146,7 +146,7 @@ impl CrushMap {
         };
         let mut total = vec![0_u32; arg.weight_set.len()];
         for (index, item) in bucket.items.iter().enumerate() {
-            let below = (*item < 0).then(|| self.sum_up_weight_set(pool, *item));
+            let below = (*item < 0).then(|| self.recompute_weight_set(pool, *item));
             for (position, total) in total.iter_mut().enumerate() {
                 let weight = match &below {
                     Some(below) => below.get(position).copied().unwrap_or_default(),

@@ -19,7 +19,7 @@ pub fn fixed_weight(weight: f64) -> Result<u32, EditError> {
 }
 
 /// Rounds a weight through single precision, as Ceph does when it passes one on.
-pub(super) fn as_single(weight: u32) -> Result<u32, EditError> {
+pub(super) fn round_to_f32(weight: u32) -> Result<u32, EditError> {
     fixed_weight(f64::from(weight as i32 as f32 / 65536.0))
 }
 
@@ -60,7 +60,7 @@ impl CrushMap {
                 }
             }
         }
-        self.carry_up_all_weight_sets();
+        self.propagate_all_weight_sets();
         self.rebuild_shadows()
     }
 
@@ -70,9 +70,9 @@ impl CrushMap {
     /// [`EditError::WeightTooLarge`] if a sum overflows.
     pub fn reweight_all(&mut self) -> Result<(), EditError> {
         for root in self.roots(false) {
-            self.sum_up(root)?;
+            self.recompute_weight(root)?;
             for pool in self.choose_args.keys().copied().collect::<Vec<_>>() {
-                self.sum_up_weight_set(pool, root);
+                self.recompute_weight_set(pool, root);
             }
         }
         self.rebuild_shadows()
@@ -80,7 +80,7 @@ impl CrushMap {
 
     /// Sets an item's weight in every bucket that contains it. Returns the number of those buckets.
     pub(super) fn set_weight(&mut self, item: i32, weight: u32, sets: WeightSets) -> usize {
-        let holders: Vec<i32> = self.holders(item).collect();
+        let holders: Vec<i32> = self.all_parents(item).collect();
         holders.iter().filter(|holder| self.set_weight_in(**holder, item, weight, sets)).count()
     }
 
@@ -91,7 +91,7 @@ impl CrushMap {
         if is_there {
             // A bucket that was just moved or linked has weight 0 in its new parent's weight-sets, and gets its
             // sums here.
-            self.carry_up_all_weight_sets();
+            self.propagate_all_weight_sets();
         }
         is_there
     }
@@ -113,11 +113,11 @@ impl CrushMap {
             };
             changed.set_item_weight(*index, weight, straw_calc);
             let sum = changed.weight;
-            for holder in self.holders(bucket).collect::<Vec<_>>() {
+            for holder in self.all_parents(bucket).collect::<Vec<_>>() {
                 self.propagate_weight(holder, bucket, sum, WeightSets::Keep);
             }
         }
-        self.carry_up_weight_sets(bucket);
+        self.propagate_weight_sets(bucket);
         !places.is_empty()
     }
 
@@ -148,7 +148,7 @@ impl CrushMap {
     }
 
     /// Returns the buckets that contain an item, including shadows.
-    pub(super) fn holders(&self, item: i32) -> impl Iterator<Item = i32> {
+    pub(super) fn all_parents(&self, item: i32) -> impl Iterator<Item = i32> {
         self.all_buckets().filter(move |bucket| bucket.items.contains(&item)).map(|bucket| bucket.id)
     }
 
@@ -157,13 +157,13 @@ impl CrushMap {
     }
 
     /// Recomputes a bucket's weight bottom-up, and returns it.
-    fn sum_up(&mut self, id: i32) -> Result<u32, EditError> {
+    fn recompute_weight(&mut self, id: i32) -> Result<u32, EditError> {
         let straw_calc = self.tunables.straw_calc_version;
         let items = self.bucket(id).map_or(Vec::new(), |bucket| bucket.items.clone());
         let mut sum = 0_u32;
         for (index, item) in items.iter().enumerate() {
             let weight = match self.bucket(*item).is_some() {
-                true => Some(self.sum_up(*item)?),
+                true => Some(self.recompute_weight(*item)?),
                 false => None,
             };
             let Some(bucket) = self.bucket_mut(id) else {

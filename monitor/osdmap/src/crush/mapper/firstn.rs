@@ -25,8 +25,8 @@ struct Chosen {
 }
 
 /// The result of checking a candidate item.
-enum Look {
-    Fits,
+enum Verdict {
+    Accepted,
     Collides,
     Rejected,
 }
@@ -41,7 +41,7 @@ impl<'a> RuleMapper<'a> {
         to_leaf: bool,
     ) -> Vec<i32> {
         let mapper = self.mapper;
-        let end = self.wanted(step.arg1);
+        let end = self.step_count(step.arg1);
         let once = mapper.tunables.chooseleaf_descend_once != 0;
         let leaf_tries = tries.leaf.unwrap_or(if once { 1 } else { tries.total });
         let search = Search {
@@ -109,18 +109,18 @@ impl<'a> RuleMapper<'a> {
                     false => self.choose_in(node, search.x, r, position),
                 };
                 let verdict = match item {
-                    None => Look::Rejected,
+                    None => Verdict::Rejected,
                     Some(item) if item >= mapper.max_devices => return None,
                     Some(item) if mapper.type_of(item) != Some(search.type_id) => {
                         node = mapper.node(item)?;
                         continue;
                     }
-                    Some(item) => self.look_at(item, r, search, tries, full, chosen),
+                    Some(item) => self.check_candidate(item, r, search, tries, full, chosen),
                 };
                 let collides = match (verdict, item) {
-                    (Look::Fits, item) => return item,
-                    (Look::Collides, _) => true,
-                    (Look::Rejected, _) => false,
+                    (Verdict::Accepted, item) => return item,
+                    (Verdict::Collides, _) => true,
+                    (Verdict::Rejected, _) => false,
                 };
                 failures += 1;
                 failures_here += 1;
@@ -139,7 +139,7 @@ impl<'a> RuleMapper<'a> {
     }
 
     /// Checks a candidate of the target type, and finds a device under it if one is needed.
-    fn look_at(
+    fn check_candidate(
         &mut self,
         item: i32,
         r: u32,
@@ -147,10 +147,10 @@ impl<'a> RuleMapper<'a> {
         tries: &Tries,
         full: usize,
         chosen: &mut Chosen,
-    ) -> Look {
+    ) -> Verdict {
         let position = chosen.items.len();
         if chosen.items.contains(&item) {
-            return Look::Collides;
+            return Verdict::Collides;
         }
         if let Some(leaf_tries) = search.leaf_tries {
             chosen.leaves.truncate(position);
@@ -177,11 +177,11 @@ impl<'a> RuleMapper<'a> {
                 }
             };
             let Some(leaf) = leaf else {
-                return Look::Rejected;
+                return Verdict::Rejected;
             };
             chosen.leaves.truncate(position);
             chosen.leaves.push(leaf);
         }
-        if item >= 0 && self.is_out(item, search.x) { Look::Rejected } else { Look::Fits }
+        if item >= 0 && self.is_out(item, search.x) { Verdict::Rejected } else { Verdict::Accepted }
     }
 }

@@ -21,12 +21,12 @@ struct Search {
 }
 
 /// The output by position: the chosen items, and the device under each.
-struct Places<'a> {
+struct Output<'a> {
     items: &'a mut [i32],
     leaves: &'a mut [i32],
 }
 
-impl Places<'_> {
+impl Output<'_> {
     fn fill(&mut self, position: usize, item: i32) {
         self.items[position] = item;
         if let Some(leaf) = self.leaves.get_mut(position) {
@@ -45,7 +45,7 @@ impl<'a> RuleMapper<'a> {
         to_leaf: bool,
     ) -> Vec<i32> {
         let mapper = self.mapper;
-        let wanted = self.wanted(step.arg1);
+        let wanted = self.step_count(step.arg1);
         let leaf_tries = to_leaf.then_some(tries.leaf.unwrap_or(1));
         let search = Search { x, type_id: step.arg2, wanted, tries: tries.total, leaf_tries, parent_r: 0 };
         let mut result = Vec::new();
@@ -56,7 +56,7 @@ impl<'a> RuleMapper<'a> {
             let count = wanted.min(self.size - result.len());
             let mut items = vec![UNDEFINED; count];
             let mut leaves = if to_leaf { items.clone() } else { Vec::new() };
-            let mut output = Places { items: &mut items, leaves: &mut leaves };
+            let mut output = Output { items: &mut items, leaves: &mut leaves };
             self.search_indep(node, &search, 0..count, &mut output);
             result.extend(if to_leaf { leaves } else { items });
         }
@@ -69,7 +69,7 @@ impl<'a> RuleMapper<'a> {
         root: &'a Node,
         search: &Search,
         range: Range<usize>,
-        output: &mut Places<'_>,
+        output: &mut Output<'_>,
     ) {
         let mut left = range.len();
         for attempt in 0..search.tries {
@@ -78,7 +78,7 @@ impl<'a> RuleMapper<'a> {
             }
             for position in range.clone() {
                 if output.items[position] == UNDEFINED
-                    && self.try_place(root, search, &range, position, attempt, output)
+                    && self.try_position(root, search, &range, position, attempt, output)
                 {
                     left -= 1;
                 }
@@ -92,14 +92,14 @@ impl<'a> RuleMapper<'a> {
 
     /// Descends from the root once for one position. Returns whether the position is now decided, possibly as a
     /// hole.
-    fn try_place(
+    fn try_position(
         &mut self,
         root: &'a Node,
         search: &Search,
         range: &Range<usize>,
         position: usize,
         attempt: u32,
-        output: &mut Places<'_>,
+        output: &mut Output<'_>,
     ) -> bool {
         let mapper = self.mapper;
         let mut node = root;
@@ -140,7 +140,7 @@ impl<'a> RuleMapper<'a> {
         r: u32,
         search: &Search,
         position: usize,
-        output: &mut Places<'_>,
+        output: &mut Output<'_>,
     ) -> bool {
         let Some(tries) = search.leaf_tries else {
             return true;
@@ -151,7 +151,7 @@ impl<'a> RuleMapper<'a> {
         };
         let below = Search { type_id: 0, tries, leaf_tries: None, parent_r: r, ..*search };
         output.leaves[position] = UNDEFINED;
-        let mut leaf = Places { items: output.leaves, leaves: &mut [] };
+        let mut leaf = Output { items: output.leaves, leaves: &mut [] };
         self.search_indep(node, &below, position..position + 1, &mut leaf);
         output.leaves[position] != NONE
     }

@@ -32,7 +32,7 @@ fn upper_log(k: u64) -> u64 {
 /// Returns `2^48 * log2(1 + k / 2^15)`, plus the offset that nearly all entries of the original table have.
 fn lower_log(k: u64) -> u64 {
     const ADDED: u64 = 0x1_4770_0000;
-    let slip = SLIPS.iter().find(|(at, _)| *at == k).map(|(_, added)| *added);
+    let slip = IRREGULAR_OFFSETS.iter().find(|(at, _)| *at == k).map(|(_, added)| *added);
     let added = match k {
         0 | 1 | 203 | 216 | 222 | 233 | 237..=239 | 243..=246 | 248..=255 => 0,
         _ => slip.unwrap_or(ADDED),
@@ -41,7 +41,7 @@ fn lower_log(k: u64) -> u64 {
 }
 
 /// The entries that have a different offset.
-const SLIPS: [(u64, u64); 23] = [
+const IRREGULAR_OFFSETS: [(u64, u64); 23] = [
     (56, 5_349_423_536),
     (127, 978_272_901),
     (134, 3_588_789_669),

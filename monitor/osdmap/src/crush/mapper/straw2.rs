@@ -8,7 +8,7 @@ use super::hash::hash3;
 use super::log::LOG_DISTANCES;
 
 /// [`LOG_DISTANCES`] as floats, for the approximate first pass: half the memory, and no integer division.
-static ROUGH_DISTANCES: LazyLock<Box<[f32]>> =
+static APPROX_DISTANCES: LazyLock<Box<[f32]>> =
     LazyLock::new(|| LOG_DISTANCES.iter().map(|distance| *distance as f32).collect());
 
 /// Up to this weight the logarithms of two hashes are either equal or lead to different quotients.
@@ -16,7 +16,7 @@ const EVEN_WEIGHT_MAX: u32 = 800 << 16;
 /// The one hash whose logarithm is out of order: that of 0xfffe is greater.
 const HASH_OUT_OF_ORDER: u32 = 0xffff;
 /// An upper bound on the relative rounding error of an approximate quotient.
-const ROUGHNESS: f32 = 1.0 / (1 << 20) as f32;
+const APPROX_ERROR_MAX: f32 = 1.0 / (1 << 20) as f32;
 
 /// The words in the narrowest SIMD vector. A leftover item would take as long as a whole vector.
 const LANES: usize = 4;
@@ -37,7 +37,7 @@ enum Weights {
     Mixed {
         exact: Box<[u32]>,
         /// The reciprocal of each weight, which is infinite for zero.
-        rough_inverses: Box<[f32]>,
+        reciprocals: Box<[f32]>,
     },
 }
 
@@ -55,7 +55,7 @@ impl Straws {
         let weights = match even {
             true => Weights::Even,
             false => Weights::Mixed {
-                rough_inverses: weights.iter().map(|weight| 1.0 / *weight as f32).collect(),
+                reciprocals: weights.iter().map(|weight| 1.0 / *weight as f32).collect(),
                 exact: weights.into(),
             },
         };
@@ -73,12 +73,12 @@ impl Straws {
         hashes.truncate(self.count);
         match &self.weights {
             Weights::Even => match hashes.iter().copied().fold(0, u32::max) {
-                HASH_OUT_OF_ORDER => first_least(hashes.iter().map(|hash| LOG_DISTANCES[*hash as usize])),
+                HASH_OUT_OF_ORDER => index_of_min(hashes.iter().map(|hash| LOG_DISTANCES[*hash as usize])),
                 greatest => first_with_log_of(greatest, hashes),
             },
-            Weights::Mixed { exact, rough_inverses } => {
+            Weights::Mixed { exact, reciprocals: rough_inverses } => {
                 let quotients = &mut draws.quotients;
-                let distances: &[f32] = &ROUGH_DISTANCES;
+                let distances: &[f32] = &APPROX_DISTANCES;
                 quotients.clear();
                 quotients.extend(
                     hashes
@@ -110,18 +110,18 @@ fn first_least_quotient(hashes: &[u32], quotients: &[f32], weights: &[u32]) -> u
         (least, second) = (least.min(key), second.min(least.max(key)));
     }
     let quotient_of = |key: u64| f32::from_bits((key >> 32) as u32);
-    let limit = quotient_of(least) * (1.0 + ROUGHNESS) + 1.0;
+    let limit = quotient_of(least) * (1.0 + APPROX_ERROR_MAX) + 1.0;
     if quotient_of(second) > limit {
         return least as u32 as usize;
     }
     let near = quotients.iter().map(|quotient| *quotient <= limit);
-    first_least(near.zip(hashes).zip(weights).map(|((near, hash), weight)| match near {
+    index_of_min(near.zip(hashes).zip(weights).map(|((near, hash), weight)| match near {
         true => LOG_DISTANCES[*hash as usize].checked_div(u64::from(*weight)).unwrap_or(u64::MAX),
         false => u64::MAX,
     }))
 }
 
-fn first_least(values: impl Iterator<Item = u64>) -> usize {
+fn index_of_min(values: impl Iterator<Item = u64>) -> usize {
     let least = values.enumerate().reduce(|best, next| if next.1 < best.1 { next } else { best });
     least.map_or(0, |(index, _)| index)
 }

@@ -1,7 +1,7 @@
 //! The `osd blocklist` commands. OSDs reject blocklisted clients.
 
 use mon_options::opt;
-use mon_osdmap::blocklist::{Blocked, Blocklist};
+use mon_osdmap::blocklist::{BlocklistKey, Blocklist};
 use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ fn whom(call: &Call) -> Result<Whom, Failure> {
         (Ok(ip), Ok(nonce)) => EntityAddr { kind: AddrType::Any, nonce, socket: Some((ip, 0).into()) },
         _ => text.parse().map_err(|_| refused(format!("unable to parse address {text}")))?,
     };
-    Ok(Whom { addr: Blocked::client(addr).0, is_range: false })
+    Ok(Whom { addr: BlocklistKey::client(addr).0, is_range: false })
 }
 
 fn network(text: &str) -> Result<Whom, Failure> {
@@ -92,7 +92,7 @@ fn add(round: &mut Round<'_>, call: &Call, target: &Whom) -> Result<Prepared, Fa
     let secs = call.arguments.float("expire").unwrap_or(0.0);
     let secs = if secs == 0.0 { round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE) } else { secs };
     let until = later(round.now.wall, secs);
-    let key = Blocked(target.addr);
+    let key = BlocklistKey(target.addr);
     let next = round.next_osdmap().next;
     let (new, old) = match target.is_range {
         true => (&mut next.new_range_blocklist, &mut next.old_range_blocklist),
@@ -109,7 +109,7 @@ fn later(now: UTime, secs: f64) -> UTime {
 }
 
 fn remove(round: &mut Round<'_>, target: &Whom) -> Prepared {
-    let key = Blocked(target.addr);
+    let key = BlocklistKey(target.addr);
     let map = round.next_osdmap();
     let (list, new, old) = match target.is_range {
         true => {
@@ -172,7 +172,7 @@ pub(crate) fn turn_away(
     until: UTime,
 ) -> mon_types::id::MapEpoch {
     let next = round.next_osdmap().next;
-    next.new_blocklist.extend(addrs.into_iter().map(|addr| (Blocked::client(addr), until)));
+    next.new_blocklist.extend(addrs.into_iter().map(|addr| (BlocklistKey::client(addr), until)));
     let epoch = next.epoch;
     announce(round);
     epoch

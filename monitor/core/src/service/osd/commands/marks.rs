@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_osdmap::OsdId;
-use mon_osdmap::osd::{Osd, OsdState, Share};
+use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::{Named, existing_osd, named, needs_firefly};
@@ -85,7 +85,7 @@ fn mark_out(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Outcome::Same(format!("osd.{id} is already out. "));
         }
         let mut map = round.next_osdmap();
-        map.set_weight(id, Share::NONE);
+        map.set_weight(id, FixedWeight::ZERO);
         let mut xinfo = osd.xinfo;
         xinfo.old_weight = osd.weight;
         map.next.new_xinfo.insert(id, xinfo);
@@ -111,11 +111,11 @@ fn mark_in(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         let mut map = round.next_osdmap();
         let mut xinfo = osd.xinfo;
-        if xinfo.old_weight == Share::NONE {
-            map.set_weight(id, Share::WHOLE);
+        if xinfo.old_weight == FixedWeight::ZERO {
+            map.set_weight(id, FixedWeight::ONE);
         } else {
             map.set_weight(id, xinfo.old_weight);
-            xinfo.old_weight = Share::NONE;
+            xinfo.old_weight = FixedWeight::ZERO;
             map.next.new_xinfo.insert(id, xinfo);
         }
         Outcome::Changed(format!("marked in osd.{id}. "))
@@ -158,12 +158,12 @@ fn stop(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Parses the `weight` argument. Returns it as given and as a fixed-point value.
-fn share(call: &Call) -> Result<(f64, Share), Failure> {
+fn share(call: &Call) -> Result<(f64, FixedWeight), Failure> {
     let weight = call.arguments.float("weight").unwrap_or_default();
     if weight < 0.0 {
         return Err(Failure::refused(Errno::EINVAL, "weight must be >= 0"));
     }
-    Ok((weight, Share((weight * f64::from(Share::WHOLE.0)) as u32)))
+    Ok((weight, FixedWeight((weight * f64::from(FixedWeight::ONE.0)) as u32)))
 }
 
 fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -188,7 +188,7 @@ fn reweight_many(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
         // ceph-mon parses only the leading integer of the text.
         let digits = |text: &str| text.chars().take_while(char::is_ascii_digit).collect::<String>();
         let weight = weight.as_str().and_then(|text| digits(text).parse().ok());
-        all.push((id, Share(weight.ok_or_else(|| refused(Errno::EINVAL))?)));
+        all.push((id, FixedWeight(weight.ok_or_else(|| refused(Errno::EINVAL))?)));
     }
     all.into_iter().for_each(|(id, weight)| round.next_osdmap().set_weight(id, weight));
     Ok(changed(round, ""))

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use mon_options::opt;
 use mon_osdmap::crush::EditError;
 use mon_osdmap::map::MAX_OSD_LIMIT;
-use mon_osdmap::osd::{Osd, OsdState, Share};
+use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
 use mon_osdmap::{OsdId, Pending};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
@@ -111,7 +111,7 @@ fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
         map.change_state(id, OsdState::NEW, OsdState::DESTROYED);
     } else {
         // Applying a weight sets the EXISTS state.
-        map.next.new_weight.insert(id, Share::WHOLE);
+        map.next.new_weight.insert(id, FixedWeight::ONE);
         map.change_state(id, OsdState::NEW, OsdState::default());
     }
     if let Some(uuid) = uuid {

@@ -31,7 +31,7 @@ pub(in crate::service::osd) fn add_rule(
         failure_domain,
         class: device_class,
         rule_type: if is_msr { RuleType::MSR_INDEP } else { RuleType::ERASURE },
-        in_places: true,
+        is_indep: true,
         failure_domains: *failure_domains,
         devices_per_failure_domain: *osds_per_failure_domain,
         sizes: if round.identity.release == Release::Pacific { [3, code.chunks] } else { [1, 100] },

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mon_options::opt;
 use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::{LaggyProbability, Osd, OsdState, OsdXinfo, Share};
+use mon_osdmap::osd::{LaggyProbability, Osd, OsdState, OsdXinfo, FixedWeight};
 use mon_osdmap::{OsdId, Pending};
 use mon_types::caps::Access;
 use mon_types::entity::EntityType;
@@ -159,9 +159,9 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
     xinfo.features = Features(message.osd_features);
     let is_wanted = marks_all_in || marks_in.iter().any(|(state, on)| *on && osd.state.contains(*state));
     if is_wanted && !has_flag(&map, id, osd, MapFlags::NOIN, OsdState::NOIN) {
-        let weight = if xinfo.old_weight == Share::NONE { Share::WHOLE } else { xinfo.old_weight };
+        let weight = if xinfo.old_weight == FixedWeight::ZERO { FixedWeight::ONE } else { xinfo.old_weight };
         map.next.new_weight.insert(id, weight);
-        xinfo.old_weight = Share::NONE;
+        xinfo.old_weight = FixedWeight::ZERO;
     }
     map.next.new_xinfo.insert(id, xinfo);
     Arc::make_mut(&mut round.next.osd.metadata).insert(id, Some(message.metadata.clone()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use mon_options::opt;
 use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::{OsdState, Share};
+use mon_osdmap::osd::{OsdState, FixedWeight};
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -66,7 +66,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
         next.change_state(id, OsdState::AUTOOUT, OsdState::default());
         let mut xinfo = osd.xinfo;
         xinfo.old_weight = osd.weight;
-        next.next.new_weight.insert(id, Share::NONE);
+        next.next.new_weight.insert(id, FixedWeight::ZERO);
         next.next.new_xinfo.insert(id, xinfo);
         count_in -= 1;
         let text = format!("Marking osd.{id} out (has been down for {} seconds)", down_for.as_secs());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
-use mon_osdmap::osd::{OsdState, Share};
+use mon_osdmap::osd::{OsdState, FixedWeight};
 use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
 use mon_types::encode::Encode;
 use mon_types::features::Features;
@@ -128,8 +128,8 @@ fn note_times(map: &OsdMap, inc: &mut Incremental) {
     if !inc.new_up_client.is_empty() || inc.new_state.values().any(turns) {
         inc.new_last_up_change = inc.modified;
     }
-    let moves = |(id, weight): (&mon_osdmap::OsdId, &Share)| {
-        map.osd(*id).is_none_or(|osd| (osd.weight == Share::NONE) != (*weight == Share::NONE))
+    let moves = |(id, weight): (&mon_osdmap::OsdId, &FixedWeight)| {
+        map.osd(*id).is_none_or(|osd| (osd.weight == FixedWeight::ZERO) != (*weight == FixedWeight::ZERO))
     };
     if inc.new_weight.iter().any(moves) {
         inc.new_last_in_change = inc.modified;

@@ -11,7 +11,7 @@ use crate::service::request::{Errno, Failure};
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let lines = |about: &dyn Fn(&Pool) -> Option<&'static str>| -> Vec<String> {
-        let name = |id: PoolId| map.name_of_pool(id);
+        let name = |id: PoolId| map.pool_name_or_empty(id);
         let found = map.pools.iter().filter_map(|(id, pool)| Some((name(*id), about(pool)?)));
         found.map(|(name, about)| format!("pool '{name}' {about}")).collect()
     };
@@ -24,7 +24,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
     }
     let described = |about: &dyn Fn(&Pool) -> Option<String>| -> Vec<String> {
         let found = map.pools.iter().filter_map(|(id, pool)| Some((*id, about(pool)?)));
-        found.map(|(id, about)| format!("pool '{}' {about}", map.name_of_pool(id))).collect()
+        found.map(|(id, about)| format!("pool '{}' {about}", map.pool_name_or_empty(id))).collect()
     };
     let found = described(&|pool| erasure_mismatch(map, options.release, pool));
     add(checks, "POOL_ERASURE_CODE_MISMATCH", Severity::Error, found, |count| {
@@ -105,7 +105,7 @@ fn scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
     let mut detail = Vec::new();
     for (id, pool) in map.pools.iter() {
         let set = flags.iter().filter(|(flag, _)| pool.flags.contains(*flag));
-        detail.extend(set.map(|(_, name)| format!("Pool {} has {name} flag", map.name_of_pool(*id))));
+        detail.extend(set.map(|(_, name)| format!("Pool {} has {name} flag", map.pool_name_or_empty(*id))));
     }
     let summary = |_| {
         let set = flags.iter().filter(|(flag, _)| map.pools.values().any(|pool| pool.flags.contains(*flag)));

@@ -99,7 +99,7 @@ fn flagged(map: &OsdMap) -> Vec<String> {
 }
 
 fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
-    let least = map.crush.least_release();
+    let least = map.crush.min_required_release();
     // Ceph's release names are in alphabetical order.
     if options.tunables && least < options.required_tunables.as_str() {
         let summary =

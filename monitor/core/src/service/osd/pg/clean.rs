@@ -1,6 +1,6 @@
 //! Removes obsolete `pg_temp` and `primary_temp` entries, in the same epoch that makes them obsolete.
 
-use mon_osdmap::placement::{Placed, Placement};
+use mon_osdmap::placement::{PgMapping, Placement};
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
@@ -12,7 +12,7 @@ pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
     }
     let placement = next.placement();
     for (pg, osds) in next.pg_temp.iter() {
-        if !inc.may_move(*pg) {
+        if !inc.may_remap(*pg) {
             continue;
         }
         let is_obsolete = !next.has_pg(*pg)
@@ -35,10 +35,10 @@ pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
 }
 
 /// Whether a `pg_temp` entry equals the up set. It is still needed where the up primary is a shard that cannot be primary.
-fn is_redundant(pool: &Pool, placed: &Placed, pg_temp: &[OsdId]) -> bool {
+fn is_redundant(pool: &Pool, placed: &PgMapping, pg_temp: &[OsdId]) -> bool {
     let up: Vec<OsdId> = placed.up.iter().copied().map(OsdId).collect();
     let primary_shard = placed.up.iter().position(|osd| Some(*osd) == placed.up_primary);
-    pool.pg_temp_of(&up) == pg_temp && primary_shard.is_some_and(|shard| pool.can_be_primary(shard))
+    pool.to_pg_temp_order(&up) == pg_temp && primary_shard.is_some_and(|shard| pool.can_be_primary(shard))
 }
 
 fn is_primary_anyway(placement: &Placement<'_>, pg: PgId) -> bool {

@@ -10,7 +10,7 @@ mod history;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use mon_osdmap::placement::{Placed, Placement};
+use mon_osdmap::placement::{PgMapping, Placement};
 use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::caps::Access;
@@ -104,7 +104,7 @@ impl Creating {
         let placement = (!is_idle).then(|| next.placement());
         if let Some(placement) = &placement {
             for (pg, entry) in &mut list.groups {
-                if (is_new_term || inc.may_move(*pg))
+                if (is_new_term || inc.may_remap(*pg))
                     && let Some(placed) = placement.place(*pg)
                 {
                     group_moved(entry, before, next, *pg, &placed);
@@ -197,7 +197,7 @@ impl Creating {
 }
 
 impl Group {
-    fn new(epoch: MapEpoch, stamp: UTime, placed: Placed) -> Self {
+    fn new(epoch: MapEpoch, stamp: UTime, placed: PgMapping) -> Self {
         let mut entry = Self {
             create_epoch: epoch,
             create_stamp: stamp,
@@ -208,7 +208,7 @@ impl Group {
         entry
     }
 
-    fn set_members(&mut self, placed: &Placed) {
+    fn set_members(&mut self, placed: &PgMapping) {
         let ids = |osds: &[i32]| osds.iter().copied().map(OsdId).collect();
         let id = |osd: Option<i32>| OsdId(osd.unwrap_or(-1));
         (self.up, self.up_primary) = (ids(&placed.up), id(placed.up_primary));
@@ -218,7 +218,7 @@ impl Group {
 
 /// Updates a PG's mapping. A change ends the current interval, which is recorded because it may have accepted
 /// writes.
-fn group_moved(entry: &mut Arc<Group>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &Placed) {
+fn group_moved(entry: &mut Arc<Group>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &PgMapping) {
     let mut now = Group::clone(entry);
     now.set_members(placed);
     let pools = (before.pool(pg.pool), next.pool(pg.pool));

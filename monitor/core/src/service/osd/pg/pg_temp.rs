@@ -27,7 +27,7 @@ pub(in crate::service::osd) fn wish(
         .iter()
         .filter(|(pg, _)| map.has_pg(**pg) && (message.forced || is_primary(**pg)))
         .filter(|(_, osds)| osds.iter().all(|osd| *osd == OsdId::NONE || map.exists(*osd)))
-        .filter_map(|(pg, osds)| Some((*pg, next.pool(pg.pool)?.pg_temp_of(osds))))
+        .filter_map(|(pg, osds)| Some((*pg, next.pool(pg.pool)?.to_pg_temp_order(osds))))
         .filter(|(pg, osds)| message.forced || next.pg_temp(*pg) != osds || map.primary_temp.contains_key(pg))
         .collect();
     if wanted.is_empty() {
@@ -96,7 +96,7 @@ pub(in crate::service::osd) fn reorder(base: &OsdMap, inc: &mut Incremental) {
     for (id, pool) in inc.new_pools.iter().filter(|(_, pool)| pool.nonprimary_shards != 0) {
         if base.pool(*id).is_some_and(|before| before.nonprimary_shards == 0) {
             for (pg, osds) in base.pg_temp.iter().filter(|(pg, _)| pg.pool == *id) {
-                inc.new_pg_temp.entry(*pg).or_insert_with(|| pool.pg_temp_of(osds));
+                inc.new_pg_temp.entry(*pg).or_insert_with(|| pool.to_pg_temp_order(osds));
             }
         }
     }

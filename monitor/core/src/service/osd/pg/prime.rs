@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use mon_options::opt;
-use mon_osdmap::placement::GroupsByOsd;
+use mon_osdmap::placement::PgsByOsd;
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
 use crate::effect::Effect;
@@ -24,7 +24,7 @@ const GROUPS_MAX: usize = 4_096;
 /// index is harmless.
 #[derive(Debug, Default, Clone)]
 pub(in crate::service::osd) struct Index {
-    groups: Option<Arc<GroupsByOsd>>,
+    groups: Option<Arc<PgsByOsd>>,
     is_computing: bool,
 }
 
@@ -36,14 +36,14 @@ pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
         || all_groups(map).nth(GROUPS_MAX).is_none()
     {
         index.groups = None;
-    } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.holds_for(map)) {
+    } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.is_valid_for(map)) {
         index.is_computing = true;
         let map = map.clone();
-        here.out.push(Effect::Compute(Job::new(move || Computed::PgIndex(GroupsByOsd::of(&map).into()))));
+        here.out.push(Effect::Compute(Job::new(move || Computed::PgIndex(PgsByOsd::build(&map).into()))));
     }
 }
 
-pub(crate) fn take_index(live: &mut Live, groups: Arc<GroupsByOsd>) {
+pub(crate) fn take_index(live: &mut Live, groups: Arc<PgsByOsd>) {
     live.osd.index = Index { groups: Some(groups), is_computing: false };
 }
 
@@ -73,7 +73,7 @@ pub(in crate::service::osd) fn temps(
             && (usize::from(pool.min_size.max(1))..=usize::from(pool.size)).contains(&previous.len());
         if is_usable && previous != placed.acting && previous != placed.up {
             let previous: Vec<OsdId> = previous.into_iter().map(OsdId).collect();
-            inc.new_pg_temp.insert(pg, pool.pg_temp_of(&previous));
+            inc.new_pg_temp.insert(pg, pool.to_pg_temp_order(&previous));
         }
     }
 }
@@ -82,7 +82,7 @@ pub(in crate::service::osd) fn temps(
 /// any.
 fn candidates(base: &OsdMap, index: &Index, inc: &Incremental) -> BTreeSet<PgId> {
     let osds = || inc.new_up_client.keys().chain(inc.new_weight.keys());
-    let own = index.groups.iter().flat_map(|groups| osds().flat_map(|osd| groups.on(*osd)));
+    let own = index.groups.iter().flat_map(|groups| osds().flat_map(|osd| groups.pgs_of(*osd)));
     let gains = inc.new_weight.iter().any(|(osd, weight)| weight.0 > base.weight(*osd).0);
     let moves_any = index.groups.is_none() || gains || !inc.crush.is_empty();
     own.chain(all_groups(base).take_while(|_| moves_any)).take(GROUPS_MAX).collect()

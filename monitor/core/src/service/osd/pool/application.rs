@@ -157,7 +157,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (name, app, key) = (text(call, "pool"), text(call, "app"), text(call, "key"));
     let form = call.arguments.format();
     if name.is_empty() {
-        let pools = map.pools.iter().map(|(id, pool)| (map.name_of_pool(*id), apps(pool)));
+        let pools = map.pools.iter().map(|(id, pool)| (map.pool_name_or_empty(*id), apps(pool)));
         return Ok(CommandReply::output(to_json(form, &pools.collect::<Map<_, _>>().into())));
     }
     let pool = map.pool_named(name).and_then(|id| map.pool(id)).ok_or_else(|| unrecognized(name))?;

@@ -43,7 +43,7 @@ pub(super) fn check_density(
         (0..map.max_osd() as i32).filter(|id| map.is_in(OsdId(*id))).count()
     } else {
         let crush = round.next_crush();
-        let roots = crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.taken());
+        let roots = crush.rule(pool.crush_rule.into()).into_iter().flat_map(|rule| rule.take_roots());
         roots.flat_map(|root| crush.devices_under(root)).collect::<BTreeSet<_>>().len()
     };
     let osds = (osds as u64).max(OSDS_ASSUMED);

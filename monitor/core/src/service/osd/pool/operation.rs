@@ -104,7 +104,7 @@ fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Resul
     let mut response = None;
     match request.op {
         DELETE => {
-            let name = round.next_osdmap().name_of_pool(id);
+            let name = round.next_osdmap().pool_name_or_empty(id);
             check(round, id, &name)?;
             remove_pool(round, id);
             return Ok(Done::Changed(None));

@@ -26,12 +26,12 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     Ok(Job::reply(move || {
         let text = || match is_detailed {
             true => map.pools_to_text(release) + "\n",
-            false => map.pools.keys().map(|id| map.name_of_pool(*id) + "\n").collect(),
+            false => map.pools.keys().map(|id| map.pool_name_or_empty(*id) + "\n").collect(),
         };
         let json = || -> Value {
             match is_detailed {
                 true => map.dump_pools("pool_id", release),
-                false => map.pools.keys().map(|id| map.name_of_pool(*id)).collect(),
+                false => map.pools.keys().map(|id| map.pool_name_or_empty(*id)).collect(),
             }
         };
         CommandReply::output(text_or_json(format, text, json))

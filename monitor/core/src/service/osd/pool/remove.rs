@@ -54,11 +54,11 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
         return Err(refused(Errno::EBUSY, format!("pool '{name}' is in use by CephFS")));
     }
     if pool.is_tier() {
-        let text = format!("pool '{name}' is a tier of '{}'", map.name_of_pool(pool.tier_of));
+        let text = format!("pool '{name}' is a tier of '{}'", map.pool_name_or_empty(pool.tier_of));
         return Err(refused(Errno::EBUSY, text));
     }
     if !pool.tiers.is_empty() {
-        let tiers: Vec<_> = pool.tiers.iter().map(|tier| map.name_of_pool(*tier)).collect();
+        let tiers: Vec<_> = pool.tiers.iter().map(|tier| map.pool_name_or_empty(*tier)).collect();
         return Err(refused(Errno::EBUSY, format!("pool '{name}' has tiers {}", tiers.join(" "))));
     }
     if !may_delete {
@@ -79,7 +79,7 @@ pub(super) fn take_out(round: &mut Round<'_>, id: PoolId) {
         return delete(round, id);
     }
     let map = round.next_osdmap();
-    let name = format!("{}.{id}.DELETED", map.name_of_pool(id));
+    let name = format!("{}.{id}.DELETED", map.pool_name_or_empty(id));
     map.next.new_pool_names.insert(id, name.as_str().into());
 }
 

@@ -40,7 +40,7 @@ fn unchanged(text: String) -> Result<Prepared, Failure> {
 }
 
 fn name_of(round: &mut Round<'_>, id: PoolId) -> String {
-    round.next_osdmap().name_of_pool(id)
+    round.next_osdmap().pool_name_or_empty(id)
 }
 
 type Named = (PoolId, Pool);

@@ -1,6 +1,6 @@
 //! `osd map` and `pg map`: the mappings of objects and PGs.
 
-use mon_osdmap::placement::Placed;
+use mon_osdmap::placement::PgMapping;
 use mon_osdmap::{PgId, object};
 use mon_types::release::Release;
 use serde_json::json;
@@ -28,10 +28,10 @@ fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?)));
     let (id, pool) =
         found.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pool {name} does not exist")))?;
-    let raw = object::raw_group(id, space, object);
-    let pgid = object::group(raw, pool);
+    let raw = object::raw_pg(id, space, object);
+    let pgid = object::raw_pg_to_pg(raw, pool);
     let placed = map.placement().place(pgid).unwrap_or_default();
-    let Placed { up, up_primary, acting, acting_primary } = &placed;
+    let PgMapping { up, up_primary, acting, acting_primary } = &placed;
     let (up_primary, acting_primary) = (up_primary.unwrap_or(-1), acting_primary.unwrap_or(-1));
     let shown = if space.is_empty() { object.to_owned() } else { format!("{space}/{object}") };
     let epoch = map.epoch;
@@ -70,8 +70,8 @@ fn group_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let pool = map.pool(raw.pool).filter(|_| folds || map.has_pg(raw));
     let pool =
         pool.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pgid '{text}' does not exist")))?;
-    let pgid = object::group(raw, pool);
-    let Placed { up, acting, .. } = map.placement().place(pgid).unwrap_or_default();
+    let pgid = object::raw_pg_to_pg(raw, pool);
+    let PgMapping { up, acting, .. } = map.placement().place(pgid).unwrap_or_default();
     let epoch = map.epoch;
     let text =
         || format!("osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n", list(&up), list(&acting));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use mon_osdmap::crush::{CrushMap, TreeNode};
-use mon_osdmap::osd::{Osd, OsdState, Share};
+use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
 use mon_osdmap::{OsdId, OsdMap, PoolId};
 use serde_json::{Value, json};
 
@@ -85,7 +85,7 @@ fn status(osd: &Osd) -> &'static str {
 }
 
 fn node_json(map: &OsdMap, node: &TreeNode) -> Value {
-    let pool_name = |pool: i64| map.name_of_pool(PoolId(pool));
+    let pool_name = |pool: i64| map.pool_name_or_empty(PoolId(pool));
     let mut out = map.crush.dump_tree_node(node, pool_name);
     if node.id >= 0 {
         let none = Osd::default();
@@ -142,7 +142,7 @@ fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> Strin
             match map.osd(OsdId(node.id)).filter(|osd| osd.exists()) {
                 None => row.extend(["DNE".to_owned(), "0".to_owned()]),
                 Some(osd) => {
-                    let share = |share: Share| weight(share.to_f64());
+                    let share = |share: FixedWeight| weight(share.to_f64());
                     row.extend([status(osd).into(), share(osd.weight), share(osd.primary_affinity)]);
                 }
             }

@@ -102,7 +102,7 @@ fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
     let usual = round.option(opt::OSD_POOL_DEFAULT_SIZE);
     let map = round.next_osdmap();
     for (id, pool) in map.pools() {
-        let name = map.name_of_pool(id);
+        let name = map.pool_name_or_empty(id);
         if pool.kind == PoolType::Erasure {
             return Err(invalid(format!("stretched pools must be replicated; '{name}' is erasure-coded")));
         }

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use mon_types::osd::{OsdId, PgId, PoolId};
 use rayon::prelude::*;
 
-use super::{Placement, PoolGroups, PoolShape};
+use super::{Placement, PoolPgs, PoolShape};
 use crate::map::OsdMap;
 
 /// The minimum number of PGs that is worth another thread.
-const GROUPS_PER_THREAD_MIN: usize = 128;
+const PGS_PER_THREAD_MIN: usize = 128;
 /// The maximum number of PGs to map, four times that of the largest clusters. A map may claim billions.
-const GROUPS_MAX: u64 = 1 << 22;
+const PGS_MAX: u64 = 1 << 22;
 
 /// An index of the PGs that map to each OSD, whether it is up or not.
 #[derive(Debug)]
-pub struct GroupsByOsd {
+pub struct PgsByOsd {
     map: OsdMap,
     /// For each pool, pairs of OSD and seed, sorted by OSD.
     seeds: BTreeMap<PoolId, Vec<(i32, u32)>>,
@@ -24,16 +24,16 @@ pub struct GroupsByOsd {
 impl Placement<'_> {
     /// Runs a query for each of a pool's first `count` PGs, and returns the results in order. The result is empty
     /// if the map has more than [`PGS_MAX`] PGs.
-    pub(crate) fn each<T: Send>(
+    pub(crate) fn map_pgs<T: Send>(
         &self,
         pool: PoolId,
         count: u32,
-        query: impl Fn(&mut PoolGroups<'_>, u32) -> T + Sync,
+        query: impl Fn(&mut PoolPgs<'_>, u32) -> T + Sync,
     ) -> Vec<T> {
-        if self.map.pools.iter().map(|(_, pool)| u64::from(pool.pg_num)).sum::<u64>() > GROUPS_MAX {
+        if self.map.pools.iter().map(|(_, pool)| u64::from(pool.pg_num)).sum::<u64>() > PGS_MAX {
             return Vec::new();
         }
-        let seeds = (0..count).into_par_iter().with_min_len(GROUPS_PER_THREAD_MIN);
+        let seeds = (0..count).into_par_iter().with_min_len(PGS_PER_THREAD_MIN);
         seeds
             .map_init(|| self.pool(pool), |pgs, seed| Some(query(pgs.as_mut()?, seed)))
             .flatten_iter()
@@ -41,13 +41,13 @@ impl Placement<'_> {
     }
 }
 
-impl GroupsByOsd {
+impl PgsByOsd {
     /// Builds the index, which takes microseconds per PG. It is empty if there are more than four million PGs.
     #[must_use]
-    pub fn of(map: &OsdMap) -> Self {
+    pub fn build(map: &OsdMap) -> Self {
         let placement = map.placement();
         let of_pool = |id: PoolId, count: u32| {
-            let members = placement.each(id, count, |pgs, seed| pgs.by_rule_and_hand(seed).1);
+            let members = placement.map_pgs(id, count, |pgs, seed| pgs.raw_and_upmapped(seed).1);
             let mut seeds: Vec<_> = (0..)
                 .zip(&members)
                 .flat_map(|(seed, osds)| osds.iter().map(move |osd| (*osd, seed)))
@@ -63,7 +63,7 @@ impl GroupsByOsd {
     }
 
     /// Returns the PGs of one OSD.
-    pub fn on(&self, OsdId(osd): OsdId) -> impl Iterator<Item = PgId> {
+    pub fn pgs_of(&self, OsdId(osd): OsdId) -> impl Iterator<Item = PgId> {
         self.seeds.iter().flat_map(move |(pool, seeds)| {
             let from = &seeds[seeds.partition_point(|(other, _)| *other < osd)..];
             from.iter().take_while(move |(other, _)| *other == osd).map(|(_, seed)| PgId::new(*pool, *seed))
@@ -72,9 +72,9 @@ impl GroupsByOsd {
 
     /// Whether the index is still valid for a later map of the same cluster.
     #[must_use]
-    pub fn holds_for(&self, map: &OsdMap) -> bool {
+    pub fn is_valid_for(&self, map: &OsdMap) -> bool {
         let pools = |map: &OsdMap| {
-            map.pools.iter().map(|(id, pool)| (PoolShape::of(*id, pool), pool.pg_num)).collect::<Vec<_>>()
+            map.pools.iter().map(|(id, pool)| (PoolShape::from_pool(*id, pool), pool.pg_num)).collect::<Vec<_>>()
         };
         let weights = |map: &OsdMap| map.existing().map(|(id, osd)| (id, osd.weight)).collect::<Vec<_>>();
         let own = &self.map;
@@ -97,7 +97,7 @@ mod tests {
         let visited = |pg_num| {
             let mut inc = Incremental::after(&OsdMap::default());
             inc.new_pools.insert(PoolId(1), Pool { pg_num, ..Pool::default() });
-            OsdMap::default().apply(&inc).unwrap().placement().each(PoolId(1), pg_num, |_, seed| seed)
+            OsdMap::default().apply(&inc).unwrap().placement().map_pgs(PoolId(1), pg_num, |_, seed| seed)
         };
         assert!(visited(20_000).into_iter().eq(0..20_000));
         assert!(visited(u32::MAX).is_empty());

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::crush::Mapper;
 use crate::map::OsdMap;
-use crate::osd::Share;
-use crate::placement::{Exceptions, Osds, Placed, PoolPlacement, PoolShape};
+use crate::osd::FixedWeight;
+use crate::placement::{PgOverrides, Osds, PgMapping, PoolPlacement, PoolShape};
 use crate::pool::{Pool, PoolFlags, PoolType};
 use mon_types::osd::{OsdId, PgId, PoolId};
 
@@ -25,7 +25,7 @@ pub struct Compiled {
 
 /// Maps the PGs of one pool, with the map's overrides.
 #[derive(Debug)]
-pub struct PoolGroups<'a> {
+pub struct PoolPgs<'a> {
     map: &'a OsdMap,
     id: PoolId,
     placement: PoolPlacement<'a>,
@@ -47,7 +47,7 @@ impl OsdMap {
     /// Compiles the CRUSH map and the OSDs' states for [`Self::placement_with`].
     #[must_use]
     pub fn compile(&self) -> Compiled {
-        let affinity = |share: Share| share.0;
+        let affinity = |share: FixedWeight| share.0;
         let osds = Osds {
             states: self.osds.iter().map(|osd| osd.state.0).collect(),
             weights: self.osds.iter().map(|osd| osd.weight.0).collect(),
@@ -63,22 +63,22 @@ impl OsdMap {
 impl Placement<'_> {
     /// Returns the mapper for a pool's PGs, or `None` if there is no such pool.
     #[must_use]
-    pub fn pool(&self, id: PoolId) -> Option<PoolGroups<'_>> {
-        let shape = PoolShape::of(id, self.map.pool(id)?);
+    pub fn pool(&self, id: PoolId) -> Option<PoolPgs<'_>> {
+        let shape = PoolShape::from_pool(id, self.map.pool(id)?);
         let Compiled { mapper, osds } = &*self.compiled;
-        Some(PoolGroups { map: self.map, id, placement: PoolPlacement::new(mapper, osds, shape) })
+        Some(PoolPgs { map: self.map, id, placement: PoolPlacement::new(mapper, osds, shape) })
     }
 
     /// Maps one PG. Returns `None` if there is no such pool.
     #[must_use]
-    pub fn place(&self, pg: PgId) -> Option<Placed> {
+    pub fn place(&self, pg: PgId) -> Option<PgMapping> {
         Some(self.pool(pg.pool)?.place(pg.seed))
     }
 }
 
-impl PoolGroups<'_> {
+impl PoolPgs<'_> {
     /// Maps one PG.
-    pub fn place(&mut self, seed: u32) -> Placed {
+    pub fn place(&mut self, seed: u32) -> PgMapping {
         let pg = PgId::new(self.id, seed);
         let numbers = |osds: &[OsdId]| osds.iter().map(|osd| osd.0).collect::<Vec<_>>();
         let temp = self.map.pg_temp.get(&pg).map(|osds| numbers(osds)).unwrap_or_default();
@@ -88,7 +88,7 @@ impl PoolGroups<'_> {
             items.into_iter().flat_map(|items| items.iter()).map(|(from, to)| (from.0, to.0)).collect();
         self.placement.place(
             seed,
-            &Exceptions {
+            &PgOverrides {
                 temp: &temp,
                 primary_temp: self.map.primary_temp.get(&pg).map(|osd| osd.0),
                 upmap: upmap.as_deref(),
@@ -99,17 +99,17 @@ impl PoolGroups<'_> {
     }
 }
 
-impl PoolGroups<'_> {
+impl PoolPgs<'_> {
     /// Returns the OSDs of a PG, up or not: by the rule alone, and with upmaps applied. `pg_upmap_primary` is
     /// ignored.
-    pub(crate) fn by_rule_and_hand(&mut self, seed: u32) -> (Vec<i32>, Vec<i32>) {
+    pub(crate) fn raw_and_upmapped(&mut self, seed: u32) -> (Vec<i32>, Vec<i32>) {
         let pg = PgId::new(self.id, seed);
         let upmap = self.map.pg_upmap.get(&pg).map(|osds| osds.iter().map(|osd| osd.0).collect::<Vec<_>>());
         let items = self.map.pg_upmap_items.get(&pg);
         let items: Vec<_> =
             items.into_iter().flat_map(|items| items.iter()).map(|(from, to)| (from.0, to.0)).collect();
-        let exceptions = Exceptions { upmap: upmap.as_deref(), upmap_items: &items, ..Exceptions::default() };
-        let raw = self.placement.by_rule(seed);
+        let exceptions = PgOverrides { upmap: upmap.as_deref(), upmap_items: &items, ..PgOverrides::default() };
+        let raw = self.placement.raw_osds(seed);
         let mut upmapped = raw.clone();
         self.placement.apply_upmaps(&mut upmapped, &exceptions);
         (raw, upmapped)
@@ -119,13 +119,13 @@ impl PoolGroups<'_> {
 impl PoolShape {
     /// Extracts the settings that placement needs from a pool.
     #[must_use]
-    pub fn of(id: PoolId, pool: &Pool) -> Self {
+    pub fn from_pool(id: PoolId, pool: &Pool) -> Self {
         Self {
             id: id.0,
             size: pool.size.into(),
             crush_rule: pool.crush_rule.into(),
             pgp_num: pool.pgp_num,
-            hashes_pool: pool.flags.contains(PoolFlags::HASHPSPOOL),
+            hashpspool: pool.flags.contains(PoolFlags::HASHPSPOOL),
             is_erasure: pool.kind == PoolType::Erasure,
             nonprimary_shards: pool.nonprimary_shards,
         }
@@ -136,7 +136,7 @@ impl Pool {
     /// Returns an acting set in the order in which `pg_temp` stores it. With `allow_ec_optimizations` the shards
     /// that can be primary come first, because every client takes the first OSD of the entry as the primary.
     #[must_use]
-    pub fn pg_temp_of(&self, acting: &[OsdId]) -> Vec<OsdId> {
+    pub fn to_pg_temp_order(&self, acting: &[OsdId]) -> Vec<OsdId> {
         let mut shards: Vec<_> = acting.iter().copied().enumerate().collect();
         shards.sort_by_key(|(shard, _)| !self.can_be_primary(*shard));
         shards.into_iter().map(|(_, osd)| osd).collect()

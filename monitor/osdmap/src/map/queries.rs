@@ -7,7 +7,7 @@ use mon_types::time::UTime;
 
 use super::{MapFlags, OsdMap};
 use crate::blocklist::blocked_until;
-use crate::osd::{Osd, OsdAddrs, OsdState, Share};
+use crate::osd::{Osd, OsdAddrs, OsdState, FixedWeight};
 use crate::pool::Pool;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};
@@ -57,8 +57,8 @@ impl OsdMap {
 
     /// Returns the OSD's override weight, or zero if there is no such OSD.
     #[must_use]
-    pub fn weight(&self, id: OsdId) -> Share {
-        self.osd(id).map_or(Share::NONE, |osd| osd.weight)
+    pub fn weight(&self, id: OsdId) -> FixedWeight {
+        self.osd(id).map_or(FixedWeight::ZERO, |osd| osd.weight)
     }
 
     /// Returns the OSD's own state flags.
@@ -99,7 +99,7 @@ impl OsdMap {
 
     /// Returns a pool's name for output, or an empty string if the pool does not exist.
     #[must_use]
-    pub fn name_of_pool(&self, id: PoolId) -> String {
+    pub fn pool_name_or_empty(&self, id: PoolId) -> String {
         self.pool_name(id).map(Text::to_string).unwrap_or_default()
     }
 
