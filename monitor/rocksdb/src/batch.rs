@@ -12,11 +12,11 @@ use mon_types::kv::{Key, Op};
 
 const ERASE: u8 = 0;
 const PUT: u8 = 1;
-const FILLING: u8 = 3;
+const PADDING: u8 = 3;
 const ERASE_RANGE: u8 = 15;
 
 /// Size of a padding entry in bytes, without its zeros.
-pub(crate) const FILLING_HEADER: usize = 3;
+pub(crate) const PADDING_HEADER: usize = 3;
 pub(crate) const HEADER: usize = 12;
 
 /// A write batch under construction.
@@ -61,9 +61,9 @@ impl Batch {
     pub(crate) fn set(&mut self, prefix: &str, key: &str, value: Option<&[u8]>) {
         self.count += 1;
         self.bytes.push(if value.is_some() { PUT } else { ERASE });
-        self.key(prefix, key);
+        self.put_key(prefix, key);
         if let Some(value) = value {
-            self.length(value.len());
+            self.put_length(value.len());
             self.bytes.extend_from_slice(value);
         }
     }
@@ -71,8 +71,8 @@ impl Batch {
     pub(crate) fn erase_range(&mut self, prefix: &str, start: &str, end: &str) {
         self.count += 1;
         self.bytes.push(ERASE_RANGE);
-        self.key(prefix, start);
-        self.key(prefix, end);
+        self.put_key(prefix, start);
+        self.put_key(prefix, end);
     }
 
     pub(crate) fn count(&self) -> u32 {
@@ -90,20 +90,20 @@ impl Batch {
     }
 
     /// Returns the first sequence number and the entry count of an encoded batch.
-    pub(crate) fn span(record: &[u8]) -> Option<(u64, u64)> {
+    pub(crate) fn sequence_range(record: &[u8]) -> Option<(u64, u64)> {
         let (first, rest) = record.split_first_chunk::<8>()?;
         let count = rest.first_chunk::<4>()?;
         Some((u64::from_le_bytes(*first), u64::from(u32::from_le_bytes(*count))))
     }
 
-    fn key(&mut self, prefix: &str, key: &str) {
-        self.length(prefix.len() + 1 + key.len());
+    fn put_key(&mut self, prefix: &str, key: &str) {
+        self.put_length(prefix.len() + 1 + key.len());
         self.bytes.extend_from_slice(prefix.as_bytes());
         self.bytes.push(0);
         self.bytes.extend_from_slice(key.as_bytes());
     }
 
-    fn length(&mut self, mut length: usize) {
+    fn put_length(&mut self, mut length: usize) {
         while length >= 0x80 {
             self.bytes.push(length as u8 | 0x80);
             length >>= 7;
@@ -113,8 +113,8 @@ impl Batch {
 }
 
 /// Returns the header of a padding entry of `zeros` bytes at the end of a batch. `zeros` must be below 16,384.
-pub(crate) fn filling_header(zeros: usize) -> [u8; FILLING_HEADER] {
-    [FILLING, zeros as u8 | 0x80, (zeros >> 7) as u8]
+pub(crate) fn padding_header(zeros: usize) -> [u8; PADDING_HEADER] {
+    [PADDING, zeros as u8 | 0x80, (zeros >> 7) as u8]
 }
 
 /// A batch entry with raw RocksDB keys.
@@ -192,7 +192,7 @@ mod tests {
         batch.erase_range("q", "a", "b");
         reference.delete_range("q\0a", "q\0b");
         assert!(batch.bytes() == reference.data());
-        assert_eq!(Batch::span(batch.bytes()), Some((0, 10)));
+        assert_eq!(Batch::sequence_range(batch.bytes()), Some((0, 10)));
         let mut again = Batch::new(0, 0);
         ops(&batch.into_entries()).for_each(|op| again.add(&op));
         assert!(again.bytes() == reference.data());

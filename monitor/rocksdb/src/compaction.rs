@@ -11,12 +11,12 @@ use mon_types::kv::StoreError;
 use rocksdb::CompactOptions;
 
 use crate::content::Content;
-use crate::raw::{KeyRange, merged};
+use crate::raw::{KeyRange, merge_ranges};
 
 /// Maximum number of queued hints. Further hints are dropped: RocksDB compacts automatically later.
-const WAITING_MAX: usize = 64;
+const QUEUED_HINTS_MAX: usize = 64;
 
-const REST: Duration = Duration::from_secs(60);
+const HINT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Callbacks that wait for a full compaction.
 type Waiters = Arc<Mutex<Vec<Compacted>>>;
@@ -32,7 +32,7 @@ pub(crate) struct Compactor {
 
 impl Compactor {
     pub(crate) fn start(content: Arc<Content>) -> std::io::Result<Self> {
-        let (hints, waiting) = sync_channel(WAITING_MAX);
+        let (hints, waiting) = sync_channel(QUEUED_HINTS_MAX);
         let waiters = Waiters::default();
         let (worker, ordered) = (Arc::clone(&content), Arc::clone(&waiters));
         let thread = std::thread::Builder::new()
@@ -48,8 +48,8 @@ impl Compactor {
     }
 
     /// Returns whether `HINT_INTERVAL` has passed since the last hint.
-    pub(crate) fn is_rested(&self) -> bool {
-        self.last_hint.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= REST
+    pub(crate) fn is_hint_due(&self) -> bool {
+        self.last_hint.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= HINT_INTERVAL
     }
 
     /// Requests a best-effort compaction of a range.
@@ -100,7 +100,7 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         ranges.dedup();
         // An empty range is only the wake-up for a waiter that has already been served.
         ranges.retain(|(_, end)| !end.is_empty());
-        for (start, end) in merged(ranges) {
+        for (start, end) in merge_ranges(ranges) {
             content.db.compact_range_opt(Some(start), Some(end), &options);
         }
     }

@@ -16,24 +16,24 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
 
-use crate::journal::{Appended, Journal, LOG_BYTES};
+use crate::wal::{Appended, Wal, LOG_BYTES};
 use crate::net_effect::NetEffect;
-use crate::next_table::NextTable;
+use crate::sst_writer::SstWriter;
 use crate::parked::Parked;
-use crate::raw::{self, failed};
+use crate::raw::{self, to_store_error};
 use crate::recent::Recent;
 use crate::snapshot::Snapshot;
 
 /// State shared by the threads of an open store.
 pub(crate) struct Content {
     // Dropped before the database, which holds the lock on the directory.
-    journal: Mutex<Journal>,
+    wal: Mutex<Wal>,
     recent: Mutex<Recent>,
     pub(crate) db: DB,
     /// Held while SST files are written. Lock it before the other mutexes.
     flushing: Mutex<Parking>,
     /// Time of the last successful free-space check, and the bytes appended since.
-    had_room: Mutex<Option<(Instant, u64)>>,
+    last_space_check: Mutex<Option<(Instant, u64)>>,
     /// The first write error. Nothing is written after it, because the state on disk is unknown.
     failure: OnceLock<StoreError>,
     pub(crate) path: PathBuf,
@@ -50,25 +50,25 @@ pub(crate) struct Parking {
 const PARKING: Parking = Parking { time: Duration::from_secs(10), logs_max: 32 };
 /// A WAL file is retired early if its live values are at most its size divided by this: flushing them to an SST
 /// file costs less than creating a new WAL file.
-const LITTLE_LEFT: u64 = 64;
+const EARLY_RETIRE_DIVISOR: u64 = 64;
 /// Parking needs free disk space of this many times the size of the WAL files that it keeps.
-const ROOM_FOR_PARKING: u64 = 16;
+const PARKING_SPACE_FACTOR: u64 = 16;
 
 /// Bytes that must stay free, because the WAL or a compaction may write that much at any moment.
 pub(crate) const RESERVE_BYTES: u64 = 4 << 20;
 
 /// A free-space check is valid for this many written bytes, and for `SPACE_CHECK_INTERVAL`.
-const MEASURED_BYTES: u64 = RESERVE_BYTES / 4;
-const MEASURED_FOR: Duration = Duration::from_millis(20);
+const SPACE_CHECK_BYTES: u64 = RESERVE_BYTES / 4;
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Content {
     /// Starts a new WAL. Everything replayed from old WAL files must already be in SST files.
     pub(crate) fn new(db: DB, path: PathBuf) -> std::io::Result<Self> {
-        let journal = Journal::begin(&path, db.latest_sequence_number())?.into();
+        let journal = Wal::start(&path, db.latest_sequence_number())?.into();
         Ok(Self {
-            journal,
+            wal: journal,
             recent: Recent::new(Parked::new(path.clone())).into(),
-            had_room: Mutex::default(),
+            last_space_check: Mutex::default(),
             db,
             flushing: PARKING.into(),
             failure: OnceLock::new(),
@@ -78,23 +78,23 @@ impl Content {
 
     pub(crate) fn set_limits(&self, log_bytes: u64, parking: Parking) {
         *lock(&self.flushing) = parking;
-        lock(&self.journal).log_bytes = log_bytes;
+        lock(&self.wal).log_bytes = log_bytes;
     }
 
     /// Writes changes to the WAL. Readers do not see them until they are [added](Content::add).
     pub(crate) fn append(&self, writes: &[Arc<Transaction>], sync: bool) -> Result<Appended, StoreError> {
-        if lock(&self.journal).is_overfull() {
+        if lock(&self.wal).is_overfull() {
             // Backpressure: flushes are slower than WAL writes, so writers wait instead of filling the memory.
             drop(lock(&self.flushing));
         }
-        let checked_recently = lock(&self.had_room).as_mut().is_some_and(|(at, since)| {
+        let checked_recently = lock(&self.last_space_check).as_mut().is_some_and(|(at, since)| {
             *since += writes.iter().map(|write| write.size_bytes()).sum::<u64>();
-            *since < MEASURED_BYTES && at.elapsed() < MEASURED_FOR
+            *since < SPACE_CHECK_BYTES && at.elapsed() < SPACE_CHECK_INTERVAL
         });
         if !checked_recently {
-            self.check_room(0)?;
+            self.check_free_space(0)?;
         }
-        self.with_journal(|journal| journal.append(writes, sync))
+        self.with_wal(|journal| journal.append(writes, sync))
     }
 
     /// Makes a record visible to readers. Records must be added in the order in which they were appended.
@@ -104,18 +104,18 @@ impl Content {
 
     /// Writes all added changes to an SST file, or parks them.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
-        self.with_tables(|parking| {
+        self.with_flush_lock(|parking| {
             let (records, sequence) = lock(&self.recent).freeze();
             if !records.is_empty() {
                 // SST files must never be ahead of the WAL, whose replay would undo a part of their content.
                 let current =
-                    self.with_journal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
-                let net = NetEffect::of(&records);
-                self.check_room(net.size_bytes())?;
+                    self.with_wal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
+                let net = NetEffect::from_records(&records);
+                self.check_free_space(net.size_bytes())?;
                 // Reading the current WAL file could leave stale pages of it in the page cache.
                 let parks_before = if parking.logs_max > 0 { current } else { 0 };
-                let others = lock(&self.recent).parked.take(&net, parks_before);
-                let mut table = NextTable::new(&self.db);
+                let others = lock(&self.recent).parked.park(&net, parks_before);
+                let mut table = SstWriter::new(&self.db);
                 net.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
                 for change in others {
                     table.set(change.prefix, change.key, change.value.map(|(value, _)| value))?;
@@ -123,7 +123,7 @@ impl Content {
                 table.finish()?;
             }
             let _frozen = lock(&self.recent).take_frozen();
-            lock(&self.journal).note_flushed(sequence);
+            lock(&self.wal).mark_flushed(sequence);
             Ok(())
         })
     }
@@ -131,26 +131,26 @@ impl Content {
     /// Retires the oldest WAL file if it is due, or if few live values remain in it and it is needed for reuse.
     /// Returns the delay until the next check.
     pub(crate) fn retire(&self) -> Result<Option<Duration>, StoreError> {
-        self.with_tables(|parking| self.retire_by(parking))
+        self.with_flush_lock(|parking| self.retire_oldest(parking))
     }
 
     /// Retires all flushed WAL files, so that no value stays parked.
     pub(crate) fn retire_all(&self) -> Result<(), StoreError> {
-        let count = lock(&self.journal).flushed_logs().count();
+        let count = lock(&self.wal).flushed_logs().count();
         // One at a time, so that flushes can run in between.
         (0..count).try_for_each(|_| {
-            self.with_tables(|parking| self.retire_by(Parking { logs_max: 0, ..parking }).map(drop))
+            self.with_flush_lock(|parking| self.retire_oldest(Parking { logs_max: 0, ..parking }).map(drop))
         })
     }
 
-    fn retire_by(&self, parking: Parking) -> Result<Option<Duration>, StoreError> {
+    fn retire_oldest(&self, parking: Parking) -> Result<Option<Duration>, StoreError> {
         let oldest = || {
-            let journal = lock(&self.journal);
+            let journal = lock(&self.wal);
             let log = journal.flushed_logs().next()?;
             let is_too_many = journal.flushed_logs().count() as u64 > parking.logs_max;
             let left =
                 if is_too_many { Duration::ZERO } else { parking.time.saturating_sub(log.at.elapsed()) };
-            let wanted_up_to = (!journal.has_spare()).then_some(journal.log_bytes / LITTLE_LEFT);
+            let wanted_up_to = (!journal.has_spare()).then_some(journal.log_bytes / EARLY_RETIRE_DIVISOR);
             Some((log.number, left, wanted_up_to))
         };
         let Some((log, left, wanted_up_to)) = oldest() else { return Ok(None) };
@@ -159,9 +159,9 @@ impl Content {
             return Ok(Some(left));
         }
         if bytes > 0 {
-            self.check_room(bytes)?;
+            self.check_free_space(bytes)?;
             let parked = lock(&self.recent).parked.in_log(log);
-            let mut table = NextTable::new(&self.db);
+            let mut table = SstWriter::new(&self.db);
             for read in parked.values() {
                 let (prefix, key, value) = read?;
                 table.set(prefix, key, Some(&value))?;
@@ -169,12 +169,12 @@ impl Content {
             table.finish()?;
             lock(&self.recent).parked.forget_log(log);
         }
-        self.with_journal(Journal::retire)?;
+        self.with_wal(Wal::retire)?;
         Ok(oldest().map(|(_, left, _)| left))
     }
 
     /// Runs `work` under the flush lock. A failure is permanent, and the next write reports it too.
-    fn with_tables<T>(&self, work: impl FnOnce(Parking) -> Result<T, StoreError>) -> Result<T, StoreError> {
+    fn with_flush_lock<T>(&self, work: impl FnOnce(Parking) -> Result<T, StoreError>) -> Result<T, StoreError> {
         let parking = lock(&self.flushing);
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
@@ -182,7 +182,7 @@ impl Content {
         // If free space cannot be measured, nothing is parked; `check_free_space` reports the error before any
         // write.
         let free = DiskSpace::measure(&self.path).map_or(0, |space| space.bytes_available);
-        let logs_max = parking.logs_max.min(free / ROOM_FOR_PARKING / LOG_BYTES);
+        let logs_max = parking.logs_max.min(free / PARKING_SPACE_FACTOR / LOG_BYTES);
         work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())
     }
 
@@ -198,20 +198,20 @@ impl Content {
 
     /// Creates a checkpoint in a new directory, with everything that was appended.
     pub(crate) fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
-        self.check_room(0)?;
-        let (_flushing, journal) = (lock(&self.flushing), lock(&self.journal));
+        self.check_free_space(0)?;
+        let (_flushing, journal) = (lock(&self.flushing), lock(&self.wal));
         let what = format!("copying the store to {}", path.display());
         Checkpoint::new(&self.db)
             .and_then(|checkpoint| checkpoint.create_checkpoint(path))
-            .map_err(|error| failed(&what, &error))?;
+            .map_err(|error| to_store_error(&what, &error))?;
         journal.copy_into(path).map_err(|error| StoreError::Backend(format!("{what}: {error}")))
     }
 
-    fn with_journal<T>(
+    fn with_wal<T>(
         &self,
-        work: impl FnOnce(&mut Journal) -> std::io::Result<T>,
+        work: impl FnOnce(&mut Wal) -> std::io::Result<T>,
     ) -> Result<T, StoreError> {
-        let mut journal = lock(&self.journal);
+        let mut journal = lock(&self.wal);
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
         }
@@ -227,12 +227,12 @@ impl Content {
 
     /// Fails if the disk is nearly full. Debian's RocksDB aborts the process when an append finds the disk full, so
     /// the monitor exits before that, with its own message and exit code.
-    fn check_room(&self, bytes: usize) -> Result<(), StoreError> {
+    fn check_free_space(&self, bytes: usize) -> Result<(), StoreError> {
         let measured = DiskSpace::measure(&self.path);
         let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
         let needed = RESERVE_BYTES + bytes as u64;
         let has_space = free.bytes_available >= needed;
-        *lock(&self.had_room) = has_space.then(|| (Instant::now(), 0));
+        *lock(&self.last_space_check) = has_space.then(|| (Instant::now(), 0));
         if has_space {
             return Ok(());
         }

@@ -13,7 +13,7 @@ use crate::content::Content;
 /// Handle of the flush thread. Dropping it completes the requested flush.
 pub(crate) struct Flusher {
     /// `None` while the flusher is being dropped.
-    orders: Option<SyncSender<()>>,
+    requests: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -23,12 +23,12 @@ impl Flusher {
         // The next write reports a failure.
         let run = move || drop(run(&content, &waiting));
         let thread = std::thread::Builder::new().name("store-flusher".into()).spawn(run)?;
-        Ok(Self { orders: Some(orders), thread: Some(thread) })
+        Ok(Self { requests: Some(orders), thread: Some(thread) })
     }
 
     /// Requests a flush of everything added so far.
     pub(crate) fn wake(&self) {
-        if let Some(orders) = &self.orders {
+        if let Some(orders) = &self.requests {
             // If the queue is full, the queued flush covers this request.
             let _ = orders.try_send(());
         }
@@ -49,7 +49,7 @@ fn run(content: &Content, waiting: &Receiver<()>) -> Result<(), StoreError> {
 
 impl Drop for Flusher {
     fn drop(&mut self) {
-        self.orders = None;
+        self.requests = None;
         if let Some(thread) = self.thread.take() {
             // The panic hook has already reported a panic of the thread; continue closing.
             let _ = thread.join();

@@ -28,10 +28,10 @@ pub(crate) struct LogFile {
 
 /// A record type that moncluster does not write and cannot check (compressed logs).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Foreign;
+pub(crate) struct UnknownFormat;
 
 impl LogFile {
-    pub(crate) fn scan(content: &[u8], number: u64) -> Result<Self, Foreign> {
+    pub(crate) fn scan(content: &[u8], number: u64) -> Result<Self, UnknownFormat> {
         let mut log = Self { records: Vec::new(), end: 0, length: content.len(), is_numbered: false };
         let mut at = 0;
         let mut parts: Option<Vec<u8>> = None;
@@ -41,7 +41,7 @@ impl LogFile {
                 at += left_in_block;
                 continue;
             }
-            let Some(part) = content.get(at..).and_then(Part::read) else { return Ok(log) };
+            let Some(part) = content.get(at..).and_then(Fragment::read) else { return Ok(log) };
             if part.length() > left_in_block || part.log.is_some_and(|log| log != number as u32) {
                 return Ok(log);
             }
@@ -58,7 +58,7 @@ impl LogFile {
                 }
                 (1..=4, _) => return Ok(log),
                 // The checksum is valid, so this type was written on purpose.
-                _ => return Err(Foreign),
+                _ => return Err(UnknownFormat),
             }
             if parts.is_none() {
                 log.end = at;
@@ -74,14 +74,14 @@ impl LogFile {
 }
 
 /// One physical record.
-struct Part<'a> {
+struct Fragment<'a> {
     /// Record type, mapped to 1 to 4 also for records that carry a file number.
     kind: u8,
     log: Option<u32>,
     payload: &'a [u8],
 }
 
-impl<'a> Part<'a> {
+impl<'a> Fragment<'a> {
     fn read(bytes: &'a [u8]) -> Option<Self> {
         let (header, rest) = bytes.split_first_chunk::<HEADER>()?;
         let [c0, c1, c2, c3, l0, l1, kind] = *header;
@@ -119,7 +119,7 @@ pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, i
 
 /// Returns the payload if `bytes` begin with a valid fragment of WAL file `log`.
 pub(crate) fn numbered_payload(bytes: &[u8], log: u32) -> Option<&[u8]> {
-    Part::read(bytes).filter(|part| part.log == Some(log)).map(|part| part.payload)
+    Fragment::read(bytes).filter(|part| part.log == Some(log)).map(|part| part.payload)
 }
 
 /// Masks a CRC as RocksDB does, to guard against checksums of checksums.
@@ -132,7 +132,7 @@ pub(crate) mod tests {
     use super::*;
 
     /// Encodes records as RocksDB writes them.
-    pub(crate) fn written(records: &[&[u8]]) -> Vec<u8> {
+    pub(crate) fn encode_log(records: &[&[u8]]) -> Vec<u8> {
         let mut out: Vec<u8> = Vec::new();
         for record in records {
             let mut rest: &[u8] = record;
@@ -170,7 +170,7 @@ pub(crate) mod tests {
         let sizes = [0, 1, 100, BLOCK - 7, BLOCK - 6, 32_640, 70_000, 3 * BLOCK, 5];
         let records: Vec<Vec<u8>> = sizes.iter().map(|size| vec![*size as u8; *size]).collect();
         let parts: Vec<&[u8]> = records.iter().map(Vec::as_slice).collect();
-        let content = written(&parts);
+        let content = encode_log(&parts);
         let log = LogFile::scan(&content, 1).unwrap();
         assert_eq!(log, LogFile { records, end: content.len(), length: content.len(), is_numbered: false });
         assert!(!log.is_torn());
@@ -178,7 +178,7 @@ pub(crate) mod tests {
 
     #[test]
     fn scan_stops_at_the_first_damage() {
-        let content = written(&[b"one", b"two", b"three"]);
+        let content = encode_log(&[b"one", b"two", b"three"]);
         let second = 10;
         for at in second..second + 10 {
             let mut damaged = content.clone();
@@ -194,10 +194,10 @@ pub(crate) mod tests {
 
     #[test]
     fn unknown_record_types_are_not_checked() {
-        let mut content = written(&[b"one"]);
+        let mut content = encode_log(&[b"one"]);
         content[6] = 9;
         let sum = mask(crc32c::crc32c_append(crc32c::crc32c(&[9]), b"one"));
         content[..4].copy_from_slice(&sum.to_le_bytes());
-        assert_eq!(LogFile::scan(&content, 1), Err(Foreign));
+        assert_eq!(LogFile::scan(&content, 1), Err(UnknownFormat));
     }
 }

@@ -12,13 +12,13 @@ use std::path::Path;
 use bytes::{Buf, BufMut, Bytes};
 use rustix::fs::{OFlags, fcntl_setfl};
 
-use crate::batch::{FILLING_HEADER, filling_header};
+use crate::batch::{PADDING_HEADER, padding_header};
 use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, write_numbered_header};
 
 const PAGE: usize = 4096;
 const PAYLOAD: usize = PAGE - NUMBERED_HEADER;
 /// Maximum bytes of zeros that are preallocated at a time after small records.
-const AHEAD_MAX: u64 = 1 << 20;
+const PREALLOCATE_MAX: u64 = 1 << 20;
 /// A larger buffer is not kept for the next record.
 const BUFFER_KEPT_MAX: usize = 2 << 20;
 
@@ -34,7 +34,7 @@ pub(crate) struct LogWriter {
 
 /// The position of a byte range in the WAL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct WalPosition {
     pub(crate) log: u32,
     /// Offset in bytes, not counting page headers.
     pub(crate) start: u64,
@@ -42,7 +42,7 @@ pub(crate) struct Place {
 }
 
 /// Reads a byte range from the WAL and verifies the checksums of its pages.
-pub(crate) fn read_at(path: &Path, place: Place) -> io::Result<Bytes> {
+pub(crate) fn read_at(path: &Path, place: WalPosition) -> io::Result<Bytes> {
     let (first, skipped) = (place.start / PAYLOAD as u64, (place.start % PAYLOAD as u64) as usize);
     let end = skipped + place.length as usize;
     let mut pages = vec![0; end.div_ceil(PAYLOAD) * PAGE];
@@ -89,11 +89,11 @@ impl LogWriter {
 
     /// Writes a batch as one record. Preallocation never grows the file beyond `length_max`.
     pub(crate) fn append(&mut self, batch: &[u8], length_max: u64) -> io::Result<()> {
-        let pages = (batch.len() + FILLING_HEADER).div_ceil(PAYLOAD);
-        let (record, zeros) = (pages * PAGE, pages * PAYLOAD - batch.len() - FILLING_HEADER);
-        let padding = filling_header(zeros);
+        let pages = (batch.len() + PADDING_HEADER).div_ceil(PAYLOAD);
+        let (record, zeros) = (pages * PAGE, pages * PAYLOAD - batch.len() - PADDING_HEADER);
+        let padding = padding_header(zeros);
         let end = self.length + record as u64;
-        let total = record + self.zeros_behind(end, record, length_max);
+        let total = record + self.preallocation(end, record, length_max);
 
         self.buffer.clear();
         self.buffer.reserve(total + PAGE);
@@ -120,12 +120,12 @@ impl LogWriter {
     }
 
     /// Returns how many bytes of zeros to preallocate after a record that ends at `end`.
-    fn zeros_behind(&self, end: u64, record: usize, length_max: u64) -> usize {
+    fn preallocation(&self, end: u64, record: usize, length_max: u64) -> usize {
         // Growing the file costs little compared with writing a large record.
         if end <= self.file_length || record >= BLOCK {
             return 0;
         }
-        (end / 4).min(AHEAD_MAX).min(length_max.saturating_sub(end)) as usize / PAGE * PAGE
+        (end / 4).min(PREALLOCATE_MAX).min(length_max.saturating_sub(end)) as usize / PAGE * PAGE
     }
 
     fn write(&self, bytes: &[u8]) -> io::Result<()> {
@@ -155,7 +155,7 @@ mod tests {
     use crate::log_file::LogFile;
 
     /// Writes a batch of each size, and reads the file back while it is still open.
-    fn written(path: &Path, number: u32, sizes: impl Iterator<Item = usize>) -> (LogFile, Vec<u8>) {
+    fn write_and_scan(path: &Path, number: u32, sizes: impl Iterator<Item = usize>) -> (LogFile, Vec<u8>) {
         let (mut log, mut batches) = (LogWriter::open(path, number).unwrap(), vec![]);
         for size in sizes {
             let batch = vec![size as u8 | 1; size];
@@ -167,8 +167,8 @@ mod tests {
         let read = LogFile::scan(&content, number.into()).unwrap();
         assert_eq!((read.records.len(), read.end as u64), (batches.len(), log.length()));
         for (record, batch) in read.records.iter().zip(batches) {
-            let zeros = record.len() - batch.len() - FILLING_HEADER;
-            assert!(*record == [&batch[..], &filling_header(zeros), &vec![0; zeros]].concat());
+            let zeros = record.len() - batch.len() - PADDING_HEADER;
+            assert!(*record == [&batch[..], &padding_header(zeros), &vec![0; zeros]].concat());
         }
         (read, content)
     }
@@ -177,7 +177,7 @@ mod tests {
     fn records_that_end_near_a_page_or_block_are_read_again() {
         let folder = tempfile::tempdir().unwrap();
         let sizes = [1, 8, 16].into_iter().flat_map(|pages| pages * PAYLOAD - 10..pages * PAYLOAD + 2);
-        written(&folder.path().join("log"), 7, sizes);
+        write_and_scan(&folder.path().join("log"), 7, sizes);
     }
 
     #[test]
@@ -185,8 +185,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log");
         for count in 0..10 {
-            written(&path, 7, std::iter::repeat_n(10_000, 20));
-            let (new, content) = written(&path, 8, std::iter::repeat_n(3000, count));
+            write_and_scan(&path, 7, std::iter::repeat_n(10_000, 20));
+            let (new, content) = write_and_scan(&path, 8, std::iter::repeat_n(3000, count));
             assert!(new.is_torn(), "the old records are still in the file");
             assert_eq!(
                 content[new.end + 7..][..4],
@@ -206,14 +206,14 @@ mod tests {
         let start = log.next_start();
         log.append(&batch, u64::MAX).unwrap();
         let place =
-            |from: usize, to: usize| Place { log: 7, start: start + from as u64, length: (to - from) as u32 };
+            |from: usize, to: usize| WalPosition { log: 7, start: start + from as u64, length: (to - from) as u32 };
         let edges = [0, 1, PAYLOAD - 1, PAYLOAD, PAYLOAD + 1, 2 * PAYLOAD, 3 * PAYLOAD];
         for (from, to) in
             edges.into_iter().flat_map(|from| edges.map(|to| (from, to))).filter(|(from, to)| from < to)
         {
             assert!(read_at(&path, place(from, to)).unwrap() == batch[from..to], "{from}..{to}");
         }
-        assert!(read_at(&path, Place { log: 8, ..place(0, 1) }).is_err());
+        assert!(read_at(&path, WalPosition { log: 8, ..place(0, 1) }).is_err());
         File::options().write(true).open(&path).unwrap().write_all_at(&[0xff], 3 * PAGE as u64 - 1).unwrap();
         assert!(read_at(&path, place(0, PAYLOAD)).is_ok());
         assert_eq!(read_at(&path, place(0, PAYLOAD + 1)).unwrap_err().kind(), io::ErrorKind::InvalidData);

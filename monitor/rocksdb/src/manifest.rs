@@ -4,7 +4,7 @@
 //! matter here: the first WAL file that is still needed, and the last sequence number that was flushed or being
 //! flushed when the edit was written. The others are skipped.
 
-use crate::log_file::Foreign;
+use crate::log_file::UnknownFormat;
 
 /// The fields of a manifest that the integrity check needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,27 +20,27 @@ const SKIPPABLE: u64 = 1 << 13;
 
 impl Manifest {
     /// Merges the edits. Fails on features that moncluster does not write (column families, blobs).
-    pub(crate) fn of(edits: &[Vec<u8>]) -> Result<Self, Foreign> {
+    pub(crate) fn from_edits(edits: &[Vec<u8>]) -> Result<Self, UnknownFormat> {
         let mut manifest = Self::default();
         for edit in edits {
             let mut fields = Fields(edit);
             while !fields.0.is_empty() {
-                manifest.take(&mut fields).ok_or(Foreign)?;
+                manifest.read_field(&mut fields).ok_or(UnknownFormat)?;
             }
         }
         Ok(manifest)
     }
 
-    fn take(&mut self, fields: &mut Fields<'_>) -> Option<()> {
-        match fields.number()? {
+    fn read_field(&mut self, fields: &mut Fields<'_>) -> Option<()> {
+        match fields.varint()? {
             // Comparator.
             1 => fields.skip_slices(1),
             2 => {
-                self.log_number = self.log_number.max(fields.number()?);
+                self.log_number = self.log_number.max(fields.varint()?);
                 Some(())
             }
             4 => {
-                self.last_sequence = self.last_sequence.max(fields.number()?);
+                self.last_sequence = self.last_sequence.max(fields.varint()?);
                 Some(())
             }
             // Next file number, previous log, first log to keep.
@@ -55,13 +55,13 @@ impl Manifest {
             102 => fields.skip(4, 2, 2),
             103 => {
                 fields.skip(3, 2, 2)?;
-                while fields.number()? != 1 {
+                while fields.varint()? != 1 {
                     fields.skip_slices(1)?;
                 }
                 Some(())
             }
             // Edits of the default column family, or of an atomic group.
-            200 => (fields.number()? == 0).then_some(()),
+            200 => (fields.varint()? == 0).then_some(()),
             203 | 300 => fields.skip_numbers(1),
             tag if tag & SKIPPABLE != 0 => fields.skip_slices(1),
             _ => None,
@@ -74,7 +74,7 @@ struct Fields<'a>(&'a [u8]);
 
 impl Fields<'_> {
     /// Reads a varint.
-    fn number(&mut self) -> Option<u64> {
+    fn varint(&mut self) -> Option<u64> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let (byte, rest) = self.0.split_first()?;
@@ -95,12 +95,12 @@ impl Fields<'_> {
     }
 
     fn skip_numbers(&mut self, count: usize) -> Option<()> {
-        (0..count).try_for_each(|_| self.number().map(drop))
+        (0..count).try_for_each(|_| self.varint().map(drop))
     }
 
     fn skip_slices(&mut self, count: usize) -> Option<()> {
         for _ in 0..count {
-            let length = usize::try_from(self.number()?).ok()?;
+            let length = usize::try_from(self.varint()?).ok()?;
             self.0 = self.0.get(length..)?;
         }
         Some(())
@@ -118,17 +118,17 @@ mod tests {
         // Two custom fields and their terminator, a deleted SST file, and an unknown skippable field.
         table.extend([5, 2, b'x', b'y', 6, 0, 1, 6, 0, 7, 0x85, 0x40, 1, b'i']);
         table.extend([2, 0x8c, 1, 4, 0x90, 1]);
-        let manifest = Manifest::of(&[founding, table.clone()]).unwrap();
+        let manifest = Manifest::from_edits(&[founding, table.clone()]).unwrap();
         assert_eq!(manifest, Manifest { log_number: 140, last_sequence: 144 });
         for length in 1..table.len() {
             // Must not panic. It may succeed if the cut falls between fields.
-            let _ = Manifest::of(&[table[..length].to_vec()]);
+            let _ = Manifest::from_edits(&[table[..length].to_vec()]);
         }
     }
 
     #[test]
     fn other_column_families_are_not_checked() {
-        assert_eq!(Manifest::of(&[vec![200, 1, 3]]), Err(Foreign));
-        assert_eq!(Manifest::of(&[vec![0x91, 3, 1, b'f']]), Err(Foreign), "a blob file");
+        assert_eq!(Manifest::from_edits(&[vec![200, 1, 3]]), Err(UnknownFormat));
+        assert_eq!(Manifest::from_edits(&[vec![0x91, 3, 1, b'f']]), Err(UnknownFormat), "a blob file");
     }
 }

@@ -18,7 +18,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
-use crate::history::{current_manifest, synced_length};
+use crate::integrity::{current_manifest, synced_length};
 
 /// Name of the file in the database directory. RocksDB ignores files with unknown names.
 pub const SYNCED_FILE: &str = "SYNCED";

@@ -7,9 +7,9 @@ use std::ops::Range;
 use foldhash::fast::RandomState;
 
 use crate::batch::{self, Entry, split_key};
-use crate::journal::Appended;
-use crate::log_writer::Place;
-use crate::raw::merged;
+use crate::wal::Appended;
+use crate::log_writer::WalPosition;
+use crate::raw::merge_ranges;
 
 /// Changes that have the effect of all records.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ struct Set<'a> {
     key: Range<usize>,
     /// Index of the change in write order.
     time: usize,
-    value: Option<(&'a [u8], Place)>,
+    value: Option<(&'a [u8], WalPosition)>,
 }
 
 /// The last change of a key.
@@ -37,12 +37,12 @@ pub(crate) struct Change<'a> {
     pub(crate) prefix: &'a str,
     pub(crate) key: &'a str,
     /// `None` for a deleted key.
-    pub(crate) value: Option<(&'a [u8], Place)>,
+    pub(crate) value: Option<(&'a [u8], WalPosition)>,
 }
 
 impl<'a> NetEffect<'a> {
     /// Computes the net effect of `records`, which are in write order.
-    pub(crate) fn of(records: &'a [Appended]) -> Self {
+    pub(crate) fn from_records(records: &'a [Appended]) -> Self {
         let (mut keys, mut sets, mut ranges) = (Vec::new(), Vec::<Set<'a>>::new(), Vec::new());
         let mut positions = HashMap::with_hasher(RandomState::default());
         let entries = records
@@ -52,7 +52,7 @@ impl<'a> NetEffect<'a> {
             match entry {
                 Entry::EraseRange { start, end } => ranges.push((start, end, time)),
                 Entry::Set { key, value } => {
-                    let value = value.map(|value| (value, record.place_before(end, value.len())));
+                    let value = value.map(|value| (value, record.position_before(end, value.len())));
                     let position = *positions.entry(key).or_insert(sets.len());
                     if let Some(set) = sets.get_mut(position) {
                         (set.time, set.value) = (time, value);
@@ -78,7 +78,7 @@ impl<'a> NetEffect<'a> {
             }
             begun.peek().is_none_or(|(time, _)| *time < set.time)
         });
-        Self { erased: merged(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
+        Self { erased: merge_ranges(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
     }
 
     /// Returns prefix, start and end of the deleted ranges. Apply them before [`NetEffect::changes`].
@@ -127,12 +127,12 @@ pub(crate) mod tests {
             let writes: Vec<_> =
                 (0..rng.random_range(0..12)).map(|_| any_write(|end| rng.random_range(0..end))).collect();
             let records: Vec<_> = (0..).zip(&writes).map(|(log, write)| record(log, write)).collect();
-            let net = NetEffect::of(&records);
+            let net = NetEffect::from_records(&records);
             assert!(net.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));
             let mut all = Transaction::new();
             net.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
             for Change { prefix, key, value } in net.changes() {
-                let Some((value, Place { log, start, length })) = value else {
+                let Some((value, WalPosition { log, start, length })) = value else {
                     all.erase(prefix, key);
                     continue;
                 };

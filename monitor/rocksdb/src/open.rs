@@ -10,7 +10,7 @@ use mon_types::kv::{KvRead, StoreError};
 use rocksdb::{DB, Options};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-use crate::history::{History, Tail, log_files};
+use crate::integrity::{Integrity, Tail, log_files};
 use crate::in_use::InUse;
 use crate::mark::{Synced, SyncedMark};
 use crate::open_error::OpenError;
@@ -24,7 +24,7 @@ const STORE_FOLDER: &str = "store.db";
 
 /// Returns whether a data directory has a store, complete or not.
 #[must_use]
-pub fn is_made(data: &Path) -> bool {
+pub fn store_exists(data: &Path) -> bool {
     data.join(STORE_FOLDER).exists()
 }
 
@@ -74,7 +74,7 @@ pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     let folder = existing_folder(data)?;
     let in_use = InUse::mark(&folder)?;
     let lock = lock(&folder, false)?;
-    check_history(&folder)?;
+    check_integrity(&folder)?;
     let (db, log_folder) = open_read_only(&folder)?;
     Ok(ReadOnlyStore { db, _log_folder: log_folder, _lock: lock, _in_use: in_use })
 }
@@ -100,13 +100,13 @@ fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
 }
 
 /// Checks the store's files, which must not be in use. Returns the torn tails, or `None` if the format is unknown.
-fn check_history(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
+fn check_integrity(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
     let io = |error| OpenError::from_io(folder, &error);
     let synced = SyncedMark::read(folder).map_err(io)?;
-    match History::read(folder, synced).map_err(io)? {
-        History::Whole { torn } => Ok(Some(torn)),
-        History::Broken(why) => Err(OpenError::Damaged { path: folder.into(), why }),
-        History::Foreign => Ok(None),
+    match Integrity::check(folder, synced).map_err(io)? {
+        Integrity::Intact { torn } => Ok(Some(torn)),
+        Integrity::Broken(why) => Err(OpenError::Damaged { path: folder.into(), why }),
+        Integrity::UnknownFormat => Ok(None),
     }
 }
 
@@ -206,8 +206,8 @@ fn open_database(
         // RocksDB would drop everything after a damaged record. It takes its own lock later, when it opens the
         // store.
         let _lock = lock(folder, true)?;
-        match check_history(folder)? {
-            Some(torn) => History::mend(&torn).map_err(|error| OpenError::from_io(folder, &error))?,
+        match check_integrity(folder)? {
+            Some(torn) => Integrity::truncate_tails(&torn).map_err(|error| OpenError::from_io(folder, &error))?,
             None => drop(open_read_only(folder)?),
         }
     }

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
 
-use crate::journal::log_path;
-use crate::log_writer::{Place, read_at};
+use crate::wal::log_path;
+use crate::log_writer::{WalPosition, read_at};
 use crate::net_effect::{Change, NetEffect};
 
 /// Index of the parked values. They are newer than the values of the same keys in SST files.
@@ -19,7 +19,7 @@ use crate::net_effect::{Change, NetEffect};
 pub(crate) struct Parked {
     folder: PathBuf,
     /// Sorted by prefix and key. Thousands are added and removed at a time, so a vector is faster than a tree.
-    places: Vec<(Key, Key, Place)>,
+    places: Vec<(Key, Key, WalPosition)>,
 }
 
 /// Minimum size of a parked value. A shorter one is barely larger than its index entry, and is likely a counter
@@ -38,7 +38,7 @@ impl Parked {
 
     /// Applies `net` to the index and parks values from WAL files before `before_log`. Returns the other changes,
     /// which must be written to an SST file.
-    pub(crate) fn take<'a>(&mut self, net: &'a NetEffect<'_>, before_log: u32) -> Vec<Change<'a>> {
+    pub(crate) fn park<'a>(&mut self, net: &'a NetEffect<'_>, before_log: u32) -> Vec<Change<'a>> {
         for (prefix, start, end) in net.erased() {
             self.places.drain(self.position(prefix, start)..self.position(prefix, end));
         }
@@ -129,7 +129,7 @@ impl Parked {
         self.places.partition_point(|parked| name_of(parked) < (prefix, key))
     }
 
-    fn load(&self, place: Place) -> Result<Bytes, StoreError> {
+    fn load(&self, place: WalPosition) -> Result<Bytes, StoreError> {
         let path = log_path(&self.folder, place.log);
         read_at(&path, place).map_err(|error| match error.kind() {
             std::io::ErrorKind::InvalidData
@@ -142,7 +142,7 @@ impl Parked {
     }
 }
 
-fn name_of((prefix, key, _): &(Key, Key, Place)) -> (&str, &str) {
+fn name_of((prefix, key, _): &(Key, Key, WalPosition)) -> (&str, &str) {
     (prefix, key)
 }
 
@@ -154,12 +154,12 @@ mod tests {
     use crate::net_effect::tests::record;
 
     /// Applies a write to WAL file 1 and returns the keys that were not parked.
-    fn left(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
+    fn unparked_keys(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
         let mut write = Transaction::new();
         fill(&mut write);
         let records = [record(1, &write)];
-        let net = NetEffect::of(&records);
-        parked.take(&net, before_log).iter().map(|change| change.key.into()).collect()
+        let net = NetEffect::from_records(&records);
+        parked.park(&net, before_log).iter().map(|change| change.key.into()).collect()
     }
 
     fn keys(parked: &Parked) -> Vec<&str> {
@@ -178,9 +178,9 @@ mod tests {
             write.put("heavy", "short", vec![0; BYTES_MIN as usize - 1]);
             write.put("light", "lasting", long(1));
         };
-        assert_eq!(left(&mut parked, 2, write), ["short", "lasting"]);
+        assert_eq!(unparked_keys(&mut parked, 2, write), ["short", "lasting"]);
         assert_eq!(keys(&parked), ["long"]);
-        assert_eq!(left(&mut parked, 1, write), ["long", "short", "lasting"]);
+        assert_eq!(unparked_keys(&mut parked, 1, write), ["long", "short", "lasting"]);
         assert!(keys(&parked).is_empty(), "the older value would hide the newer");
     }
 
@@ -190,13 +190,13 @@ mod tests {
         let many = |write: &mut Transaction| {
             (0..PLACES_MAX).for_each(|key| write.put("p", key.to_string(), value.clone()));
         };
-        assert!(left(&mut parked, 2, many).is_empty());
-        assert_eq!(left(&mut parked, 2, |write| write.put("p", "more", long(1))), ["more"]);
+        assert!(unparked_keys(&mut parked, 2, many).is_empty());
+        assert_eq!(unparked_keys(&mut parked, 2, |write| write.put("p", "more", long(1))), ["more"]);
         let replace = |write: &mut Transaction| {
             write.erase_range("p", "1", ":");
             write.put("p", "more", long(1));
         };
-        assert!(left(&mut parked, 2, replace).is_empty());
+        assert!(unparked_keys(&mut parked, 2, replace).is_empty());
         assert_eq!(keys(&parked), ["0", "more"]);
     }
 }

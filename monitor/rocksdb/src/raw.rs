@@ -11,7 +11,7 @@ pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
     match db.get_pinned(raw_key(prefix, key)) {
         Ok(value) => Ok(value.map(|bytes| Bytes::copy_from_slice(&bytes))),
-        Err(error) => Err(failed(&format!("{prefix}/{key}"), &error)),
+        Err(error) => Err(to_store_error(&format!("{prefix}/{key}"), &error)),
     }
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn scan_with(
             cursor.next();
         }
     }
-    cursor.status().map_err(|error| failed(&format!("{prefix}/"), &error))?;
+    cursor.status().map_err(|error| to_store_error(&format!("{prefix}/"), &error))?;
     Ok(found)
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn key_range(prefix: &str, range: Option<&(Key, Key)>) -> KeyRange {
 }
 
 /// Joins ranges that overlap or touch; `ranges` are sorted.
-pub(crate) fn merged<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
+pub(crate) fn merge_ranges<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
     let mut out: Vec<(T, T)> = Vec::new();
     for (start, end) in ranges {
         match out.last_mut() {
@@ -82,7 +82,7 @@ pub(crate) fn merged<T: Ord + Default>(ranges: Vec<(T, T)>) -> Vec<(T, T)> {
 }
 
 /// Converts a RocksDB error, distinguishing corruption and a full disk from other backend failures.
-pub(crate) fn failed(what: &str, error: &rocksdb::Error) -> StoreError {
+pub(crate) fn to_store_error(what: &str, error: &rocksdb::Error) -> StoreError {
     match error.kind() {
         ErrorKind::Corruption => StoreError::Damaged { what: what.into(), why: error.to_string() },
         ErrorKind::IOError if error.as_ref().contains("No space left on device") => {
@@ -121,6 +121,6 @@ mod tests {
         let range = |start: &str, end: &str| (start.as_bytes().to_vec(), end.as_bytes().to_vec());
         let ranges =
             vec![range("a", "c"), range("b", "d"), range("d", "e"), range("x", "z"), range("y", "y")];
-        assert_eq!(merged(ranges), [range("a", "e"), range("x", "z")]);
+        assert_eq!(merge_ranges(ranges), [range("a", "e"), range("x", "z")]);
     }
 }

@@ -6,7 +6,7 @@ use mon_store::{Changes, Page};
 use mon_types::kv::StoreError;
 
 use crate::batch;
-use crate::journal::Appended;
+use crate::wal::Appended;
 use crate::parked::Parked;
 
 /// The changes that a read checks before RocksDB.

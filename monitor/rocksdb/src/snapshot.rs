@@ -5,7 +5,7 @@ use mon_store::{Changes, Page};
 use mon_types::kv::{KvRead, Op, StoreError};
 use rocksdb::{DB, ReadOptions};
 
-use crate::journal::Appended;
+use crate::wal::Appended;
 use crate::parked::Parked;
 use crate::{batch, raw};
 

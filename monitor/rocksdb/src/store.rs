@@ -14,7 +14,7 @@ use crate::compaction::Compactor;
 use crate::content::{Content, Parking, lock};
 use crate::flusher::Flusher;
 use crate::in_use::InUse;
-use crate::journal::Appended;
+use crate::wal::Appended;
 use crate::raw::{KeyRange, key_range};
 use crate::snapshot::Snapshot;
 
@@ -97,7 +97,7 @@ impl KvStore for RocksStore {
         let hints = batch.iter().flat_map(|write| write.ops()).filter_map(|op| match op {
             // Ceph requests this after each trim. Under load that is several times a second, and each compaction
             // would rewrite most of the store. RocksDB's automatic compaction is enough.
-            Op::Compact { range: Some(_), .. } if !self.compactor.is_rested() => None,
+            Op::Compact { range: Some(_), .. } if !self.compactor.is_hint_due() => None,
             Op::Compact { prefix, range } => Some(key_range(prefix, range.as_ref())),
             Op::Put { .. } | Op::Erase { .. } | Op::EraseRange { .. } => None,
         });

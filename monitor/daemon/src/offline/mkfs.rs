@@ -79,7 +79,7 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, F
 
 /// Returns the fsid of an existing monitor. Fails if it differs from the configured one.
 fn existing_fsid(settings: &Settings) -> Result<Option<Fsid>, Failed> {
-    if !mon_rocksdb::is_made(&settings.data) {
+    if !mon_rocksdb::store_exists(&settings.data) {
         return Ok(None);
     }
     let store = match mon_rocksdb::peek(&settings.data) {

@@ -38,7 +38,7 @@ pub fn restore(
     members: &[(String, AddrVec)],
 ) -> Result<(Summary, MonMap), Failed> {
     let data = &settings.data;
-    if mon_rocksdb::is_made(data) {
+    if mon_rocksdb::store_exists(data) {
         let message = format!("{} already has a store: move the directory away first", data.display());
         return Err(Failed::new(Exit::Failure, message));
     }
@@ -93,7 +93,7 @@ fn build<R: io::Read>(
     settings: &Settings,
 ) -> Result<MonMap, Failed> {
     let (data, io) = (&settings.data, |error| cannot_write(&settings.data, &error));
-    if mon_rocksdb::is_made(staging) {
+    if mon_rocksdb::store_exists(staging) {
         std::fs::remove_dir_all(staging.join("store.db")).map_err(io)?;
     }
     // Every release reads this format. The monitor picks its own for later files.

@@ -4,7 +4,7 @@ use std::os::unix::fs::FileExt;
 
 use super::*;
 use crate::flusher::Flusher;
-use crate::history::log_files;
+use crate::integrity::log_files;
 
 /// Creates a store in which each value fills a WAL file.
 fn content(folder: &Path, time: Duration) -> Content {

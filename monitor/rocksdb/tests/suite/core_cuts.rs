@@ -18,7 +18,7 @@ mod cluster;
 mod cut;
 mod files;
 mod machine;
-mod said;
+mod promises;
 
 use std::sync::Mutex;
 use std::sync::mpsc::sync_channel;
@@ -48,7 +48,7 @@ fn core_keeps_its_promises_at_every_power_cut() {
             let place = scratch.path().join(format!("cut-{worker}"));
             scope.spawn(move || cut::check_all(waiting, &place, verdict));
         }
-        play(Cluster::new(&scratch.path().join("play"), 3, Some(cuts)))
+        run_workload(Cluster::new(&scratch.path().join("play"), 3, Some(cuts)))
     });
     let (cuts, failures) = verdict.into_parts();
     assert!(failures.is_empty(), "after a cut:\n{}", failures.join("\n"));
@@ -62,7 +62,7 @@ fn core_keeps_its_promises_at_every_power_cut() {
 
 /// Statistics of the workload.
 #[derive(Debug)]
-struct Play {
+struct WorkloadStats {
     writes: usize,
     acknowledged: usize,
     blackouts: usize,
@@ -70,7 +70,7 @@ struct Play {
     led_by: usize,
 }
 
-fn play(mut cluster: Cluster) -> Play {
+fn run_workload(mut cluster: Cluster) -> WorkloadStats {
     let mut rng = ChaCha8Rng::seed_from_u64(4);
     let mut blackouts = 0;
     let mut leaders = std::collections::BTreeSet::new();
@@ -81,18 +81,18 @@ fn play(mut cluster: Cluster) -> Play {
             cluster.write();
             if cluster.acknowledged().is_multiple_of(BLACKOUT_EVERY) {
                 blackouts += 1;
-                cluster.lose_all_power_elsewhere(blackouts);
+                cluster.check_blackout_on_copy(blackouts);
             }
         }
         // Stop the leader or a peon at a random step of a proposal.
-        cluster.write_blindly();
+        cluster.write_without_waiting();
         cluster.steps(rng.random_range(0..30));
         let leader = cluster.leader().unwrap_or(0);
         match round % 4 {
-            0 => cluster.end(leader, false),
-            1 => cluster.end(leader, true),
-            2 => cluster.end((leader + 1) % 3, true),
-            _ => (0..3).for_each(|node| cluster.end(node, true)),
+            0 => cluster.kill(leader, false),
+            1 => cluster.kill(leader, true),
+            2 => cluster.kill((leader + 1) % 3, true),
+            _ => (0..3).for_each(|node| cluster.kill(node, true)),
         }
         if round % 4 != 3 {
             leaders.extend(cluster.settle());
@@ -104,7 +104,7 @@ fn play(mut cluster: Cluster) -> Play {
         (0..3).for_each(|node| cluster.start(node));
     }
     cluster.settle();
-    let play = Play {
+    let play = WorkloadStats {
         writes: cluster.writes(),
         acknowledged: cluster.acknowledged(),
         blackouts,

@@ -29,13 +29,13 @@ use mon_rocksdb::{OpenError, RocksStore, TableFormat, open};
 
 use crate::folder;
 
-fn open_again(data: &Path) -> Result<RocksStore, OpenError> {
+fn reopen(data: &Path) -> Result<RocksStore, OpenError> {
     open(data, TableFormat::Reef)
 }
 
 /// Copies the files of a failing test for inspection, and returns the copy's path.
-fn keep(data: &Path, name: &str) -> PathBuf {
+fn keep_for_inspection(data: &Path, name: &str) -> PathBuf {
     let kept = std::env::temp_dir().join(format!("mon-faults-{}-{name}", std::process::id()));
-    folder::put(&folder::take(data).unwrap(), &kept);
+    folder::restore(&folder::read(data).unwrap(), &kept);
     kept
 }

@@ -15,7 +15,7 @@ pub(crate) fn scratch(prefix: &str) -> tempfile::TempDir {
 }
 
 /// Replaces the content of `folder` with `files`.
-pub(crate) fn put(files: &Files, folder: &Path) {
+pub(crate) fn restore(files: &Files, folder: &Path) {
     if folder.exists() {
         std::fs::remove_dir_all(folder).unwrap();
     }
@@ -30,7 +30,7 @@ pub(crate) fn put(files: &Files, folder: &Path) {
 }
 
 /// Reads a directory recursively. Fails if a file is deleted between being listed and being read.
-pub(crate) fn take(folder: &Path) -> io::Result<Files> {
+pub(crate) fn read(folder: &Path) -> io::Result<Files> {
     fn walk(folder: &Path, below: &str, files: &mut Files) -> io::Result<()> {
         for entry in std::fs::read_dir(folder)? {
             let entry = entry?;

@@ -18,7 +18,7 @@ fn put(store: &impl KvStore, key: u64, sync: bool) {
 }
 
 /// Creates a store as a killed process leaves it: synced writes, followed by an unsynced one.
-fn killed(data: &Path) {
+fn create_killed_store(data: &Path) {
     let live = tempfile::tempdir().unwrap();
     let store = create(live.path(), TableFormat::Reef).unwrap();
     for key in 1..=ACKNOWLEDGED {
@@ -54,7 +54,7 @@ fn log(data: &Path) -> PathBuf {
 
 /// Opens the store read-only and read-write. Returns `true` if both reject it with the same error; otherwise
 /// asserts that every acknowledged write is present.
-fn refused(data: &Path, what: &str) -> bool {
+fn is_rejected(data: &Path, what: &str) -> bool {
     let check = |store: &dyn KvRead| {
         for key in 1..=ACKNOWLEDGED {
             assert_eq!(store.read_u64("p", &key.to_string()).unwrap(), Some(key * 1000), "{what}: key {key}");
@@ -86,7 +86,7 @@ fn refused(data: &Path, what: &str) -> bool {
 #[test]
 fn acknowledged_writes_are_never_lost_silently() {
     let original = tempfile::tempdir().unwrap();
-    killed(original.path());
+    create_killed_store(original.path());
     let content = std::fs::read(log(original.path())).unwrap();
     let places =
         |step| (0..content.len()).filter(move |at| at % if at % RECORD < 48 { step } else { 997 } == 0);
@@ -98,7 +98,7 @@ fn acknowledged_writes_are_never_lost_silently() {
         flipped[at] ^= 1 << (at % 8);
         std::fs::write(log(data.path()), &flipped).unwrap();
         assert_eq!(
-            refused(data.path(), &format!("bit of byte {at} flipped")),
+            is_rejected(data.path(), &format!("bit of byte {at} flipped")),
             is_acknowledged(at),
             "byte {at}"
         );
@@ -111,36 +111,36 @@ fn acknowledged_writes_are_never_lost_silently() {
         let data = tempfile::tempdir().unwrap();
         copy(original.path(), data.path());
         std::fs::write(log(data.path()), &content[..length]).unwrap();
-        let cut = refused(data.path(), &format!("cut to {length} bytes"));
+        let cut = is_rejected(data.path(), &format!("cut to {length} bytes"));
         assert_eq!(cut, is_acknowledged(length), "cut to {length} bytes");
     }
 
     let data = tempfile::tempdir().unwrap();
     copy(original.path(), data.path());
     std::fs::remove_file(log(data.path())).unwrap();
-    assert!(refused(data.path(), "no log"));
+    assert!(is_rejected(data.path(), "no log"));
 }
 
 #[test]
 fn store_without_a_mark_opens_and_gets_one() {
     let data = tempfile::tempdir().unwrap();
-    killed(data.path());
+    create_killed_store(data.path());
     // As in a store that ceph-mon created.
     std::fs::remove_file(data.path().join("store.db").join(SYNCED_FILE)).unwrap();
-    assert!(!refused(data.path(), "no mark"));
+    assert!(!is_rejected(data.path(), "no mark"));
     assert!(data.path().join("store.db").join(SYNCED_FILE).exists());
-    assert!(!refused(data.path(), "its own mark"));
+    assert!(!is_rejected(data.path(), "its own mark"));
 }
 
 #[test]
 fn a_write_that_was_not_synced_may_be_torn() {
     let data = tempfile::tempdir().unwrap();
-    killed(data.path());
+    create_killed_store(data.path());
     let path = log(data.path());
     let mut content = std::fs::read(&path).unwrap();
     content[RECORDS * RECORD - 1] ^= 0x40;
     std::fs::write(&path, content).unwrap();
-    assert!(!refused(data.path(), "its end is torn"));
+    assert!(!is_rejected(data.path(), "its end is torn"));
     // What comes after is complete again.
     let store = open(data.path(), TableFormat::Reef).unwrap();
     put(&store, ACKNOWLEDGED + 2, true);

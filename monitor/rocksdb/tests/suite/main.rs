@@ -7,7 +7,7 @@ mod crash;
 mod disk;
 mod faults;
 mod folder;
-mod journal;
+mod wal;
 mod log_damage;
 mod released;
 mod stock;

@@ -9,15 +9,15 @@ use mon_rocksdb::{TableFormat, create, open, peek};
 use mon_store::{KvStore, MemoryStore};
 use mon_types::kv::{KvRead, Op, Transaction};
 
-use crate::journal;
+use crate::wal;
 
 /// A chroot with unmodified Ceph, and a temporary directory in its `/tmp`.
-struct Stock {
+struct CephRoot {
     root: PathBuf,
     folder: tempfile::TempDir,
 }
 
-impl Stock {
+impl CephRoot {
     fn of(release: u8) -> Option<Self> {
         let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
         let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
@@ -49,7 +49,7 @@ impl Stock {
 #[test]
 fn ceph_tools_read_a_moncluster_store() {
     for release in [16, 18, 20] {
-        let Some(stock) = Stock::of(release) else { continue };
+        let Some(stock) = CephRoot::of(release) else { continue };
         let data = stock.folder.path();
         let format = TableFormat::for_release(release);
         let store = create(data, format).unwrap();
@@ -101,14 +101,14 @@ fn ceph_tools_read_a_moncluster_store() {
 #[test]
 fn ceph_tools_replay_reused_wal_files() {
     for release in [16, 18, 20] {
-        let Some(stock) = Stock::of(release) else { continue };
+        let Some(stock) = CephRoot::of(release) else { continue };
         let store =
             create(stock.folder.path(), TableFormat::for_release(release)).unwrap().with_log_pages(16);
         let model = MemoryStore::new();
-        journal::play(&store, &model, 0..200);
+        wal::apply_and_compare(&store, &model, 0..200);
         for n in 200..216 {
-            store.record(vec![journal::write(n).into()], true).unwrap();
-            model.apply(&[journal::write(n)], true).unwrap();
+            store.record(vec![wal::write(n).into()], true).unwrap();
+            model.apply(&[wal::write(n)], true).unwrap();
             if !n.is_multiple_of(3) {
                 continue;
             }
@@ -118,7 +118,7 @@ fn ceph_tools_replay_reused_wal_files() {
             let other = tempfile::tempdir_in(stock.folder.path()).unwrap();
             std::fs::rename(&copy, other.path().join("store.db")).unwrap();
             let replayed = open(other.path(), TableFormat::for_release(release)).unwrap();
-            assert!(journal::content(&replayed) == journal::content(&model), "release {release}, write {n}");
+            assert!(wal::content(&replayed) == wal::content(&model), "release {release}, write {n}");
         }
     }
 }
@@ -126,7 +126,7 @@ fn ceph_tools_replay_reused_wal_files() {
 #[test]
 fn store_from_ceph_mon_mkfs_opens() {
     for release in [16, 18, 20] {
-        let Some(stock) = Stock::of(release) else { continue };
+        let Some(stock) = CephRoot::of(release) else { continue };
         let fsid = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
         stock.run(&format!(
             "ceph-authtool --create-keyring k --gen-key -n mon. --cap mon 'allow *' && \

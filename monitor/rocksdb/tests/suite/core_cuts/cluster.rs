@@ -48,7 +48,7 @@ pub(crate) struct Cluster {
     rng: ChaCha8Rng,
     requests: u64,
     /// The write that is waiting for its reply.
-    open: Option<(RequestId, Key, Value)>,
+    pending_write: Option<(RequestId, Key, Value)>,
     /// The last acknowledged value of each register.
     newest: BTreeMap<Key, Value>,
     acknowledged: usize,
@@ -70,9 +70,9 @@ impl Cluster {
             let store = create(&machine.data, TableFormat::Reef).unwrap();
             let mkfs = Monitor::mkfs(&map);
             store.apply(std::slice::from_ref(&mkfs), true).unwrap();
-            machine.note(&mkfs, true);
+            machine.record_write(&mkfs, true);
             drop(store);
-            machine.durable = Arc::new(files::take(&machine.data));
+            machine.durable = Arc::new(files::read_stable(&machine.data));
         }
         cluster
     }
@@ -94,7 +94,7 @@ impl Cluster {
             time: Duration::from_secs(100),
             rng: ChaCha8Rng::seed_from_u64(9),
             requests: 0,
-            open: None,
+            pending_write: None,
             newest: BTreeMap::new(),
             acknowledged: 0,
             answers: BTreeMap::new(),
@@ -141,7 +141,7 @@ impl Cluster {
             disk: VecDeque::new(),
         });
         // Opening the store has synced its changes to the files.
-        machine.durable = Arc::new(files::take(&machine.data));
+        machine.durable = Arc::new(files::read_stable(&machine.data));
         machine.expose();
         for other in (0..self.machines.len()).filter(|other| *other != node) {
             self.connect(node, other);
@@ -154,23 +154,23 @@ impl Cluster {
         }
         let features = Features::all(Release::Tentacle).0;
         for (node, peer) in [(a, b), (b, a)] {
-            self.tell(node, Event::PeerConnected { peer: addrs(peer), features });
+            self.deliver(node, Event::PeerConnected { peer: addrs(peer), features });
         }
     }
 
-    fn tell(&mut self, node: usize, event: Event) {
+    fn deliver(&mut self, node: usize, event: Event) {
         if let Some(process) = &mut self.machines[node].process {
             process.inbox.push_back(event);
         }
     }
 
     /// Kills a process. With `power_cut`, only synced data is left.
-    pub(crate) fn end(&mut self, node: usize, power_cut: bool) {
+    pub(crate) fn kill(&mut self, node: usize, power_cut: bool) {
         let machine = &mut self.machines[node];
         let Some(process) = machine.process.take() else { return };
         drop(process);
         if power_cut {
-            folder::put(&machine.durable, &machine.data);
+            folder::restore(&machine.durable, &machine.data);
             let lost = machine.model.unsynced_batches();
             machine.model.crash();
             machine.writes -= lost;
@@ -180,7 +180,7 @@ impl Cluster {
         machine.cut(&self.config, self.cuts.as_ref());
         machine.exposed.clear();
         for other in (0..self.machines.len()).filter(|other| *other != node) {
-            self.tell(other, Event::PeerDown { peer: addrs(node), refused: true });
+            self.deliver(other, Event::PeerDown { peer: addrs(node), refused: true });
         }
     }
 
@@ -193,10 +193,10 @@ impl Cluster {
             ready.extend((!process.disk.is_empty()).then_some((node, true)));
         }
         if ready.is_empty() {
-            return self.wait();
+            return self.advance_time();
         }
         match ready[self.rng.random_range(0..ready.len())] {
-            (node, true) => self.disk_writes(node),
+            (node, true) => self.write_to_disk(node),
             (node, false) => {
                 let process = self.machines[node].process.as_mut();
                 if let Some(event) = process.and_then(|process| process.inbox.pop_front()) {
@@ -207,7 +207,7 @@ impl Cluster {
     }
 
     /// Advances time to the next timer, when nothing is in flight.
-    fn wait(&mut self) {
+    fn advance_time(&mut self) {
         let due = |machine: &Machine| Process::next_deadline(&machine.process.as_ref()?.core);
         let next = self.machines.iter().filter_map(due).min().unwrap();
         self.time = self.time.max(next);
@@ -251,25 +251,25 @@ impl Cluster {
     /// Sends a client write, to the leader if there is one, and waits for the reply.
     pub(crate) fn write(&mut self) {
         let key = Key(self.rng.random_range(0..KEYS));
-        self.ask_to_write(key);
-        self.until_answered();
+        self.send_write(key);
+        self.wait_for_reply();
     }
 
     /// Sends a client write without waiting. It uses a separate register, because it may commit at any time.
-    pub(crate) fn write_blindly(&mut self) {
-        self.ask_to_write(Key(KEYS));
+    pub(crate) fn write_without_waiting(&mut self) {
+        self.send_write(Key(KEYS));
     }
 
-    fn ask_to_write(&mut self, key: Key) {
+    fn send_write(&mut self, key: Key) {
         self.requests += 1;
         let (id, value) = (RequestId(self.requests), Value(self.requests));
         let running = (0..self.machines.len()).find(|node| self.machines[*node].process.is_some());
         let Some(node) = self.leader().or(running) else { return };
-        self.open = Some((id, key, value));
-        self.ask(node, id, Request::Client(key, Action::Write(value)));
+        self.pending_write = Some((id, key, value));
+        self.send_request(node, id, Request::Client(key, Action::Write(value)));
     }
 
-    fn ask(&mut self, node: usize, id: RequestId, request: Request) {
+    fn send_request(&mut self, node: usize, id: RequestId, request: Request) {
         let now = self.now();
         let Some(process) = &mut self.machines[node].process else { return };
         Process::ask(&mut process.core, now, &process.store, id, request);
@@ -277,8 +277,8 @@ impl Cluster {
         NodeDriver { cluster: self, node }.dispatch(effects);
     }
 
-    fn until_answered(&mut self) {
-        let Some((id, key, value)) = self.open.take() else { return };
+    fn wait_for_reply(&mut self) {
+        let Some((id, key, value)) = self.pending_write.take() else { return };
         self.until("an answer", |cluster| cluster.answers.contains_key(&id));
         assert_eq!(self.answers[&id], Some(Outcome::Written), "{key:?} {value:?}");
         self.newest.insert(key, value);
@@ -287,17 +287,17 @@ impl Cluster {
 
     /// Simulates a power cut of all machines on a copy of the cluster. The restarted copy must return every
     /// acknowledged write.
-    pub(crate) fn lose_all_power_elsewhere(&self, number: usize) {
+    pub(crate) fn check_blackout_on_copy(&self, number: usize) {
         let folder = self.folder.join(format!("blackout-{number}"));
         let mut copy = Self::with(&folder, self.machines.len(), None);
         for (machine, from) in copy.machines.iter_mut().zip(&self.machines) {
-            folder::put(&from.durable, &machine.data);
+            folder::restore(&from.durable, &machine.data);
         }
         (0..copy.machines.len()).for_each(|node| copy.start(node));
         let leader = copy.settle().unwrap();
         for (register, (key, value)) in self.newest.iter().enumerate() {
             let id = RequestId(READS + register as u64);
-            copy.ask(leader, id, Request::Client(*key, Action::Read));
+            copy.send_request(leader, id, Request::Client(*key, Action::Read));
             copy.until("a read", |copy| copy.answers.contains_key(&id));
             let held = &copy.answers[&id];
             assert_eq!(*held, Some(Outcome::Held(Some(*value))), "{key:?} after blackout {number}");
@@ -311,7 +311,7 @@ impl Cluster {
         Now { mono: self.time, wall }
     }
 
-    fn carry_out(&mut self, node: usize, effect: Effect) {
+    fn apply_effect(&mut self, node: usize, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => {
                 if let Some(process) = &mut self.machines[node].process {
@@ -319,9 +319,9 @@ impl Cluster {
                 }
             }
             Effect::Send { to, message, .. } => {
-                self.machines[node].said.says(&message);
+                self.machines[node].promises.on_send(&message);
                 if let Some(to) = (0..self.machines.len()).find(|other| addrs(*other) == to) {
-                    self.tell(to, Event::PeerMessage { peer: addrs(node), message });
+                    self.deliver(to, Event::PeerMessage { peer: addrs(node), message });
                 }
             }
             Effect::RenewPeer { peer } => {
@@ -344,7 +344,7 @@ impl Cluster {
         }
     }
 
-    fn disk_writes(&mut self, node: usize) {
+    fn write_to_disk(&mut self, node: usize) {
         let machine = &mut self.machines[node];
         let Some(process) = &mut machine.process else { return };
         let Some((id, transaction, sync)) = process.disk.pop_front() else { return };
@@ -355,8 +355,8 @@ impl Cluster {
         }
         let Some(process) = &mut machine.process else { return };
         process.store.apply(std::slice::from_ref(&transaction), sync).unwrap();
-        machine.note(&transaction, sync);
-        let files = Arc::new(files::take(&machine.data));
+        machine.record_write(&transaction, sync);
+        let files = Arc::new(files::read_stable(&machine.data));
         if let Some(cuts) = &self.cuts
             && let Some(before) = machine.exposed.last().cloned()
         {
@@ -374,12 +374,12 @@ impl Cluster {
             machine.durable = Arc::clone(&files);
         }
         machine.expose_files(files);
-        self.tell(node, Event::Persisted(id));
+        self.deliver(node, Event::Persisted(id));
     }
 
     /// Cuts the power of all machines that still run.
     pub(crate) fn finish(mut self) {
-        (0..self.machines.len()).for_each(|node| self.end(node, true));
+        (0..self.machines.len()).for_each(|node| self.kill(node, true));
     }
 }
 
@@ -397,7 +397,7 @@ impl Driver for NodeDriver<'_> {
         let now = self.cluster.now();
         let machine = &mut self.cluster.machines[self.node];
         if let Event::PeerMessage { message, .. } = &event {
-            machine.said.heard(message);
+            machine.promises.on_receive(message);
         }
         let process = machine.process.as_mut().unwrap();
         process.core.handle(now, &process.store, event);
@@ -405,7 +405,7 @@ impl Driver for NodeDriver<'_> {
     }
 
     fn execute_effect(&mut self, effect: Effect) {
-        self.cluster.carry_out(self.node, effect);
+        self.cluster.apply_effect(self.node, effect);
     }
 }
 

@@ -20,7 +20,7 @@ use mon_types::kv::KvRead;
 use mon_types::message::{MMonProbe, Message, ProbeOp};
 use mon_types::time::UTime;
 
-use super::said::{self, Said};
+use super::promises::{self, Promises};
 use crate::folder::{self, Files};
 
 /// Bytes that a disk writes atomically.
@@ -41,7 +41,7 @@ pub(crate) struct Cut {
     pub(crate) torn: Option<Torn>,
     /// The expected digest of each prefix.
     pub(crate) content: Arc<Vec<(String, Digest)>>,
-    pub(crate) said: Said,
+    pub(crate) said: Promises,
     pub(crate) identity: Identity,
     pub(crate) config: Config,
 }
@@ -107,7 +107,7 @@ pub(crate) fn check_all(waiting: &Mutex<Receiver<Cut>>, place: &Path, verdict: &
                 content.resize(whole, 0);
             }
         }
-        folder::put(&left, place);
+        folder::restore(&left, place);
         // The services read their state in the same way, but take much longer: they parse Ceph's commands first.
         let checked = match number % WHOLE_EVERY {
             0 => check::<Monitor>(&cut, place),
@@ -126,8 +126,8 @@ fn check<P: Process>(cut: &Cut, place: &Path) -> Result<(), String> {
             return Err(format!("{prefix} differs from what was written"));
         }
     }
-    said::makes_sense(&store)?;
-    cut.said.is_borne_out(&store)?;
+    promises::check_consistency(&store)?;
+    cut.said.check_stored(&store)?;
 
     let boot = P::boot(cut.identity.clone(), cut.config.clone(), [7; 32], &store);
     let mut core = boot.map_err(|halt| format!("the core does not start: {halt}"))?;
@@ -163,9 +163,9 @@ fn check<P: Process>(cut: &Cut, place: &Path) -> Result<(), String> {
         }
         mono = core.next_deadline().unwrap_or(mono).max(mono);
     }
-    cut.said.is_borne_out(&store).map_err(|why| format!("after the start, {why}"))?;
+    cut.said.check_stored(&store).map_err(|why| format!("after the start, {why}"))?;
     let half_synced = store.read_u64("mon_sync", "in_sync").map_err(|error| error.to_string())?.is_some();
-    let last = if half_synced { 0 } else { said::number(&store, "paxos", "last_committed")? };
+    let last = if half_synced { 0 } else { promises::number(&store, "paxos", "last_committed")? };
     let core_has = core.consensus().last_committed().0;
     let reports = answer.map(|m| m.paxos_last_version.0);
     if core_has != last || reports != Some(last) {

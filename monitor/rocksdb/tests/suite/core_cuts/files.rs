@@ -6,10 +6,10 @@ use crate::folder::{self, Files};
 
 /// Reads the files of a store, except RocksDB's info log. A store that was just opened may still be deleting and
 /// compacting files, so this repeats until two reads are equal.
-pub(crate) fn take(data: &Path) -> Files {
+pub(crate) fn read_stable(data: &Path) -> Files {
     let mut last = None;
     for _ in 0..10_000 {
-        let mut seen = folder::take(data).ok();
+        let mut seen = folder::read(data).ok();
         seen.iter_mut()
             .for_each(|files| files.retain(|path, content| content.is_none() || !path.contains("/LOG")));
         match seen {

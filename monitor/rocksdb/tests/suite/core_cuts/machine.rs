@@ -20,7 +20,7 @@ use mon_types::kv::{Op, Transaction};
 use mon_types::release::Release;
 
 use super::cut::Cut;
-use super::said::Said;
+use super::promises::Promises;
 use crate::folder::Files;
 
 /// A simulated machine.
@@ -32,7 +32,7 @@ pub(crate) struct Machine {
     prefixes: BTreeSet<String>,
     pub(crate) process: Option<Running>,
     pub(crate) writes: usize,
-    pub(crate) said: Said,
+    pub(crate) promises: Promises,
     /// The files as of the last synced write.
     pub(crate) durable: Arc<Files>,
     /// States that a cut may leave until the next synced write.
@@ -76,14 +76,14 @@ impl Machine {
             prefixes: BTreeSet::new(),
             process: None,
             writes: 0,
-            said: Said::default(),
+            promises: Promises::default(),
             durable: Arc::default(),
             exposed: Vec::new(),
         }
     }
 
     /// Applies a completed write to the model.
-    pub(crate) fn note(&mut self, transaction: &Transaction, sync: bool) {
+    pub(crate) fn record_write(&mut self, transaction: &Transaction, sync: bool) {
         self.writes += 1;
         self.model.apply(std::slice::from_ref(transaction), sync).unwrap();
         self.prefixes.extend(transaction.ops().iter().map(|op| match op {
@@ -123,7 +123,7 @@ impl Machine {
         content: &Arc<Vec<(String, Digest)>>,
         config: &Config,
     ) -> Cut {
-        let (said, identity) = (self.said.clone(), self.identity.clone());
+        let (said, identity) = (self.promises.clone(), self.identity.clone());
         Cut { what, left, torn: None, content: Arc::clone(content), said, identity, config: config.clone() }
     }
 }

@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use super::disk::{Disk, Hole, Left, NamesLeft, SECTOR};
 use super::recording::{self, Call};
 use super::workload::{self, Content};
-use super::{keep, open_again};
+use super::{keep_for_inspection, reopen};
 use crate::folder;
 
 /// Environment variable with the number of recorded writes. More writes give more crash points.
@@ -52,7 +52,7 @@ struct Point {
 #[derive(Default)]
 struct Counts {
     points: AtomicU64,
-    made_again: AtomicU64,
+    recreated: AtomicU64,
     written_on: AtomicU64,
     failures: Mutex<Vec<String>>,
 }
@@ -89,9 +89,9 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
             child.env(CHILD, format!("{}|{from}|{to}|{ends}", data.display()));
             for call in recording::record(&data, &child, ends == "well") {
                 reused += u64::from(matches!(&call, Call::Rename { from, .. } if from.ends_with("SPARE")));
-                cutter.play(&call);
+                cutter.replay(&call);
             }
-            assert_eq!(cutter.disk.all(), folder::take(&data).unwrap(), "the replayed files differ from the real ones");
+            assert_eq!(cutter.disk.all(), folder::read(&data).unwrap(), "the replayed files differ from the real ones");
         }
         assert!(reused > 0, "no WAL file was reused");
         assert_eq!(cutter.acknowledged, writes - writes % 3);
@@ -103,7 +103,7 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
         "crash points: {} cuts of {writes} writes, all acknowledged ones there; {} before the store was made; \
          {} written on and opened again",
         count(&counts.points),
-        count(&counts.made_again),
+        count(&counts.recreated),
         count(&counts.written_on)
     );
     let per_write = if third().is_some() { 6 } else { 18 };
@@ -137,20 +137,20 @@ impl Cutter {
         }
     }
 
-    fn play(&mut self, call: &Call) {
+    fn replay(&mut self, call: &Call) {
         self.number += 1;
-        self.disk.play(call);
+        self.disk.apply(call);
         match call {
-            Call::Said(said) => {
+            Call::Stdout(said) => {
                 self.acknowledged = workload::acknowledged(said).unwrap_or(self.acknowledged);
-                self.offer("acknowledged, then cut", self.disk.only_durable(NamesLeft::None));
+                self.submit("acknowledged, then cut", self.disk.only_durable(NamesLeft::None));
             }
             Call::SyncBegins { .. } => {}
             // RocksDB's info log holds no data.
             Call::Append { path, .. } if path.contains("/LOG") => {}
             Call::Append { path, .. } | Call::WriteAt { path, .. } => {
                 if path.ends_with(".log") {
-                    self.mark_is_durable();
+                    self.assert_mark_durable();
                 }
                 self.cut();
                 self.tear(path);
@@ -167,23 +167,23 @@ impl Cutter {
 
     /// Asserts that the mark is durable. Regression: it had never been synced, so nothing proved that the lost tail
     /// of a WAL file, followed by a newer file, was unacknowledged.
-    fn mark_is_durable(&self) {
+    fn assert_mark_durable(&self) {
         let left = self.disk.only_durable(NamesLeft::None);
         let mark = left.get("store.db/SYNCED").and_then(Option::as_deref);
         assert!(mark.is_some_and(|text| !text.is_empty()), "call {}: changes before a mark", self.number);
     }
 
     fn cut(&mut self) {
-        self.offer("all un-synced lost", self.disk.only_durable(NamesLeft::None));
-        self.offer("un-synced data lost, names not", self.disk.only_durable(NamesLeft::All));
+        self.submit("all un-synced lost", self.disk.only_durable(NamesLeft::None));
+        self.submit("un-synced data lost, names not", self.disk.only_durable(NamesLeft::All));
         if self.disk.names_pending() > 1 {
             let half = NamesLeft::First(self.disk.names_pending() / 2);
-            self.offer("un-synced data and some names lost", self.disk.only_durable(half));
+            self.submit("un-synced data and some names lost", self.disk.only_durable(half));
         }
-        self.offer("killed", self.disk.all());
+        self.submit("killed", self.disk.all());
         for _ in 0..SCATTERED {
             let left = self.disk.scattered(&mut self.rng);
-            self.offer("scattered", left);
+            self.submit("scattered", left);
         }
     }
 
@@ -196,13 +196,13 @@ impl Cutter {
         for (index, keep) in kept.enumerate() {
             for hole in [Hole::End, Hole::Zeros, Hole::Rubbish] {
                 let left = self.disk.torn(path, keep, hole, index % 2 == 0);
-                self.offer(&format!("torn {path} after {keep} of {length} bytes, {hole:?}"), left);
+                self.submit(&format!("torn {path} after {keep} of {length} bytes, {hole:?}"), left);
             }
         }
     }
 
     /// Submits a state for checking, once per acknowledged write.
-    fn offer(&mut self, what: &str, left: Left) {
+    fn submit(&mut self, what: &str, left: Left) {
         let mut hasher = DefaultHasher::new();
         (&left, self.acknowledged).hash(&mut hasher);
         if self.seen.insert(hasher.finish()) && third().is_none_or(|third| self.seen.len() % 3 == third) {
@@ -221,10 +221,10 @@ fn check_all(waiting: &Mutex<Receiver<Point>>, place: &Path, contents: &[Content
             continue;
         }
         let number = counts.points.fetch_add(1, Ordering::Relaxed);
-        folder::put(&point.left, place);
+        folder::restore(&point.left, place);
         if let Err(why) = check(&point, number, place, contents, counts) {
-            folder::put(&point.left, place);
-            let kept = keep(place, &number.to_string());
+            folder::restore(&point.left, place);
+            let kept = keep_for_inspection(place, &number.to_string());
             let failure = format!("{}: {why}; the files are in {}", point.what, kept.display());
             counts.failures.lock().unwrap().push(failure);
         }
@@ -238,10 +238,10 @@ fn check(
     contents: &[Content],
     counts: &Counts,
 ) -> Result<(), String> {
-    let store = match open_again(place) {
+    let store = match reopen(place) {
         Ok(store) => store,
         Err(_) if point.acknowledged == 0 => {
-            counts.made_again.fetch_add(1, Ordering::Relaxed);
+            counts.recreated.fetch_add(1, Ordering::Relaxed);
             create(place, TableFormat::Reef).map_err(|error| format!("cannot be recreated: {error}"))?
         }
         Err(error) => return Err(format!("does not open: {error}")),
@@ -259,7 +259,7 @@ fn check(
         counts.written_on.fetch_add(1, Ordering::Relaxed);
         store.apply(&[workload::write(there + 1)], true).map_err(|error| error.to_string())?;
         drop(store);
-        let store = open_again(place).map_err(|error| format!("written on, does not open: {error}"))?;
+        let store = reopen(place).map_err(|error| format!("written on, does not open: {error}"))?;
         if content(&store)? != contents[there as usize + 1] {
             return Err(format!("what was written on top of {there} is not there"));
         }

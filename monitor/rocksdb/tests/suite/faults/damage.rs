@@ -15,7 +15,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::disk::Left;
-use super::{keep, open_again, workload};
+use super::{keep_for_inspection, reopen, workload};
 use crate::folder;
 
 /// Environment variable that multiplies the number of damaged bits and positions per file.
@@ -47,13 +47,13 @@ enum Damage {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum End {
+enum Outcome {
     Refused,
     FoundWhenRead,
     Harmless,
 }
 
-type Counts = BTreeMap<(String, &'static str), BTreeMap<End, usize>>;
+type Counts = BTreeMap<(String, &'static str), BTreeMap<Outcome, usize>>;
 type Content = Vec<(String, String, Bytes)>;
 
 /// The file layout of the store under test.
@@ -86,7 +86,7 @@ fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usi
     let scratch = folder::scratch("mon-faults-");
     let data = scratch.path().join("data");
     let expected = fill(&data, shape);
-    let sound = folder::take(&data).unwrap();
+    let sound = folder::read(&data).unwrap();
     let mut rng = ChaCha8Rng::seed_from_u64(2);
     let damages: Vec<(String, Damage)> = sound
         .iter()
@@ -132,7 +132,7 @@ fn fill(data: &Path, shape: Shape) -> Content {
         if n.is_multiple_of(110) && n < WRITES {
             // Opening flushes the WAL to an SST file.
             drop(store);
-            store = open_again(data).unwrap();
+            store = reopen(data).unwrap();
         }
         let mut write = workload::write(n);
         if shape != Shape::Compacted {
@@ -245,15 +245,15 @@ fn try_all(
             Some(content) => damaged.insert(path.clone(), Some(content)),
             None => damaged.remove(&path),
         };
-        folder::put(&damaged, place);
-        match look(place, expected) {
+        folder::restore(&damaged, place);
+        match open_and_verify(place, expected) {
             Ok(end) => {
                 let mut counts = counts.lock().unwrap();
                 *counts.entry((kind_of(&path), damage.kind())).or_default().entry(end).or_default() += 1;
             }
             Err(why) => {
-                folder::put(&damaged, place);
-                let kept = keep(place, &format!("{}-{damage:?}", path.replace('/', "_")).replace(' ', ""));
+                folder::restore(&damaged, place);
+                let kept = keep_for_inspection(place, &format!("{}-{damage:?}", path.replace('/', "_")).replace(' ', ""));
                 let what = format!("{path} ({} bytes), {damage:?}: {why}; {}", content.len(), kept.display());
                 failures.lock().unwrap().push(what);
             }
@@ -262,21 +262,21 @@ fn try_all(
 }
 
 /// Opens and reads the store twice, because opening may itself change files.
-fn look(place: &Path, expected: &Content) -> Result<End, String> {
+fn open_and_verify(place: &Path, expected: &Content) -> Result<Outcome, String> {
     for _ in 0..2 {
-        let store = match open_again(place) {
+        let store = match reopen(place) {
             Ok(store) => store,
-            Err(OpenError::Damaged { .. } | OpenError::OtherBackend { .. }) => return Ok(End::Refused),
+            Err(OpenError::Damaged { .. } | OpenError::OtherBackend { .. }) => return Ok(Outcome::Refused),
             Err(error) => return Err(format!("refused, but not as damaged: {error}")),
         };
         match read_all(&store, expected) {
             Ok(None) => {}
             Ok(Some(wrong)) => return Err(format!("returns wrong data: {wrong}")),
-            Err(StoreError::Damaged { .. }) => return Ok(End::FoundWhenRead),
+            Err(StoreError::Damaged { .. }) => return Ok(Outcome::FoundWhenRead),
             Err(error) => return Err(format!("reading fails, but not as damaged: {error}")),
         }
     }
-    Ok(End::Harmless)
+    Ok(Outcome::Harmless)
 }
 
 /// Scans all keys, then reads each key, including deleted ones. Returns the first difference.

@@ -84,7 +84,7 @@ pub(crate) type Left = Files;
 
 impl Disk {
     /// Applies a system call.
-    pub(crate) fn play(&mut self, call: &Call) {
+    pub(crate) fn apply(&mut self, call: &Call) {
         match call {
             Call::Open { path, empties } => match self.names.get(path) {
                 Some(Some(file)) if *empties => self.files[*file].change(Change::SetLength(0)),
@@ -142,7 +142,7 @@ impl Disk {
                 self.rename(NameChange::Remove(path.clone()));
             }
             Call::MakeFolder { path } => self.rename(NameChange::Add(path.clone(), None)),
-            Call::Said(_) => {}
+            Call::Stdout(_) => {}
         }
     }
 

@@ -52,7 +52,7 @@ pub(crate) enum Call {
         path: String,
     },
     /// The process's standard output, which holds its acknowledgements.
-    Said(String),
+    Stdout(String),
 }
 
 /// All system calls that can change files. Shared writable mappings could too, invisibly, so they fail the test.
@@ -122,7 +122,7 @@ impl Reader {
     fn begin(&mut self, text: &str) -> Option<usize> {
         let (name, arguments) = text.split_once('(')?;
         let arguments = split(arguments);
-        let path = || self.inside(arguments.first()?);
+        let path = || self.descriptor_path(arguments.first()?);
         match name {
             "fsync" | "fdatasync" => {
                 let path = path()?;
@@ -133,7 +133,7 @@ impl Reader {
             }
             "write" if arguments[0].starts_with("1<") => {
                 let said = String::from_utf8_lossy(&bytes(&arguments[1])).into_owned();
-                self.calls.push(Call::Said(said));
+                self.calls.push(Call::Stdout(said));
             }
             "write" => {
                 if let Some(path) = path() {
@@ -169,17 +169,17 @@ impl Reader {
             "openat" => {
                 let made = arguments[2].contains("O_CREAT") || arguments[2].contains("O_TRUNC");
                 let empties = arguments[2].contains("O_TRUNC");
-                let path = made.then(|| self.inside(&result)).flatten();
+                let path = made.then(|| self.descriptor_path(&result)).flatten();
                 path.map(|path| Call::Open { path, empties })
             }
             "rename" => {
-                let (from, to) = (self.named(&arguments[0]), self.named(&arguments[1]));
+                let (from, to) = (self.string_path(&arguments[0]), self.string_path(&arguments[1]));
                 from.zip(to).map(|(from, to)| Call::Rename { from, to })
             }
-            "unlink" => self.named(&arguments[0]).map(|path| Call::Remove { path }),
+            "unlink" => self.string_path(&arguments[0]).map(|path| Call::Remove { path }),
             "unlinkat" => {
                 let name = String::from_utf8(bytes(&arguments[1])).unwrap();
-                let path = match self.inside(&arguments[0]) {
+                let path = match self.descriptor_path(&arguments[0]) {
                     Some(folder) if !name.starts_with('/') => Some(format!("{folder}/{name}")),
                     _ => self.relative(&name),
                 };
@@ -188,21 +188,21 @@ impl Reader {
                     false => Call::Remove { path },
                 })
             }
-            "rmdir" => self.named(&arguments[0]).map(|path| Call::RemoveFolder { path }),
-            "mkdir" => self.named(&arguments[0]).map(|path| Call::MakeFolder { path }),
+            "rmdir" => self.string_path(&arguments[0]).map(|path| Call::RemoveFolder { path }),
+            "mkdir" => self.string_path(&arguments[0]).map(|path| Call::MakeFolder { path }),
             "ftruncate" => {
-                self.inside(&arguments[0]).map(|path| Call::SetLength { path, length: number(&arguments[1]) })
+                self.descriptor_path(&arguments[0]).map(|path| Call::SetLength { path, length: number(&arguments[1]) })
             }
             // Preallocating beyond the end of the file changes no readable data.
             "fallocate" if arguments[1].contains("KEEP_SIZE") => None,
             "mmap" => {
                 let writes = arguments[2].contains("PROT_WRITE") && arguments[3].contains("MAP_SHARED");
-                let inside = writes.then(|| self.inside(&arguments[4])).flatten();
+                let inside = writes.then(|| self.descriptor_path(&arguments[4])).flatten();
                 assert!(inside.is_none(), "a writable mapping cannot be recorded: {text}");
                 None
             }
             _ => {
-                let below_root = arguments.iter().any(|a| self.inside(a).is_some() || self.named(a).is_some());
+                let below_root = arguments.iter().any(|a| self.descriptor_path(a).is_some() || self.string_path(a).is_some());
                 assert!(!below_root, "a call that the recording does not understand: {text}");
                 None
             }
@@ -211,13 +211,13 @@ impl Reader {
     }
 
     /// Returns the path of a descriptor (`7</path>`), if it is below the root.
-    fn inside(&self, argument: &str) -> Option<String> {
+    fn descriptor_path(&self, argument: &str) -> Option<String> {
         let path = argument.split_once('<')?.1.strip_suffix('>')?;
         self.relative(&String::from_utf8(unescape(path)).ok()?)
     }
 
     /// Returns the path in a string argument, if it is below the root.
-    fn named(&self, argument: &str) -> Option<String> {
+    fn string_path(&self, argument: &str) -> Option<String> {
         if !argument.starts_with('"') {
             return None;
         }

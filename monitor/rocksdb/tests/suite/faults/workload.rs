@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use mon_rocksdb::{TableFormat, create, is_made, open};
+use mon_rocksdb::{TableFormat, create, store_exists, open};
 use mon_store::{Digest, KvStore, MemoryStore, Writer};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
 /// Prefix of the lines on standard output that report a durable write.
-const SAYS: &str = "durable ";
+const DURABLE_PREFIX: &str = "durable ";
 
 /// Pages per WAL file: few enough that each run finishes and reuses WAL files.
 const LOG_PAGES: u64 = 16;
@@ -51,7 +51,7 @@ fn text(n: u64, length: usize) -> Vec<u8> {
 
 /// Performs writes `from..to` as the daemon does, then exits cleanly or kills itself.
 pub(crate) fn run(data: &Path, from: u64, to: u64, exits_cleanly: bool) {
-    let store = if is_made(data) { open(data, TableFormat::Reef) } else { create(data, TableFormat::Reef) };
+    let store = if store_exists(data) { open(data, TableFormat::Reef) } else { create(data, TableFormat::Reef) };
     let store = Arc::new(store.unwrap().with_log_pages(LOG_PAGES));
     let (reports, reported) = channel();
     let writer = Writer::start(store.clone(), move |round| reports.send(round.unwrap()).unwrap()).unwrap();
@@ -71,7 +71,7 @@ pub(crate) fn run(data: &Path, from: u64, to: u64, exits_cleanly: bool) {
             store.reveal();
             applied = round.last;
             if round.synced {
-                println!("{SAYS}{applied}");
+                println!("{DURABLE_PREFIX}{applied}");
             }
         }
     }
@@ -110,7 +110,7 @@ fn wait_for_other_threads() {
 
 /// Returns the last write that the output acknowledges, which implies all earlier ones.
 pub(crate) fn acknowledged(output: &str) -> Option<u64> {
-    output.lines().filter_map(|line| line.strip_prefix(SAYS)?.trim().parse().ok()).next_back()
+    output.lines().filter_map(|line| line.strip_prefix(DURABLE_PREFIX)?.trim().parse().ok()).next_back()
 }
 
 /// A digest of a store's content, small enough to keep one per write count.

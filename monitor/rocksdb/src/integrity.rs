@@ -20,19 +20,19 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::batch::Batch;
-use crate::log_file::{Foreign, LogFile};
+use crate::log_file::{UnknownFormat, LogFile};
 use crate::manifest::Manifest;
 use crate::mark::Synced;
 
 /// Result of the check.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum History {
+pub(crate) enum Integrity {
     /// Nothing is missing. The listed tails are torn writes that were never acknowledged.
-    Whole { torn: Vec<Tail> },
+    Intact { torn: Vec<Tail> },
     /// Changes are missing.
     Broken(String),
     /// A format that moncluster does not write, so only RocksDB can check it.
-    Foreign,
+    UnknownFormat,
 }
 
 /// A file with a torn tail, and the length to truncate it to.
@@ -42,13 +42,13 @@ pub(crate) struct Tail {
     length: u64,
 }
 
-impl History {
+impl Integrity {
     /// Checks the files of a store that no process has open.
-    pub(crate) fn read(folder: &Path, synced: Option<Synced>) -> io::Result<Self> {
-        let Some((number, path)) = current_manifest(folder)? else { return Ok(Self::Foreign) };
+    pub(crate) fn check(folder: &Path, synced: Option<Synced>) -> io::Result<Self> {
+        let Some((number, path)) = current_manifest(folder)? else { return Ok(Self::UnknownFormat) };
         let content = match std::fs::read(&path) {
             Ok(content) => content,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Foreign),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::UnknownFormat),
             Err(error) => return Err(error),
         };
         // Read one file at a time: there may be dozens.
@@ -57,12 +57,12 @@ impl History {
             let content = std::fs::read(&path).map_err(|error| failure = Err(error)).ok()?;
             Some((number, path, content))
         });
-        let history = judge((number, path, &content), logs, synced).unwrap_or(Self::Foreign);
+        let history = check_files((number, path, &content), logs, synced).unwrap_or(Self::UnknownFormat);
         failure.map(|()| history)
     }
 
     /// Truncates torn tails.
-    pub(crate) fn mend(torn: &[Tail]) -> io::Result<()> {
+    pub(crate) fn truncate_tails(torn: &[Tail]) -> io::Result<()> {
         for Tail { path, length } in torn {
             let file = OpenOptions::new().write(true).open(path)?;
             file.set_len(*length)?;
@@ -108,12 +108,12 @@ pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     Ok(logs)
 }
 
-fn judge(
+fn check_files(
     (number, path, content): (u64, PathBuf, &[u8]),
     logs: impl IntoIterator<Item = (u64, PathBuf, Vec<u8>)>,
     synced: Option<Synced>,
-) -> Result<History, Foreign> {
-    let broken = |why: String| Ok(History::Broken(why));
+) -> Result<Integrity, UnknownFormat> {
+    let broken = |why: String| Ok(Integrity::Broken(why));
     let edits = LogFile::scan(content, number)?;
     if let Some(synced) = synced {
         if number < synced.manifest {
@@ -131,7 +131,7 @@ fn judge(
     if edits.is_torn() {
         torn.push(Tail { path, length: edits.end as u64 });
     }
-    let manifest = Manifest::of(&edits.records)?;
+    let manifest = Manifest::from_edits(&edits.records)?;
     let in_tables = manifest.last_sequence.max(synced.map_or(0, |synced| synced.retired));
     let mut last = manifest.last_sequence;
     let mut expected = None;
@@ -144,7 +144,7 @@ fn judge(
             if ended {
                 break;
             }
-            let Some((first, count)) = Batch::span(record) else {
+            let Some((first, count)) = Batch::sequence_range(record) else {
                 return broken(format!("{number:06}.log holds an invalid write batch"));
             };
             let fits = match expected {
@@ -188,21 +188,21 @@ fn judge(
             broken(gap.unwrap_or_else(end))
         }
         // Without a mark, RocksDB's own check is the stricter one for manifests.
-        None => Ok(History::Whole { torn: Vec::new() }),
-        Some(_) => Ok(History::Whole { torn }),
+        None => Ok(Integrity::Intact { torn: Vec::new() }),
+        Some(_) => Ok(Integrity::Intact { torn }),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_file::tests::written;
+    use crate::log_file::tests::encode_log;
 
     const MANIFEST: u64 = 5;
 
     /// Builds a manifest: WAL files from 7 on are needed, and changes up to 700 are in SST files.
     fn manifest() -> Vec<u8> {
-        written(&[&[2, 7, 4, 0xbc, 5]])
+        encode_log(&[&[2, 7, 4, 0xbc, 5]])
     }
 
     fn log(batches: &[(u64, u32)]) -> Vec<u8> {
@@ -210,58 +210,58 @@ mod tests {
             .iter()
             .map(|(first, count)| [&first.to_le_bytes()[..], &count.to_le_bytes()].concat())
             .collect();
-        written(&records.iter().map(Vec::as_slice).collect::<Vec<_>>())
+        encode_log(&records.iter().map(Vec::as_slice).collect::<Vec<_>>())
     }
 
     fn synced(sequence: u64) -> Option<Synced> {
         Some(Synced { sequence, manifest: MANIFEST, manifest_bytes: manifest().len() as u64, retired: 0 })
     }
 
-    fn judged(manifest: &[u8], logs: &[(u64, Vec<u8>)], synced: Option<Synced>) -> History {
+    fn check_logs(manifest: &[u8], logs: &[(u64, Vec<u8>)], synced: Option<Synced>) -> Integrity {
         let logs: Vec<_> = logs
             .iter()
             .map(|(number, content)| (*number, number.to_string().into(), content.clone()))
             .collect();
-        judge((MANIFEST, "m".into(), manifest), logs, synced).unwrap()
+        check_files((MANIFEST, "m".into(), manifest), logs, synced).unwrap()
     }
 
-    fn is_broken(history: &History, by: &str) -> bool {
-        matches!(history, History::Broken(why) if why.contains(by))
+    fn is_broken(history: &Integrity, by: &str) -> bool {
+        matches!(history, Integrity::Broken(why) if why.contains(by))
     }
 
     #[test]
     fn contiguous_sequence_up_to_the_mark_is_intact() {
         let logs = [(6, log(&[(1, 1)])), (7, log(&[(701, 3), (704, 0), (704, 1)])), (9, log(&[(705, 2)]))];
-        let whole = History::Whole { torn: Vec::new() };
-        assert_eq!(judged(&manifest(), &logs, synced(706)), whole);
-        assert_eq!(judged(&manifest(), &[], synced(700)), whole);
+        let whole = Integrity::Intact { torn: Vec::new() };
+        assert_eq!(check_logs(&manifest(), &logs, synced(706)), whole);
+        assert_eq!(check_logs(&manifest(), &[], synced(700)), whole);
         // Changes that are in both an SST file and the WAL, after a power cut during a flush.
-        assert_eq!(judged(&manifest(), &[(7, log(&[(690, 11)]))], synced(700)), whole);
-        assert!(is_broken(&judged(&manifest(), &logs, synced(707)), "ends with change 706"));
+        assert_eq!(check_logs(&manifest(), &[(7, log(&[(690, 11)]))], synced(700)), whole);
+        assert!(is_broken(&check_logs(&manifest(), &logs, synced(707)), "ends with change 706"));
     }
 
     #[test]
     fn wal_is_required_after_the_retired_sequence() {
         let mark = |sequence, retired| synced(sequence).map(|synced| Synced { retired, ..synced });
         let logs = [(7, log(&[(5001, 3), (5004, 2)])), (8, log(&[(5006, 2)]))];
-        let whole = History::Whole { torn: Vec::new() };
-        assert_eq!(judged(&manifest(), &logs, mark(5007, 5000)), whole);
-        assert_eq!(judged(&manifest(), &logs[1..], mark(5007, 5005)), whole);
-        assert_eq!(judged(&manifest(), &[], mark(5005, 5005)), whole);
-        assert!(is_broken(&judged(&manifest(), &logs[1..], mark(5007, 5000)), "5001 to 5005 are missing"));
+        let whole = Integrity::Intact { torn: Vec::new() };
+        assert_eq!(check_logs(&manifest(), &logs, mark(5007, 5000)), whole);
+        assert_eq!(check_logs(&manifest(), &logs[1..], mark(5007, 5005)), whole);
+        assert_eq!(check_logs(&manifest(), &[], mark(5005, 5005)), whole);
+        assert!(is_broken(&check_logs(&manifest(), &logs[1..], mark(5007, 5000)), "5001 to 5005 are missing"));
         let part = [(7, log(&[(5001, 3)]))];
-        assert!(is_broken(&judged(&manifest(), &part, mark(5005, 5005)), "ends with change 5003"));
+        assert!(is_broken(&check_logs(&manifest(), &part, mark(5005, 5005)), "ends with change 5003"));
         let older = mark(5005, 5005).map(|synced| Synced { manifest: MANIFEST - 1, ..synced });
-        assert_eq!(judged(&manifest(), &[(7, log(&[(701, 3)]))], older), whole);
+        assert_eq!(check_logs(&manifest(), &[(7, log(&[(701, 3)]))], older), whole);
     }
 
     #[test]
     fn a_missing_log_is_noticed() {
         let logs = [(7, log(&[(701, 3)])), (9, log(&[(704, 2)])), (11, log(&[(706, 2)]))];
-        assert!(is_broken(&judged(&manifest(), &logs[1..], synced(705)), "changes 701 to 703 are missing"));
+        assert!(is_broken(&check_logs(&manifest(), &logs[1..], synced(705)), "changes 701 to 703 are missing"));
         let without = [logs[0].clone(), logs[2].clone()];
-        assert!(is_broken(&judged(&manifest(), &without, None), "changes 704 to 705 are missing"));
-        assert!(is_broken(&judged(&manifest(), &logs[..2], synced(707)), "ends with change 705"));
+        assert!(is_broken(&check_logs(&manifest(), &without, None), "changes 704 to 705 are missing"));
+        assert!(is_broken(&check_logs(&manifest(), &logs[..2], synced(707)), "ends with change 705"));
     }
 
     #[test]
@@ -271,8 +271,8 @@ mod tests {
         let logs = [(7, torn), (9, log(&[(706, 2)]))];
         let tails =
             vec![Tail { path: "7".into(), length: whole.len() as u64 }, Tail { path: "9".into(), length: 0 }];
-        assert_eq!(judged(&manifest(), &logs, synced(703)), History::Whole { torn: tails });
-        assert!(is_broken(&judged(&manifest(), &logs, synced(704)), "ends with change 703"));
+        assert_eq!(check_logs(&manifest(), &logs, synced(703)), Integrity::Intact { torn: tails });
+        assert!(is_broken(&check_logs(&manifest(), &logs, synced(704)), "ends with change 703"));
     }
 
     #[test]
@@ -280,13 +280,13 @@ mod tests {
         let mut longer = manifest();
         longer.extend([0; 30]);
         let tails = vec![Tail { path: "m".into(), length: manifest().len() as u64 }];
-        assert_eq!(judged(&longer, &[], synced(700)), History::Whole { torn: tails });
-        assert_eq!(judged(&longer, &[], None), History::Whole { torn: Vec::new() });
+        assert_eq!(check_logs(&longer, &[], synced(700)), Integrity::Intact { torn: tails });
+        assert_eq!(check_logs(&longer, &[], None), Integrity::Intact { torn: Vec::new() });
         let mut damaged = manifest();
         damaged[9] ^= 1;
-        assert!(is_broken(&judged(&damaged, &[], synced(0)), "is valid up to byte 0"));
+        assert!(is_broken(&check_logs(&damaged, &[], synced(0)), "is valid up to byte 0"));
         let newer = Synced { manifest: MANIFEST + 1, ..synced(0).unwrap() };
-        assert!(is_broken(&judged(&manifest(), &[], Some(newer)), "6 is newer"));
+        assert!(is_broken(&check_logs(&manifest(), &[], Some(newer)), "6 is newer"));
     }
 
     /// Regression, found by a power cut test: the tail of a WAL file was lost, the next file was not, and the whole
@@ -295,12 +295,12 @@ mod tests {
     fn wal_file_after_a_lost_tail_is_truncated() {
         let logs = [(7, log(&[(701, 10)])), (9, log(&[(721, 5)]))];
         let paths = logs.map(|(number, content)| (number, PathBuf::from(format!("{number}.log")), content));
-        let check = |synced| judge((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
+        let check = |synced| check_files((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
         let torn = vec![Tail { path: "9.log".into(), length: 0 }];
-        assert_eq!(check(synced(710)), History::Whole { torn });
+        assert_eq!(check(synced(710)), Integrity::Intact { torn });
         assert!(
-            matches!(check(synced(711)), History::Broken(why) if why.contains("711 to 720 are missing"))
+            matches!(check(synced(711)), Integrity::Broken(why) if why.contains("711 to 720 are missing"))
         );
-        assert!(matches!(check(None), History::Broken(why) if why.contains("711 to 720 are missing")));
+        assert!(matches!(check(None), Integrity::Broken(why) if why.contains("711 to 720 are missing")));
     }
 }

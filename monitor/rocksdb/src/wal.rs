@@ -23,8 +23,8 @@ use bytes::Bytes;
 use mon_types::kv::Transaction;
 
 use crate::batch::{self, Batch};
-use crate::history::log_files;
-use crate::log_writer::{LogWriter, Place};
+use crate::integrity::log_files;
+use crate::log_writer::{LogWriter, WalPosition};
 use crate::mark::SyncedMark;
 
 /// More changes than all WAL files together can hold.
@@ -35,7 +35,7 @@ pub(crate) const LOG_BYTES: u64 = 8 << 20;
 const SPARE_FILE: &str = "SPARE";
 
 /// The WAL files of an open store, and the mark that records how much they must hold.
-pub(crate) struct Journal {
+pub(crate) struct Wal {
     folder: PathBuf,
     log: LogWriter,
     /// The earlier WAL files, oldest first.
@@ -75,15 +75,15 @@ pub(crate) struct Appended {
 
 impl Appended {
     /// Returns the WAL position of the `length` bytes that end at offset `end` of the entries.
-    pub(crate) fn place_before(&self, end: usize, length: usize) -> Place {
+    pub(crate) fn position_before(&self, end: usize, length: usize) -> WalPosition {
         // RocksDB's strings, and Ceph's, have lengths of 32 bits.
-        Place { log: self.log, start: self.start + (end - length) as u64, length: length as u32 }
+        WalPosition { log: self.log, start: self.start + (end - length) as u64, length: length as u32 }
     }
 }
 
-impl Journal {
+impl Wal {
     /// Starts the WAL of a store that RocksDB has just opened. Changes up to `sequence` are in SST files.
-    pub(crate) fn begin(folder: &Path, sequence: u64) -> io::Result<Self> {
+    pub(crate) fn start(folder: &Path, sequence: u64) -> io::Result<Self> {
         let written = sequence + SEQUENCE_GAP;
         let mark = SyncedMark::open(folder, written)?;
         // The spare file may predate a restore from backup, and so hold records with the numbers used from now on.
@@ -150,7 +150,7 @@ impl Journal {
     }
 
     /// Records that all changes up to `sequence` are in SST files or parked.
-    pub(crate) fn note_flushed(&mut self, sequence: u64) {
+    pub(crate) fn mark_flushed(&mut self, sequence: u64) {
         self.flushed = self.flushed.max(sequence);
     }
 
@@ -190,7 +190,7 @@ impl Journal {
     }
 }
 
-impl Drop for Journal {
+impl Drop for Wal {
     fn drop(&mut self) {
         // The spare file only takes space. If this fails, the next open removes it.
         let _ = remove_spare(&self.folder);
@@ -202,7 +202,7 @@ fn next_log(folder: &Path, after: u64) -> io::Result<LogWriter> {
         io::Error::other("WAL file numbers are exhausted; recreate the store and let it sync")
     })?;
     let path = log_path(folder, number);
-    unless_missing(std::fs::rename(folder.join(SPARE_FILE), &path))?;
+    ignore_not_found(std::fs::rename(folder.join(SPARE_FILE), &path))?;
     let log = LogWriter::open(&path, number)?;
     File::open(folder)?.sync_all()?;
     Ok(log)
@@ -213,9 +213,9 @@ pub(crate) fn log_path(folder: &Path, number: u32) -> PathBuf {
 }
 
 fn remove_spare(folder: &Path) -> io::Result<()> {
-    unless_missing(std::fs::remove_file(folder.join(SPARE_FILE)))
+    ignore_not_found(std::fs::remove_file(folder.join(SPARE_FILE)))
 }
 
-fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
     result.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }

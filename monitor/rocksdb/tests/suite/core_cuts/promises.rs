@@ -6,7 +6,7 @@ use mon_types::message::{ElectionOp, Envelope, Message, PaxosOp};
 
 /// The promises of one monitor. Any store that it restarts on must back them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Said {
+pub(crate) struct Promises {
     /// The newest election epoch in which it proposed itself, acknowledged or won.
     epoch: u64,
     /// The highest proposal numbers that it promised and that it proposed with.
@@ -19,9 +19,9 @@ pub(crate) struct Said {
     begin: Option<(u64, u64, Bytes)>,
 }
 
-impl Said {
+impl Promises {
     /// Records a received message.
-    pub(crate) fn heard(&mut self, message: &Envelope) {
+    pub(crate) fn on_receive(&mut self, message: &Envelope) {
         let Message::Paxos(m) = &message.message else { return };
         match (m.op, m.values.first_key_value()) {
             (PaxosOp::Collect, _) => self.collect = m.pn.0,
@@ -33,7 +33,7 @@ impl Said {
     }
 
     /// Records a sent message.
-    pub(crate) fn says(&mut self, message: &Envelope) {
+    pub(crate) fn on_send(&mut self, message: &Envelope) {
         match &message.message {
             Message::Election(m) => match m.op {
                 ElectionOp::Propose | ElectionOp::Ack | ElectionOp::Victory => {
@@ -58,7 +58,7 @@ impl Said {
     }
 
     /// Checks that `store` backs these promises. Returns the reason if it does not.
-    pub(crate) fn is_borne_out(&self, store: &dyn KvRead) -> Result<(), String> {
+    pub(crate) fn check_stored(&self, store: &dyn KvRead) -> Result<(), String> {
         let number = |prefix, key: &str| number(store, prefix, key);
         let least = |what: &str, stored: u64, promised: u64| {
             if stored < promised { Err(format!("{what}: {promised} was promised, {stored} is stored")) } else { Ok(()) }
@@ -91,7 +91,7 @@ impl Said {
 
 /// Checks that a store is consistent: every committed value is present or, during a sync, the monmap needed to
 /// resume it.
-pub(crate) fn makes_sense(store: &dyn KvRead) -> Result<(), String> {
+pub(crate) fn check_consistency(store: &dyn KvRead) -> Result<(), String> {
     let (first, last) =
         (number(store, "paxos", "first_committed")?, number(store, "paxos", "last_committed")?);
     if read(store, "mon_sync", "in_sync")?.is_some() {

@@ -23,7 +23,7 @@ pub(crate) fn content(store: &dyn KvRead) -> Vec<(String, bytes::Bytes)> {
 }
 
 /// Applies the same writes to both, and compares them after each.
-pub(crate) fn play(store: &RocksStore, model: &MemoryStore, writes: std::ops::Range<u64>) {
+pub(crate) fn apply_and_compare(store: &RocksStore, model: &MemoryStore, writes: std::ops::Range<u64>) {
     for n in writes {
         store.apply(&[write(n)], n.is_multiple_of(4)).unwrap();
         model.apply(&[write(n)], true).unwrap();
@@ -50,7 +50,7 @@ fn wal_rotation_keeps_the_data_and_at_most_three_files() {
         assert!(content(&store) == content(&model));
         // If there was nothing to replay, RocksDB keeps the old WAL files until its next flush.
         let before = *logs(data.path()).last_chunk::<2>().unwrap();
-        play(&store, &model, run * 600..(run + 1) * 600);
+        apply_and_compare(&store, &model, run * 600..(run + 1) * 600);
         drop(store);
         let after = logs(data.path());
         assert_eq!(after[0], before[0], "RocksDB started a WAL file, and would ignore moncluster's");
@@ -62,9 +62,9 @@ fn wal_rotation_keeps_the_data_and_at_most_three_files() {
 fn checkpoint_is_unchanged_when_wal_files_are_reused() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
     let store = create(data.path(), TableFormat::Reef).unwrap().with_log_pages(16);
-    play(&store, &model, 0..200);
+    apply_and_compare(&store, &model, 0..200);
     let (copy, then) = (store.keep_copy().unwrap(), content(&model));
-    play(&store, &model, 200..400);
+    apply_and_compare(&store, &model, 200..400);
     let other = tempfile::tempdir().unwrap();
     std::fs::rename(copy, other.path().join("store.db")).unwrap();
     assert!(content(&open(other.path(), TableFormat::Reef).unwrap()) == then);
@@ -74,7 +74,7 @@ fn checkpoint_is_unchanged_when_wal_files_are_reused() {
 #[test]
 fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     let (data, model) = (tempfile::tempdir().unwrap(), MemoryStore::new());
-    play(&create(data.path(), TableFormat::Reef).unwrap(), &model, 0..10);
+    apply_and_compare(&create(data.path(), TableFormat::Reef).unwrap(), &model, 0..10);
     let folder = data.path().join("store.db");
     let log = folder.join(format!("{:06}.log", logs(data.path())[1]));
     let whole = std::fs::read(&log).unwrap();
@@ -83,11 +83,11 @@ fn nothing_is_lost_after_rocksdb_has_met_a_torn_log() {
     std::fs::write(&log, [whole, torn].concat()).unwrap();
     std::fs::remove_file(folder.join(SYNCED_FILE)).unwrap();
     let store = open(data.path(), TableFormat::Reef).unwrap();
-    play(&store, &model, 10..20);
+    apply_and_compare(&store, &model, 10..20);
     let (ends, ended) = std::sync::mpsc::channel();
     store.compact(Box::new(move |compacted| ends.send(compacted).unwrap()));
     ended.recv().unwrap().unwrap();
-    play(&store, &model, 20..30);
+    apply_and_compare(&store, &model, 20..30);
     drop(store);
     assert!(content(&open(data.path(), TableFormat::Reef).unwrap()) == content(&model));
 }
